@@ -295,7 +295,7 @@ def packages(found):
     for (package, what), row in rows.items():
         if row["unit"] == "ms":
             ratio = rows.get((package, f"{what}, beside python -I"))
-            beside = f"{format_cell(ratio['value'])} of `python -I`" if ratio else "-"
+            beside = f"{format_cell(ratio['value'])} times as long as `python -I`" if ratio else "-"
             kind = {"clock": "wall-clock time", "processor time": "CPU time"}.get(what, what)
             yield f"| a run with {package}, {kind} | {amount(row)} | {beside} |"
         elif row["unit"] == "times native":

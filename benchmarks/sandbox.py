@@ -197,7 +197,7 @@ OPERATIONS = {
     "numpy": {
         "sum": "a.sum()",
         "exp": "np.exp(a)",
-        "twice and one more": "a * 2 + 1",
+        "multiply and add": "a * 2 + 1",
         "sort": "np.sort(a)",
         "product of 300x300": "m @ m",
         "product of 300x300, float32": "single @ single",

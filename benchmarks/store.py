@@ -34,7 +34,7 @@ from wetware.capnp.rpc.vat import Vat
 from wetware.errors import WetwareError
 from wetware.kv import Store
 from wetware.kv.core.entries import snapshot_parts
-from wetware.kv.core.keyspace import ROW, State
+from wetware.kv.core.keyspace import ROW_HEADER, State
 from wetware.kv.core.transaction import Transaction
 from wetware.kv.embedded import EmbeddedEngine
 from wetware.raft.log import DurableLog
@@ -220,7 +220,7 @@ async def large(report, quick):
 
 def fill(folder, count):
     """Create a member's log whose snapshot has `count` keys of 1 KiB each."""
-    rows = {key(at): ROW.pack(at + 1, at + 1, 0) + os.urandom(16) * 63 for at in range(count)}
+    rows = {key(at): ROW_HEADER.pack(at + 1, at + 1, 0) + os.urandom(16) * 63 for at in range(count)}
     sessions = Sessions().snapshot()
     head = struct.pack("<8sQ", b"wwstate\x01", len(sessions)) + sessions
     content = b"".join([head, *snapshot_parts(State(count, 0, {}, rows, (count, [])))])

@@ -25,9 +25,9 @@ from builder.system import BuildError, exit_on_failure, say
 from builder.workspace import Workspace
 
 from wetware.errors import WetwareError
-from wetware.wasm.python.data_package import BYTECODE, CODE, INDEX, LINKING, NAME, WHEELS
-from wetware.wasm.python.guest_pip import ENVIRONMENT
-from wetware.wasm.python.wheels import normalized
+from wetware.wasm.python.data_package import BYTECODE, CODE, INDEX, LINKING, PACKAGE_NAME, WHEELS
+from wetware.wasm.python.guest_pip import GUEST_ENVIRONMENT_MARKERS
+from wetware.wasm.python.wheels import normalize_package_name
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -57,7 +57,7 @@ def dependency_index(wheels: Sequence[Path], available: Sequence[Path]) -> dict[
     versions: dict[str, str] = {}
     for path in available:
         name, release = path.name.split("-")[:2]
-        if versions.setdefault(normalized(name), release) != release:
+        if versions.setdefault(normalize_package_name(name), release) != release:
             raise BuildError(f"the recipes ship two versions of {name}: keep one")
     index = {}
     for path in wheels:
@@ -67,19 +67,19 @@ def dependency_index(wheels: Sequence[Path], available: Sequence[Path]) -> dict[
         needed = [
             each
             for each in map(Requirement, lines)
-            if each.marker is None or each.marker.evaluate({**ENVIRONMENT, "extra": ""})
+            if each.marker is None or each.marker.evaluate({**GUEST_ENVIRONMENT_MARKERS, "extra": ""})
         ]
         missing = [
             str(each)
             for each in needed
             if each.extras
-            or normalized(each.name) not in versions
-            or not each.specifier.contains(versions[normalized(each.name)], prereleases=True)
+            or normalize_package_name(each.name) not in versions
+            or not each.specifier.contains(versions[normalize_package_name(each.name)], prereleases=True)
         ]
         if missing:
             say(f"warning: no recipe has {', '.join(missing)}, so using {path.name} will need the index")
         else:
-            index[path.name] = sorted({normalized(each.name) for each in needed})
+            index[path.name] = sorted({normalize_package_name(each.name) for each in needed})
     return index
 
 
@@ -161,7 +161,9 @@ def main(arguments: list[str]) -> None:
         code = asyncio.run(native_code_of(wheels, base_wheels, workspace, portable=options.portable))
         files |= {f"{CODE}/{name}": content for name, content in code.items()}
         # If two distributions had the same file, uninstalling one would break the other.
-        files = {f"{NAME}/{name}": content for name, content in files.items() if name not in base_files}
+        files = {
+            f"{PACKAGE_NAME}/{name}": content for name, content in files.items() if name not in base_files
+        }
         say(f"packing group {group}: {sum(map(len, files.values())) / 1e6:.0f} MB when installed")
         for path in write_group(options.output, group, files):
             say(f"{path}: {path.stat().st_size / 1e6:.0f} MB")

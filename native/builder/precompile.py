@@ -23,7 +23,7 @@ from wetware.wasm.python.interpreter_files import read_parts, write_linked
 from wetware.wasm.python.linked_interpreter import libraries_in
 from wetware.wasm.python.module_code import encode_packaged
 from wetware.wasm.python.packaged import compile_into
-from wetware.wasm.python.wheels import PYTHON, read_wheel
+from wetware.wasm.python.wheels import PYTHON_VERSION, read_wheel
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -43,7 +43,7 @@ for path in sorted(pathlib.Path("/work").glob("*.py")):
 def bytecode_of(wheel: Path, workspace: Workspace) -> bytes:
     """Return the bytecode of a wheel's modules, in the format of `module_code.py`."""
     sources = sorted({content for name, content in read_wheel(wheel).files.items() if name.endswith(".py")})
-    cached = workspace.root / ".bytecode" / fingerprint(sources, PYTHON, encode_packaged({b"": b"1"}))
+    cached = workspace.root / ".bytecode" / fingerprint(sources, PYTHON_VERSION, encode_packaged({b"": b"1"}))
     if sources and not cached.exists():
         say(f"compiling {len(sources)} Python modules of {wheel.name}")
         with tempfile.TemporaryDirectory(prefix="ww-bytecode-") as scratch:

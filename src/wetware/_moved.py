@@ -1,7 +1,7 @@
 """Keeps former import paths working: they return the moved module, with a `DeprecationWarning`.
 
-`MOVED` lists every moved module that an earlier version documented, or whose classes its public API returned.
-`tests/compat` imports them all.
+`MOVED_MODULES` lists every moved module that an earlier version documented, or whose classes its public API
+returned. `tests/compat` imports them all.
 """
 
 from __future__ import annotations
@@ -17,9 +17,9 @@ if TYPE_CHECKING:
     from importlib.abc import Loader
     from types import ModuleType
 
-__all__ = ["MOVED", "install"]
+__all__ = ["MOVED_MODULES", "install"]
 
-MOVED: Final = {
+MOVED_MODULES: Final = {
     "capnp.exceptions": "capnp.rpc.exceptions",
     "capnp.membrane": "capnp.rpc.membrane",
     "capnp.vat": "capnp.rpc.vat",
@@ -58,8 +58,8 @@ def _new_path(old: str) -> str | None:
     """Return a module's new import path, or None if neither the module nor a parent package has moved."""
     package = old
     while package:
-        if package in MOVED:
-            return MOVED[package] + old[len(package) :]
+        if package in MOVED_MODULES:
+            return MOVED_MODULES[package] + old[len(package) :]
         package = package.rpartition(".")[0]
     return None
 

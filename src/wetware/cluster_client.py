@@ -16,8 +16,8 @@ Invariants:
    to a node that is shutting down, but receives its pending responses.
 3. Failover candidates are the members that the node has reported: at login, at each `nodes()`, and every
    `REFRESH_INTERVAL_SECONDS`.
-4. `at` connects directly to the other node. If that fails within `DIRECT_CONNECT_TIMEOUT`, it is dialled
-   through the connected node from then on (test_client_connects_directly_and_falls_back_to_relaying).
+4. `at` connects directly to the other node. If that fails within `DIRECT_CONNECT_TIMEOUT_SECONDS`, it is
+   dialled through the connected node from then on (test_client_connects_directly_and_falls_back_to_relaying).
 
 Tests: `tests/client/test_reconnecting.py`.
 """
@@ -33,7 +33,7 @@ from wetware.base.backoff import ExponentialBackoff
 from wetware.base.renamed import renamed_keywords
 from wetware.capnp.rpc.transport import Options
 from wetware.capnp.rpc.vat import Vat
-from wetware.client.frozen_nodes import KEEP_ALIVE, disconnect_frozen_nodes
+from wetware.client.frozen_nodes import KEEP_ALIVE_SECONDS, disconnect_frozen_nodes
 from wetware.client.node_search import MAX_MEMBERS, NodeSearch
 from wetware.cluster.environment import DEFAULT_TIMEOUT, default_namespace, default_peers, default_timeout
 from wetware.cluster.keys.identity import PeerId
@@ -63,21 +63,21 @@ __all__ = ["DEFAULT_TIMEOUT", "ClusterClient", "connect"]
 
 T = TypeVar("T")
 
-DIRECT_CONNECT_TIMEOUT: Final = 1.0
+DIRECT_CONNECT_TIMEOUT_SECONDS: Final = 1.0
 """The timeout for a direct connection to another node, in seconds."""
-FAILOVER_TIMEOUT: Final = 3.0
+FAILOVER_TIMEOUT_SECONDS: Final = 3.0
 """The timeout for finding a replacement for an unresponsive node, in seconds."""
 REFRESH_INTERVAL_SECONDS: Final = 1.0
-"""The time between two refreshes of the member list, per `MEMBERS_PER_INTERVAL` members.
+"""The time between two refreshes of the member list, per `MEMBERS_PER_REFRESH_INTERVAL` members.
 
 In a rolling restart, every node may come back at a new address. A client that knew only the old addresses
 would find no node when its own one stops.
 """
-MEMBERS_PER_INTERVAL: Final = 5
+MEMBERS_PER_REFRESH_INTERVAL: Final = 5
 """The cluster size above which the member list is refreshed proportionally less often."""
 MAX_CONSECUTIVE_FAILOVERS: Final = 8
 """The number of nodes that may be lost in quick succession before a request fails."""
-_OPTIONS: Final = Options(keep_alive=KEEP_ALIVE, patience=15.0 - KEEP_ALIVE)
+_OPTIONS: Final = Options(keep_alive=KEEP_ALIVE_SECONDS, patience=15.0 - KEEP_ALIVE_SECONDS)
 
 
 class ClusterClient(RemoteWorkMethods):
@@ -109,7 +109,7 @@ class ClusterClient(RemoteWorkMethods):
 
     async def nodes(self, **query: Any) -> list[View_Record]:
         """Return the cluster's nodes, ordered by peer id, or as selected by a `View.iter` query."""
-        return await self._repeat(lambda: self._nodes(query))
+        return await self._retry_with_failover(lambda: self._nodes(query))
 
     async def _nodes(self, query: dict[str, Any]) -> list[View_Record]:
         collected, address = _RecordCollector(), self.address
@@ -165,7 +165,7 @@ class ClusterClient(RemoteWorkMethods):
             if search is not None and (peer not in self._others or (known and known.connection.is_closed)):
                 self._others[peer] = known = None
                 with contextlib.suppress(WetwareError, TimeoutError):
-                    async with asyncio.timeout(DIRECT_CONNECT_TIMEOUT):
+                    async with asyncio.timeout(DIRECT_CONNECT_TIMEOUT_SECONDS):
                         if not search.has_address(peer):
                             await self._nodes({})
                         self._others[peer] = known = await search.connect_to(peer)
@@ -227,9 +227,9 @@ class ClusterClient(RemoteWorkMethods):
         async def ask() -> T:
             return await question(await self.reached())
 
-        return await self._repeat(ask)
+        return await self._retry_with_failover(ask)
 
-    async def _repeat(self, question: Callable[[], Awaitable[T]]) -> T:
+    async def _retry_with_failover(self, question: Callable[[], Awaitable[T]]) -> T:
         loop = asyncio.get_running_loop()
         backoff = ExponentialBackoff(0.05, 1.0)
         losses = 0
@@ -277,7 +277,9 @@ class ClusterClient(RemoteWorkMethods):
             with contextlib.suppress(WetwareError):  # `view` may not be granted
                 members = len(await self._nodes({}))
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(REFRESH_INTERVAL_SECONDS * max(members / MEMBERS_PER_INTERVAL, 1)):
+                async with asyncio.timeout(
+                    REFRESH_INTERVAL_SECONDS * max(members / MEMBERS_PER_REFRESH_INTERVAL, 1)
+                ):
                     await connection.closed()
         with contextlib.suppress(WetwareError):  # the next request searches again, and gets the error
             await self._wait_connected()
@@ -302,7 +304,7 @@ class ClusterClient(RemoteWorkMethods):
         """
         if self._search is not None:
             with contextlib.suppress(WetwareError):
-                found = await self._search.find(FAILOVER_TIMEOUT, lost=silent)
+                found = await self._search.find(FAILOVER_TIMEOUT_SECONDS, lost=silent)
                 self._others[found.node] = found
                 return found
         return None

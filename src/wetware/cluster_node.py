@@ -41,7 +41,7 @@ from wetware.cluster.net.endpoint import Endpoint
 from wetware.cluster.net.gossip_codec import KeyGossipSigner
 from wetware.cluster.net.listener import Listener
 from wetware.cluster.net.membership import ADDRESS_KEY, Membership, events_of, has_nodes
-from wetware.cluster.net.multicast import MULTICAST, MULTICAST_V6, Group
+from wetware.cluster.net.multicast import MULTICAST_GROUP_V4, MULTICAST_GROUP_V6, Group
 from wetware.cluster.net.peers import Peers
 from wetware.cluster.net.runtime_directory import Entry, Registration
 from wetware.cluster.net.tls import Tls, channel_of
@@ -49,16 +49,16 @@ from wetware.cluster.net.view import ViewServer
 from wetware.errors import BrokenError, ClosedError, LimitError, LocalError
 from wetware.host.account_sessions import AccountSessions
 from wetware.host.cluster_keys import ClusterKeys
-from wetware.host.cluster_peers import PEERING, ClusterPeers
+from wetware.host.cluster_peers import PEERING_GRANT, ClusterPeers
 from wetware.host.cluster_services import ClusterServices
 from wetware.host.extension import ClusterContext, errors_logged
 from wetware.host.handoffs import NodeHandoffs
 from wetware.host.terminal import Terminal
 from wetware.schema.pubsub_capnp import Router
-from wetware.services.channels.server import CHANNELS
+from wetware.services.channels.server import CHANNELS_GRANT
 from wetware.services.outbound.grants import AccountNetwork
-from wetware.services.pubsub.capabilities import PUBSUB, PubSub
-from wetware.services.pubsub.relay import RELAY, Relays, RelayServer
+from wetware.services.pubsub.capabilities import PUBSUB_GRANT, PubSub
+from wetware.services.pubsub.relay import RELAY_GRANT, Relays, RelayServer
 from wetware.services.pubsub.topic import Topic, join
 from wetware.services.volumes import reserve_volume
 from wetware.spawn.spec import VOLUME_PREFIX
@@ -185,10 +185,10 @@ class Cluster:
         self._serve = (serve,) if isinstance(serve, str) and serve else tuple(serve)
         self._network: AccountNetwork[PeerId] = AccountNetwork(http, tcp)
         self.extras: dict[str, Callable[[PeerId], Client | Server]] = {
-            PEERING: lambda account: self._sessions.peering(account),  # noqa: PLW0108 - `_sessions` is created below
-            PUBSUB: self.pubsub.router,
-            CHANNELS: lambda account: node.guests.channels.factory_for(account),  # noqa: PLW0108 - `guests` exists once the node runs
-            RELAY: lambda account: RelayServer(self._running.relays, account),
+            PEERING_GRANT: lambda account: self._sessions.peering(account),  # noqa: PLW0108 - `_sessions` is created below
+            PUBSUB_GRANT: self.pubsub.router,
+            CHANNELS_GRANT: lambda account: node.guests.channels.factory_for(account),  # noqa: PLW0108 - `guests` exists once the node runs
+            RELAY_GRANT: lambda account: RelayServer(self._running.relays, account),
             **self._network.factories(),
         }
         self._sessions = AccountSessions(
@@ -257,7 +257,7 @@ class Cluster:
             relays = Relays(self.pubsub, self.key, cluster_peers)
             stack.push_async_callback(relays.close)
             self._parts = _Components(membership, vat, peers, listener, relays)
-            stack.callback(self._clear)
+            stack.callback(self._clear_components)
             remote_nodes = self.node.guests.remote_nodes
             remote_nodes.join(cluster_peers)
             peers.connected = remote_nodes.resumption.watch
@@ -357,20 +357,20 @@ class Cluster:
         """Switch to another policy. An account that loses a capability is revoked on this node."""
         self._sessions.use_policy(policy, self.peers.abort_connections)
 
-    def _clear(self) -> None:
+    def _clear_components(self) -> None:
         self._parts = None
 
     def _multicast_groups(self) -> list[Group]:
         found = []
         if self._multicast and ":" not in self.address.host:
             try:
-                found.append(Group(MULTICAST))
+                found.append(Group(MULTICAST_GROUP_V4))
             except OSError as error:
                 log.warning("multicast is off: %s", error.strerror or error)
                 self._multicast = False
         if self._multicast and self._endpoint.dual_stack:
             with contextlib.suppress(OSError):
-                found.append(Group(MULTICAST_V6))
+                found.append(Group(MULTICAST_GROUP_V6))
         return found
 
     async def _diagnose_peer(self, address: Address) -> str:

@@ -377,9 +377,9 @@ class Node(WorkMethods):
             BrokenError: the package index is unreachable, or the interpreter could not be built.
             LimitError: the preparation exceeded a limit.
         """
-        from wetware.sandbox.packages import compile_modules, program_with
+        from wetware.sandbox.packages import compile_modules, program_with_packages
 
-        await self.load(await program_with(packages, imports))
+        await self.load(await program_with_packages(packages, imports))
         if packages and not imports:
             await compile_modules(self, packages)
         await self._running[3].interpreters.finish_recompilation()

@@ -89,10 +89,10 @@ class RemoteWorkMethods(WorkMethods):
         return ClientAccess(self)
 
     async def _checked_access(self) -> Access:
-        from wetware.work.core.records import JOBS
+        from wetware.work.core.records import JOBS_GRANT
 
         async def check(node: RemoteNode) -> None:
-            node.capability(JOBS)
+            node.capability(JOBS_GRANT)
 
         await self.repeat(check)
         return self._work_access()
@@ -101,7 +101,9 @@ class RemoteWorkMethods(WorkMethods):
     def secrets(self) -> Secrets:
         """The account's secrets, which its jobs, services and functions refer to by name."""
         from wetware.schema.secrets_capnp import Secrets as SecretsClient
-        from wetware.work.node.secret_store import SECRETS
+        from wetware.work.node.secret_store import SECRETS_GRANT
         from wetware.work.secrets import Secrets
 
-        return Secrets(lambda ask: self.repeat(lambda node: ask(node.capability(SECRETS, SecretsClient))))
+        return Secrets(
+            lambda ask: self.repeat(lambda node: ask(node.capability(SECRETS_GRANT, SecretsClient)))
+        )

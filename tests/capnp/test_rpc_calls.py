@@ -286,7 +286,7 @@ async def test_call_that_an_old_peer_cancels_before_delivery_is_still_delivered_
     monkeypatch,
 ):
     """`Finish.requireEarlyCancellationWorkaround` defaults to true, and some peers never clear it."""
-    monkeypatch.setattr(encode, "_NO_WORKAROUND", 0)
+    monkeypatch.setattr(encode, "_NO_CANCEL_WORKAROUND_FLAG", 0)
     lab = Lab()
     mine, _ = pair(lab)
     echo = mine.bootstrap(Echo)
@@ -304,7 +304,7 @@ async def test_call_that_an_old_peer_cancels_before_delivery_is_still_delivered_
 
 
 async def test_cancellation_by_an_old_peer_reaches_a_call_whose_handler_postponed_the_answer(monkeypatch):
-    monkeypatch.setattr(encode, "_NO_WORKAROUND", 0)
+    monkeypatch.setattr(encode, "_NO_CANCEL_WORKAROUND_FLAG", 0)
     kept = []
 
     class Postponing(Lab):

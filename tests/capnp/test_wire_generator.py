@@ -104,7 +104,7 @@ def test_hanging_compiler_times_out(tmp_path, monkeypatch):
     slow = write(tmp_path, "capnp", "#!/bin/sh\nsleep 60\n")
     slow.chmod(0o755)
     monkeypatch.setattr(sys, "executable", str(tmp_path / "python"))
-    monkeypatch.setattr(compiler, "TIMEOUT", 0.05)
+    monkeypatch.setattr(compiler, "COMPILE_TIMEOUT_SECONDS", 0.05)
     with pytest.raises(CompilerError, match=r"more than 0\.05 seconds"):
         compile_schemas([HERE / "common.capnp"])
 

@@ -111,7 +111,7 @@ class Answer:
     stream = "stdout"
     exit_code = 7
 
-    def blocks(self):
+    def output_blocks(self):
         return []
 
     def to_json(self):

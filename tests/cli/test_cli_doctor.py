@@ -97,4 +97,7 @@ def test_doctor_reports_an_exception_in_a_check_on_one_line(monkeypatch):
     monkeypatch.setitem(CHECKS, "engine", broken)
     health = Health([run_check("engine"), Finding("b", "ok", "fine")])
     assert health.exit_code == 1
-    assert health.blocks()[0].text.splitlines() == ["wrong    engine  it is broken", "ok       b       fine"]
+    assert health.output_blocks()[0].text.splitlines() == [
+        "wrong    engine  it is broken",
+        "ok       b       fine",
+    ]

@@ -101,7 +101,7 @@ def test_long_table_is_truncated_in_text_but_complete_in_json():
         "(module (func $f)" + "".join(f'(export "e{i}" (func $f))' for i in range(5000)) + ")"
     )
     found = inspect_bytes("many.wasm", wasm)
-    shown = found.blocks()[-1]
+    shown = found.output_blocks()[-1]
     assert len(shown.rows) == 41
     assert "4960 more" in shown.rows[-1][0]
     assert len(found.to_json()["exports"]) == 5000

@@ -121,7 +121,7 @@ def test_missing_go_compiler_gives_a_warning(ww, tmp_path, monkeypatch):
     monkeypatch.setattr(new_module, "find_go", lambda: None)
     made = new_module.new.callback(language="go", directory=str(tmp_path / "x"))
     assert "no Go compiler was found: install Go" in made.warning
-    assert made.blocks()[1].text == made.warning
+    assert made.output_blocks()[1].text == made.warning
 
 
 def test_missing_sdk_is_reported(tmp_path, monkeypatch):

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from wetware.cli.cluster_run_results import DetachedProcesses, ExitedProcesses
 from wetware.cli.command_error import CommandError
-from wetware.cli.completing import node_items
+from wetware.cli.completing import node_completions
 from wetware.cli.control import ControlResult, WaitResult
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.fleet import UnreachableNode
@@ -24,7 +24,7 @@ from wetware.cli.nodes import (
     parse_target,
     short_names,
 )
-from wetware.cli.ps import Listing, in_tree_order
+from wetware.cli.ps import ProcessListing, in_tree_order
 from wetware.cli.render import show
 from wetware.cli.streams import MAX_LINE_BYTES, Destination
 from wetware.cli.top import CpuSample, compute_cpu_usage, process_subtree
@@ -126,9 +126,9 @@ def test_metadata_condition_matches_with_or_without_the_meta_prefix():
 
 
 def test_completion_offers_node_names():
-    names = [item.value for item in node_items(ROWS, "")]
+    names = [item.value for item in node_completions(ROWS, "")]
     assert names == ["AAAbcd", "AAAxyz", "BBBxyz", "anna"]
-    assert [item.value for item in node_items(ROWS, "an")] == ["anna"]
+    assert [item.value for item in node_completions(ROWS, "an")] == ["anna"]
 
 
 # --- ps ---
@@ -163,7 +163,7 @@ def listing(**changes):
         "found": {ROWS[0].peer: [info(2, args=("a", "\x1b[2J"))]},
         "silent": (),
     }
-    return Listing(**{**facts, **changes})
+    return ProcessListing(**{**facts, **changes})
 
 
 def test_ww_ps_prints_a_table_and_escapes_control_characters_in_arguments(capsys, monkeypatch):
@@ -237,16 +237,16 @@ def test_running_several_processes_exits_with_the_code_of_the_first_one_that_fai
     assert ran(Exited(0), Exited(3), Killed()).exit_code == 3
     assert ran(Killed(), interrupted=130).exit_code == 130
     assert ran(NodeLost("x")).exit_code == 1
-    assert ran(Exited(3)).blocks() == []
-    assert "killed" in ran(Killed()).blocks()[0].text
-    assert "2@x" in ran(Exited(0), Exited(3)).blocks()[0].text
+    assert ran(Exited(3)).output_blocks() == []
+    assert "killed" in ran(Killed()).output_blocks()[0].text
+    assert "2@x" in ran(Exited(0), Exited(3)).output_blocks()[0].text
     assert ran(Killed()).to_json()["processes"][0]["reason"]["kind"] == "killed"
-    assert DetachedProcesses("z", ["2@peer"], ["2@x"]).blocks()[0].text == "2@x"
+    assert DetachedProcesses("z", ["2@peer"], ["2@x"]).output_blocks()[0].text == "2@x"
 
 
 def test_wait_exits_with_the_code_of_the_failed_process():
     one = WaitResult([("2@x", Exited(4))])
-    assert (one.exit_code, one.blocks()[0].text) == (4, "exited with code 4")
+    assert (one.exit_code, one.output_blocks()[0].text) == (4, "exited with code 4")
     assert WaitResult([("2@x", Exited(0)), ("3@x", Killed())]).exit_code == 137
     assert ControlResult("killed", ["2@x"]).to_json() == {"killed": ["2@x"], "failed": []}
 

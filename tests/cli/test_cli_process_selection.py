@@ -7,7 +7,7 @@ import pytest
 from node_fleet import HELLO, SPIN
 
 from wetware.cli.nodes import NodeRow
-from wetware.cli.process_selection import KEYS, Filter, Template
+from wetware.cli.process_selection import PROCESS_KEYS, Filter, Template
 from wetware.cli.ps import process_json
 from wetware.cli.render import escape_controls
 from wetware.process.reasons import Exited
@@ -25,7 +25,7 @@ def facts(pid=7, state="running", args=("a", "b c"), reason=None):
 
 
 def test_filter_keys_match_the_json_keys():
-    assert set(KEYS) == set(facts())
+    assert set(PROCESS_KEYS) == set(facts())
 
 
 @pytest.mark.parametrize(

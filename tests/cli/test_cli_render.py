@@ -17,7 +17,7 @@ class Sample:
     stream: str = "stdout"
     evil: str = "name\x1b[2J"
 
-    def blocks(self):
+    def output_blocks(self):
         return [
             Text("a sample"),
             Fields([("kind", "module"), ("a longer name", "first\nsecond")]),
@@ -122,7 +122,7 @@ def test_rich_is_not_imported_for_a_pipe(python):
         "import sys; from wetware.cli import render; from wetware.cli.results import *\n"
         "class R:\n"
         "    exit_code = 0; stream = 'stdout'\n"
-        "    def blocks(self): return [Table('t', ['a'], [['1']]), Fields([('a', 'b')])]\n"
+        "    def output_blocks(self): return [Table('t', ['a'], [['1']]), Fields([('a', 'b')])]\n"
         "render.show(R(), as_json=False); render.error('x', hint='y')\n"
         "print('rich' in sys.modules)\n"
     )

@@ -76,7 +76,7 @@ async def test_check_that_lacks_a_grant_names_the_missing_grant(tmp_path, monkey
     async with tenant_cluster(tmp_path, ada='grant = ["questions"]') as cluster:
         client = (await cluster.login("ada")).client
         monkeypatch.setattr(
-            "wetware.cli.connection_options.connected", lambda **_: contextlib.nullcontext(client)
+            "wetware.cli.connection_options.cluster_connection", lambda **_: contextlib.nullcontext(client)
         )
         outcomes = await ClusterCheckRunner({"peers": ("node",), "timeout": 60.0})._check("ww")
     assert [(state, "grant" in found) for state, found, _ in outcomes.values()] == [("missing", True)] * 4
@@ -127,7 +127,7 @@ async def test_node_without_a_version_is_shown_as_older(health):
     state, found, _ = await CLUSTER_CHECKS["node versions"](health)
     assert (state, found.endswith("an older version on elderl")) == ("missing", True)
     nodes = Nodes(health.fleet.rows, {row.peer: "" for row in health.fleet.rows})
-    assert [row[-1] for row in nodes.blocks()[0].rows] == [health.fleet.rows[0].version, "older"]
+    assert [row[-1] for row in nodes.output_blocks()[0].rows] == [health.fleet.rows[0].version, "older"]
 
 
 @pytest.mark.parametrize("name", ["store", "work"])

@@ -344,7 +344,7 @@ async def test_waiting_for_a_process_reports_a_lost_node_when_the_connection_is_
 async def test_spawn_waits_for_a_slow_compilation(there, here, monkeypatch, first):
     """The client waits as long as the node answers other calls within `timeout` seconds."""
     loader, asked, find = here.guests.loader, asyncio.Event(), ExecutorFacade.find
-    compile_core = loader._core
+    compile_core = loader._load_core_module
 
     async def compile_slowly(cid, source):
         await asked.wait()
@@ -354,7 +354,7 @@ async def test_spawn_waits_for_a_slow_compilation(there, here, monkeypatch, firs
         asked.set()
         return await find(self, **arguments)
 
-    monkeypatch.setattr(loader, "_core", compile_slowly)
+    monkeypatch.setattr(loader, "_load_core_module", compile_slowly)
     monkeypatch.setattr(ExecutorFacade, "find", find_then_compile)
     there.timeout = 0.5
     if first == "prepare":

@@ -4,7 +4,7 @@ from heartbeats import peer
 from hypothesis import given
 from hypothesis import strategies as st
 
-from wetware.cluster.core.anti_entropy import BUCKETS, MemberBuckets, bucket_of
+from wetware.cluster.core.anti_entropy import BUCKET_COUNT, MemberBuckets, bucket_of
 
 
 def parts(members):
@@ -29,7 +29,7 @@ def test_membership_digest_depends_only_on_current_members(members, chance):
         made.put(peer(number), epoch)
         made.put(peer(number), epoch)
     assert made.hashes == parts(members).hashes
-    assert made.members(range(BUCKETS)) == {peer(n): e for n, e in members.items()}
+    assert made.members(range(BUCKET_COUNT)) == {peer(n): e for n, e in members.items()}
 
 
 def test_digest_comparison_finds_the_buckets_that_differ():
@@ -37,4 +37,4 @@ def test_digest_comparison_finds_the_buckets_that_differ():
     assert set(one.differing_buckets(two.hashes)) == {bucket_of(peer(2)), bucket_of(peer(70))}
     assert one.differing_buckets(one.hashes) == []
     assert one.size(bucket_of(peer(70))) == 1
-    assert parts({}).hashes == (0,) * BUCKETS
+    assert parts({}).hashes == (0,) * BUCKET_COUNT

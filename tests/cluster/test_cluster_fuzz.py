@@ -8,15 +8,15 @@ from hypothesis import strategies as st
 
 from wetware.capnp.wire.packing import pack, unpack
 from wetware.cluster.core.gossip import Gossip
-from wetware.cluster.core.heartbeat import HEARTBEAT, read_heartbeat
-from wetware.cluster.core.login import LOGIN, AccountSigner, Channel, Login
+from wetware.cluster.core.heartbeat import HEARTBEAT_PURPOSE, read_heartbeat
+from wetware.cluster.core.login import LOGIN_PURPOSE, AccountSigner, Channel, Login
 from wetware.cluster.core.messages import BucketMembers, Digest, News, Probe
 from wetware.cluster.core.policy import Policy
 from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
 from wetware.cluster.keys.envelope import EnvelopePurpose, open_envelope, seal
 from wetware.cluster.keys.identity import NodeKey, PeerId
 from wetware.cluster.net.gossip_codec import (
-    OBITUARY,
+    OBITUARY_PURPOSE,
     KeyGossipSigner,
     read_gossip,
     read_obituary,
@@ -65,13 +65,13 @@ PARSERS = {
     "envelope": (lambda data: open_envelope(data, USE), [seal(KEY, USE, b"payload")]),
     "heartbeat": (lambda data: read_heartbeat(data).verify(), [VOICES[KEY.peer].beat(1, 1, 1000).signed]),
     "heartbeat inside": (
-        lambda data: read_heartbeat(seal(KEY, HEARTBEAT, data[:2000])).verify(),
-        [open_envelope(VOICES[KEY.peer].beat(1, 1, 1000).signed, HEARTBEAT).payload],
+        lambda data: read_heartbeat(seal(KEY, HEARTBEAT_PURPOSE, data[:2000])).verify(),
+        [open_envelope(VOICES[KEY.peer].beat(1, 1, 1000).signed, HEARTBEAT_PURPOSE).payload],
     ),
     "obituary": (read_obituary, [VOICES[KEY.peer].obituary(OTHER.peer, 1, 1).signed]),
     "obituary inside": (
-        lambda data: read_obituary(seal(KEY, OBITUARY, data[:2000])),
-        [open_envelope(VOICES[KEY.peer].obituary(OTHER.peer, 1, 1).signed, OBITUARY).payload],
+        lambda data: read_obituary(seal(KEY, OBITUARY_PURPOSE, data[:2000])),
+        [open_envelope(VOICES[KEY.peer].obituary(OTHER.peer, 1, 1).signed, OBITUARY_PURPOSE).payload],
     ),
     "gossip": (gossip, [write_gossip(OTHER.peer, message) for message in MESSAGES]),
     "gossip unpacked": (
@@ -82,7 +82,7 @@ PARSERS = {
         lambda data: AccountSigner(OTHER, Channel(OTHER.peer, KEY.peer, bytes(32), bytes(32))).sign(data),
         [Login(CHANNEL, bytes(16), 0.0).challenge],
     ),
-    "login": (login, [seal(OTHER, LOGIN, Login(CHANNEL, bytes(16), 0.0).challenge)]),
+    "login": (login, [seal(OTHER, LOGIN_PURPOSE, Login(CHANNEL, bytes(16), 0.0).challenge)]),
     "sealed": (lambda data: RING.open("x", data), [RING.seal("x", b"content", bytes(24))]),
     "policy": (
         lambda data: Policy.parse(data.decode("utf-8", "replace")),

@@ -7,7 +7,7 @@ import pytest
 
 from wetware.cluster.core.datagrams import (
     HEADER_BYTES,
-    MAX_DATAGRAM,
+    MAX_DATAGRAM_BYTES,
     Datagrams,
     ReceivedDatagram,
     ReplayWindow,
@@ -123,7 +123,7 @@ def test_messages_are_delivered_throughout_a_key_rotation(pair):
                 assert receiver.receive(sender.message(receiver.me, b"x", nonce())).message == b"x"
 
 
-@pytest.mark.parametrize("size", [0, 1, HEADER_BYTES - 1, MAX_DATAGRAM + 1])
+@pytest.mark.parametrize("size", [0, 1, HEADER_BYTES - 1, MAX_DATAGRAM_BYTES + 1])
 def test_zero_filled_datagram_of_any_size_is_dropped(pair, size):
     assert pair[1].receive(bytes(size)) is None
 
@@ -164,7 +164,7 @@ def test_replay_window_handles_the_maximum_counter():
 
 
 def test_session_and_window_tables_are_bounded(monkeypatch):
-    monkeypatch.setattr("wetware.cluster.core.datagrams._MAX_WINDOWS", 10)
+    monkeypatch.setattr("wetware.cluster.core.datagrams._MAX_REPLAY_WINDOWS", 10)
     bert = end(BERT, 22)
     for session in range(1, 50):
         meet(end(NodeKey(bytes([session + 100]) * 32).peer, session), bert)

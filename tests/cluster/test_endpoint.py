@@ -7,7 +7,7 @@ import pytest
 from wetware.cluster.net import endpoint as module
 from wetware.cluster.net.addresses import Address, address_of, parse_address
 from wetware.cluster.net.endpoint import Endpoint
-from wetware.cluster.net.multicast import MULTICAST, Group
+from wetware.cluster.net.multicast import MULTICAST_GROUP_V4, Group
 from wetware.errors import LocalError
 
 
@@ -78,7 +78,7 @@ def test_multicast_joins_interfaces_as_they_appear(monkeypatch):
     there, joined = [], []
     monkeypatch.setattr("wetware.cluster.net.multicast.interfaces", lambda: list(there))
     monkeypatch.setattr(Group, "_join", lambda _self, interface: joined.append(interface))
-    group = Group(MULTICAST)
+    group = Group(MULTICAST_GROUP_V4)
     with group.sock:
         with pytest.raises(OSError, match="no network"):
             group.join()

@@ -3,7 +3,7 @@
 import pytest
 
 from wetware.cluster.keys.envelope import (
-    MAX_PAYLOAD,
+    MAX_PAYLOAD_BYTES,
     EnvelopeError,
     EnvelopePurpose,
     OpenedEnvelope,
@@ -18,7 +18,7 @@ KEY = NodeKey(bytes(range(32)))
 
 
 def test_opening_a_sealed_envelope_returns_its_signer_and_its_payload():
-    for payload in (b"", b"x", b"x" * 127, b"x" * 128, b"x" * MAX_PAYLOAD):
+    for payload in (b"", b"x", b"x" * 127, b"x" * 128, b"x" * MAX_PAYLOAD_BYTES):
         assert open_envelope(seal(KEY, USE, payload), USE) == OpenedEnvelope(KEY.peer, payload)
 
 
@@ -60,8 +60,8 @@ def test_noncanonical_encodings_are_rejected():
 
 def test_oversized_payload_is_rejected():
     with pytest.raises(LimitError) as caught:
-        seal(KEY, USE, b"x" * (MAX_PAYLOAD + 1))
-    assert (caught.value.limit, caught.value.allowed) == ("payload", MAX_PAYLOAD)
+        seal(KEY, USE, b"x" * (MAX_PAYLOAD_BYTES + 1))
+    assert (caught.value.limit, caught.value.allowed) == ("payload", MAX_PAYLOAD_BYTES)
     with pytest.raises(EnvelopeError, match="field is too large"):
         open_envelope(
             b"\x0a\x24" + KEY.peer.encoded_key + b"\x12\x02\xde\xea\x1a\xff\x7f" + bytes(20000), USE

@@ -6,7 +6,7 @@ import pytest
 from cluster_simulation import FakeGossipSigner
 from heartbeats import beat, peer
 
-from wetware.cluster.core.anti_entropy import BUCKETS, MAX_MEMBERS_PER_MESSAGE
+from wetware.cluster.core.anti_entropy import BUCKET_COUNT, MAX_MEMBERS_PER_MESSAGE
 from wetware.cluster.core.gossip import Gossip
 from wetware.cluster.core.indirect_probes import MAX_PROBE_SUBJECTS
 from wetware.cluster.core.messages import (
@@ -216,10 +216,10 @@ def test_table_and_tombstones_are_bounded():
 
 def test_message_sizes_are_bounded():
     made = core(*range(100, 900))
-    out = made.receive(peer(100), Digest((0,) * BUCKETS), 0.1)
+    out = made.receive(peer(100), Digest((0,) * BUCKET_COUNT), 0.1)
     ((_, known),) = sent(out, BucketMembers)
     assert len(known.members) <= MAX_MEMBERS_PER_MESSAGE
-    out = made.receive(peer(100), BucketMembers(tuple(range(BUCKETS)), ()), 0.2)
+    out = made.receive(peer(100), BucketMembers(tuple(range(BUCKET_COUNT)), ()), 0.2)
     news = sent(out, News)
     assert sum(len(m.beats) for _, m in news) == 801
     assert all(len(m.beats) <= MAX_HEARTBEATS_PER_MESSAGE for _, m in news)

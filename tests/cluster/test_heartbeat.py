@@ -6,9 +6,9 @@ from wetware.capnp.wire.framing import frame
 from wetware.capnp.wire.packing import pack, unpack
 from wetware.cluster.core import heartbeat as module
 from wetware.cluster.core.heartbeat import (
-    DEFAULT_TTL,
-    MAX_TTL,
-    MIN_TTL,
+    DEFAULT_TTL_MS,
+    MAX_TTL_MS,
+    MIN_TTL_MS,
     HeartbeatError,
     read_heartbeat,
     sign_heartbeat,
@@ -22,7 +22,7 @@ KEY = NodeKey(bytes(range(32)))
 FIELDS = {"epoch": 3, "seq": 7, "ttl": 9000, "server": 0xABCDEF, "host": "box", "meta": ["a=1", "b=2", "c="]}
 
 
-def signed_as(key=KEY, use=module.HEARTBEAT, **fields):
+def signed_as(key=KEY, use=module.HEARTBEAT_PURPOSE, **fields):
     return seal(key, use, pack(frame(Wire.new(**fields))))
 
 
@@ -56,8 +56,8 @@ def test_invalid_or_oversized_fields_are_rejected():
         {"meta": ["a=b"] * 65},
         {"host": "a\nb"},
         {"host": "x" * 257},
-        {"ttl": MIN_TTL - 1},
-        {"ttl": MAX_TTL + 1},
+        {"ttl": MIN_TTL_MS - 1},
+        {"ttl": MAX_TTL_MS + 1},
         {"seq": -1},
         {"epoch": 1 << 64},
     ):
@@ -71,7 +71,7 @@ def test_invalid_or_oversized_fields_are_rejected():
 
 
 def test_received_ttl_is_clamped():
-    for ttl, held in [(0, DEFAULT_TTL), (1, MIN_TTL), (2**32 - 1, MAX_TTL), (5000, 5000)]:
+    for ttl, held in [(0, DEFAULT_TTL_MS), (1, MIN_TTL_MS), (2**32 - 1, MAX_TTL_MS), (5000, 5000)]:
         assert read_heartbeat(signed_as(ttl=ttl)).unverified_content.ttl == held
 
 
@@ -92,7 +92,7 @@ def test_signature_for_another_use_is_rejected():
         with pytest.raises(HeartbeatError):
             read_heartbeat(wrong)
     with pytest.raises(HeartbeatError):
-        read_heartbeat(seal(KEY, module.HEARTBEAT, b"\xff" * 100))
+        read_heartbeat(seal(KEY, module.HEARTBEAT_PURPOSE, b"\xff" * 100))
 
 
 def test_heartbeat_size_does_not_grow_with_the_sequence_number():

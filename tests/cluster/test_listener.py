@@ -129,7 +129,7 @@ async def test_unauthenticated_connections_cannot_lock_out_a_member():
 
 
 async def test_silent_connection_times_out(monkeypatch):
-    monkeypatch.setattr("wetware.cluster.net.listener.HELLO_TIMEOUT", 0.05)
+    monkeypatch.setattr("wetware.cluster.net.listener.HELLO_TIMEOUT_SECONDS", 0.05)
     async with start_listener() as (listener, address, _), open_raw_connection(address) as (reader, _):
         await reader.readexactly(CHALLENGE_BYTES)
         assert await read_until_closed(reader) == b""
@@ -169,7 +169,7 @@ async def test_dialing_a_non_node_raises_unreachable(monkeypatch):
         (rude, "closed the connection immediately", WAIT_SECONDS),
         (lying, "not a node of this cluster", WAIT_SECONDS),
     ):
-        monkeypatch.setattr("wetware.cluster.net.dialer.STEP_TIMEOUT", patience)
+        monkeypatch.setattr("wetware.cluster.net.dialer.STEP_TIMEOUT_SECONDS", patience)
         async with stream_server(answer) as port:
             with pytest.raises(UnreachableError, match=story):
                 await dial(Address("127.0.0.1", port), Tls(BERT), RING, "ww")

@@ -2,7 +2,7 @@
 
 import pytest
 
-from wetware.cluster.core.local_health import MAX_LAG, WINDOW_INTERVALS, Clock, LocalHealth
+from wetware.cluster.core.local_health import MAX_LAG_LEVEL, WINDOW_INTERVALS, Clock, LocalHealth
 
 
 def test_failure_detector_clock_excludes_local_stalls_and_backward_jumps():
@@ -41,7 +41,7 @@ def test_only_repeated_lateness_counts_as_lag():
     assert lags == [0] * 6  # one stall, and delays below the threshold
     lags = play(LocalHealth(0.1, 1.0), [0.5, 0.5, 0.1, 2.0, 0.1, 3.0, 0.1])
     assert lags == [0, 1, 1, 1, 1, 3, 3]
-    assert play(LocalHealth(0.1, 1.0), [60.0, 60.0, 9.0]) == [0, MAX_LAG, MAX_LAG]
+    assert play(LocalHealth(0.1, 1.0), [60.0, 60.0, 9.0]) == [0, MAX_LAG_LEVEL, MAX_LAG_LEVEL]
 
 
 def test_measured_lag_returns_to_zero_after_the_timer_has_been_punctual_for_a_full_window():

@@ -3,7 +3,7 @@
 import pytest
 
 from wetware.capnp.wire.framing import frame
-from wetware.cluster.core.login import LOGIN, AccountSigner, Channel, Login, LoginError
+from wetware.cluster.core.login import LOGIN_PURPOSE, AccountSigner, Channel, Login, LoginError
 from wetware.cluster.keys.envelope import EnvelopePurpose, seal
 from wetware.cluster.keys.identity import NodeKey
 from wetware.errors import ClosedError, LocalError
@@ -68,7 +68,7 @@ def test_wrong_signer_nonce_or_channel_is_rejected():
         begin(nonce=NONCE[::-1]).finish(signed, 1.0)
     # the right challenge signed by another key
     with pytest.raises(LoginError, match="but the peer on this channel is"):
-        begin().finish(seal(ROGUE, LOGIN, good.challenge), 1.0)
+        begin().finish(seal(ROGUE, LOGIN_PURPOSE, good.challenge), 1.0)
     # on another channel of the same account, even with an equal nonce
     other = Login(Channel(NODE.peer, ACCOUNT.peer, tls(NODE), b"\7" * 32), NONCE, 0.0)
     with pytest.raises(LoginError, match="does not match the login challenge"):
@@ -78,8 +78,8 @@ def test_wrong_signer_nonce_or_channel_is_rejected():
         begin(key(4), ACCOUNT).finish(signed, 1.0)
     # a signature for another purpose
     for use in (
-        EnvelopePurpose("ww.heartbeat", LOGIN.payload_type),
-        EnvelopePurpose(LOGIN.domain, b"\xde\xea"),
+        EnvelopePurpose("ww.heartbeat", LOGIN_PURPOSE.payload_type),
+        EnvelopePurpose(LOGIN_PURPOSE.domain, b"\xde\xea"),
     ):
         with pytest.raises(LoginError, match="not a signed challenge"):
             begin().finish(seal(ACCOUNT, use, good.challenge), 1.0)

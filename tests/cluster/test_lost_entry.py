@@ -58,7 +58,7 @@ def test_loss_of_a_relaying_node_is_reported_with_a_hint():
     home = NodeRow("home", 7, "anna")
     said = [
         ExitedProcesses("spin.wat", "z", [("2@home", home, 1.0, NodeLost(lost))])
-        .blocks()[0]
+        .output_blocks()[0]
         .text.splitlines()
         for lost in ("entry", "home")
     ]

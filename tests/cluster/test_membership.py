@@ -16,7 +16,7 @@ from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
 from wetware.cluster.keys.identity import NodeKey
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.addresses import Address
-from wetware.cluster.net.discovery import MULTICAST, Discovery, multicast_socket
+from wetware.cluster.net.discovery import MULTICAST_GROUP_V4, Discovery, multicast_socket
 from wetware.cluster.net.gossip_codec import KeyGossipSigner, read_gossip, write_gossip
 from wetware.cluster.net.membership import _encode_packets
 from wetware.errors import LocalError
@@ -294,7 +294,7 @@ async def test_nodes_discover_each_other_by_multicast(place):
     with contextlib.suppress(OSError):
         with multicast_socket() as group, socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sender:
             group.settimeout(1)
-            sender.sendto(b"ww test", (MULTICAST.host, MULTICAST.port))
+            sender.sendto(b"ww test", (MULTICAST_GROUP_V4.host, MULTICAST_GROUP_V4.port))
             group.recvfrom(100)
         clusters = [await place.start(**alone(listen="0.0.0.0:0", multicast=True)) for _ in range(3)]
         await all_see_all(clusters)

@@ -186,7 +186,7 @@ async def test_old_connections_to_a_node_are_closed_when_it_restarts(tmp_path, p
 
 
 async def test_connections_per_key_are_limited(place, monkeypatch):
-    monkeypatch.setattr("wetware.cluster.net.peers.MAX_PER_PEER", 3)
+    monkeypatch.setattr("wetware.cluster.net.peers.MAX_CONNECTIONS_PER_PEER", 3)
     one = await place.start()
     key, ring = ephemeral_key(), KeyRing([place.runtime.key()])
     tls = Tls(key)

@@ -21,7 +21,7 @@ from wetware.wasm.image_memory import ESTIMATED_DIRTY_BYTES
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.python import runner
 from wetware.wasm.python.bundle import BundleError, bundle, unbundle
-from wetware.wasm.python.guest_pip import ENVIRONMENT
+from wetware.wasm.python.guest_pip import GUEST_ENVIRONMENT_MARKERS
 
 try:
     metadata.version("componentize-py")
@@ -233,7 +233,7 @@ async def test_ww_build_evaluates_dependency_markers_with_the_values_that_a_gues
         }))
     """
     _, said, errors = await run(source)
-    assert json.loads(said) == ENVIRONMENT, errors
+    assert json.loads(said) == GUEST_ENVIRONMENT_MARKERS, errors
 
 
 async def test_state_does_not_leak_to_the_next_process(run):

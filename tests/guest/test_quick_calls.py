@@ -8,7 +8,7 @@ from wetware import Dir
 from wetware.process.reasons import Exited, Trapped
 from wetware.wasm.component import quick_calls
 from wetware.wasm.component.bytes_as_text import byte_count, bytes_of, text_of
-from wetware.wasm.component.quick_calls import MAX_BYTES, rewrite_with_fast_calls
+from wetware.wasm.component.quick_calls import MAX_TRANSFER_BYTES, rewrite_with_fast_calls
 from wetware.wasm.component.reader import read_component
 from wetware.wasm.engine import wat_to_wasm
 
@@ -151,7 +151,7 @@ def test_rewriting_a_corrupted_component_raises_no_error():
 async def test_rewritten_component_traps_if_it_writes_more_bytes_than_the_stream_permits(node):
     text = f"(component {ERROR} {STREAMS} {STANDARD} {ECHO.replace('LENGTH', '1')} {SHIM} {RUN})"
     text = text.replace(
-        "(i32.load (i32.const 24)) (i32.const 32))", f"(i32.const {MAX_BYTES + 1}) (i32.const 32))"
+        "(i32.load (i32.const 24)) (i32.const 32))", f"(i32.const {MAX_TRANSFER_BYTES + 1}) (i32.const 32))"
     )
     process = await node.spawn(wat_to_wasm(text.encode()), stdin=b"x", stdout="null")
     assert await process.monitor() == Trapped("the program wrote more bytes than check-write permitted")

@@ -45,7 +45,7 @@ async def warm_up(node, **spec):
 
 async def test_snippet_uses_a_prestarted_interpreter(node):
     waiting = await warm_up(node)
-    assert len(waiting) <= prestarted.DEFAULT_STANDBY
+    assert len(waiting) <= prestarted.DEFAULT_STANDBY_PROCESSES
     assert node.ps() == []
     result = await node.run("1")
     assert result.value == 1

@@ -142,7 +142,7 @@ async def test_rogue_node_cannot_relay_a_login(tmp_path, place):
 
 
 async def test_login_times_out_without_a_signature(place, monkeypatch):
-    monkeypatch.setattr("wetware.host.terminal.LOGIN_TIMEOUT", 0.05)
+    monkeypatch.setattr("wetware.host.terminal.LOGIN_TIMEOUT_SECONDS", 0.05)
     node = await place.start()
 
     class Silent(Signer_Server):

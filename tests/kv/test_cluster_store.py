@@ -14,7 +14,7 @@ from wetware.cluster.net.addresses import Address
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import BrokenError, WetwareError
 from wetware.kv import Store, cluster_store, store_neighbours, store_of
-from wetware.kv.core.transaction import VERSION_GAP, CompactedError
+from wetware.kv.core.transaction import VERSIONS_SKIPPED_ON_RESTORE, CompactedError
 from wetware.raft.core import Role
 
 
@@ -118,7 +118,9 @@ async def test_former_voters_join_the_recovered_store_when_they_return_after_a_r
     await nodes.stop("anna")
     await nodes.stop("bert")
     await stores[2].capability.recover()
-    assert await stores[2].put("b", "2") > VERSION_GAP  # above the tokens that the lost nodes have issued
+    assert (
+        await stores[2].put("b", "2") > VERSIONS_SKIPPED_ON_RESTORE
+    )  # above the tokens that the lost nodes have issued
     with pytest.raises(CompactedError):
         await stores[2].changes("", 2)
     await nodes.start("anna", "bert")  # a majority of the old store

@@ -5,7 +5,7 @@ import shutil
 import pytest
 
 from wetware.errors import LocalError
-from wetware.kv.core.history import Lineage
+from wetware.kv.core.history import StartupHistory
 from wetware.kv.replica_directory import Identity, ReplicaDirectory
 
 
@@ -14,7 +14,7 @@ def directory(tmp_path):
     directory = ReplicaDirectory(tmp_path)
     directory.create(Identity("ab", 1, founder=True))
     directory.log().close()
-    directory.save_history({1: Lineage().started("token", "peer", "")})
+    directory.save_history({1: StartupHistory().started("token", "peer", "")})
     return directory
 
 
@@ -39,5 +39,5 @@ def test_quarantined_replica_directory_is_never_overwritten(directory, tmp_path)
     first = directory.move_to_backup("diverged")
     for member in (2, 3, 4):
         directory.create(Identity("ab", member, founder=False))
-    assert directory.set_aside_replicas() == {first: "diverged"}
+    assert directory.replica_backups() == {first: "diverged"}
     assert sorted(path.name for path in tmp_path.glob("store.*")) == ["store.before", "store.before.2"]

@@ -155,9 +155,9 @@ def test_invalid_transaction_is_rejected(transaction, problem):
 def test_entry_of_a_newer_format_is_rejected():
     entry = commit_entry(Transaction(puts={"a": b""}))
     with pytest.raises(NewerEntryError):
-        apply(Keyspace(), bytes([entries.FORMAT + 1]) + entry[1:])
+        apply(Keyspace(), bytes([entries.FORMAT_VERSION + 1]) + entry[1:])
     with pytest.raises(NewerEntryError):
-        apply(Keyspace(), bytes([entries.FORMAT, 200]) + entry[2:])
+        apply(Keyspace(), bytes([entries.FORMAT_VERSION, 200]) + entry[2:])
 
 
 class Model:

@@ -13,7 +13,7 @@ from store_world import simulated
 from wetware.errors import BrokenError, LocalError
 from wetware.kv import named_blobs
 from wetware.kv.core import group
-from wetware.kv.core.transaction import VERSION_GAP, Transaction
+from wetware.kv.core.transaction import VERSIONS_SKIPPED_ON_RESTORE, Transaction
 from wetware.raft.testing.linearizability import check_register
 from wetware.services.blobs.core.blob_cid import BlobCid
 
@@ -136,7 +136,7 @@ def test_partitioned_node_creates_no_second_store(monkeypatch):
                 await host.crash()
         await asyncio.sleep(5)
         await spare.store.recover()
-        assert (await spare.store.commit(write("k", "new"))).revision > VERSION_GAP
+        assert (await spare.store.commit(write("k", "new"))).revision > VERSIONS_SKIPPED_ON_RESTORE
 
     simulated(monkeypatch, 1, 4, run)
 

@@ -15,8 +15,8 @@ from wetware.leashes.approvals.cluster_questions import ClusterApprovals
 from wetware.leashes.approvals.control_sockets import ControlConnections
 from wetware.leashes.approvals.local import local_approval_requests
 from wetware.leashes.approvals.open_questions import (
-    MAX_PER_ACCOUNT,
-    MAX_PER_REQUESTER,
+    MAX_PENDING_PER_ACCOUNT,
+    MAX_PENDING_PER_REQUESTER,
     RETENTION_SECONDS,
     PendingApprovals,
 )
@@ -95,13 +95,13 @@ async def test_repeating_a_cancelled_call_reuses_its_approval_request(questions)
 
 async def test_open_requests_are_bounded(questions):
     first = await asked(questions, "0")
-    waiting = [await asked(questions, str(number)) for number in range(1, MAX_PER_REQUESTER)]
+    waiting = [await asked(questions, str(number)) for number in range(1, MAX_PENDING_PER_REQUESTER)]
     with pytest.raises(LimitError, match="16 approval requests are already waiting"):
         await questions.ask("bob", "one more", by="shop.py")
     await given_up(first)
     await asked(questions, "one more")
     assert "0" not in [each.what for each in await questions.list()]
-    for number in range(MAX_PER_REQUESTER, MAX_PER_ACCOUNT):
+    for number in range(MAX_PENDING_PER_REQUESTER, MAX_PENDING_PER_ACCOUNT):
         await asked(questions, "x", requester=number)
     with pytest.raises(LimitError, match="256 approval requests"):
         await questions.ask("ada", "one more", by="another")

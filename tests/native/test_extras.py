@@ -13,11 +13,11 @@ from builder.system import BuildError
 from tiny_wheels import make_wheel
 
 from wetware.base.package_extras import COMPRESSION, EXTRAS
-from wetware.sandbox.packages import program_with, script_with_packages
+from wetware.sandbox.packages import program_with_packages, script_with_packages
 from wetware.wasm.python import data_package, fetch, module_code
 from wetware.wasm.python.build import build
 from wetware.wasm.python.bundle import BundleError, unbundle
-from wetware.wasm.python.compression import is_mentioned, with_compression
+from wetware.wasm.python.compression import mentions_compression, with_compression
 
 NATIVE = "cp314-cp314-wasi_0_0_0_wasm32"
 MODULE = {"fast/_c.cpython-314-wasm32-wasi.so": b"\0asm"}
@@ -26,7 +26,7 @@ MODULE = {"fast/_c.cpython-314-wasm32-wasi.so": b"\0asm"}
 @pytest.fixture
 def uninstalled(monkeypatch, tmp_path):
     """Hide the real extras, and fail if pip runs."""
-    monkeypatch.setattr(data_package, "NAME", "wetware_data_of_a_test")
+    monkeypatch.setattr(data_package, "PACKAGE_NAME", "wetware_data_of_a_test")
     monkeypatch.setattr(fetch, "_pip", lambda *_: pytest.fail("pip was run"))
     monkeypatch.setenv("WW_CACHE", str(tmp_path / "cache"))
     module_code._packaged_entries.cache_clear()
@@ -37,7 +37,7 @@ def uninstalled(monkeypatch, tmp_path):
 @pytest.fixture
 def installed(uninstalled, monkeypatch, tmp_path):
     """Install two groups in different locations, and return the first one's folder."""
-    first, second = (tmp_path / site / data_package.NAME for site in ("first", "second"))
+    first, second = (tmp_path / site / data_package.PACKAGE_NAME for site in ("first", "second"))
     wheels = [
         make_wheel(first / "wheels", "fast", "2.0", files=MODULE, tag=NATIVE),
         make_wheel(first / "wheels", "early", "3.0rc1", files={"early.py": ""}),
@@ -123,7 +123,7 @@ def test_compression_package_is_added_if_a_program_has_native_code_or_uses_compr
     assert "_bz2.py" in unbundle(script_with_packages(b"import bz2", print))
     assert with_compression(["early"]) == ["early", COMPRESSION]
     assert with_compression(["fast"]) == ["fast"]
-    assert [is_mentioned(text) for text in ("open('a.tar.xz')", "xz_plane = bzz")] == [True, False]
+    assert [mentions_compression(text) for text in ("open('a.tar.xz')", "xz_plane = bzz")] == [True, False]
 
 
 def test_missing_compression_package_is_an_error_only_if_explicitly_required(uninstalled, tmp_path):
@@ -138,10 +138,10 @@ def test_error_for_a_native_package_names_the_extra_that_provides_it(uninstalled
 
 
 async def test_installing_an_extra_rebuilds_cached_programs(installed, monkeypatch):
-    before = await program_with(["early"])
+    before = await program_with_packages(["early"])
     make_wheel(installed / "wheels", "later", files={})
     monkeypatch.setattr("wetware.sandbox.packages._program_paths", {})
-    assert await program_with(["early"]) != before
+    assert await program_with_packages(["early"]) != before
 
 
 def test_packaged_bytecode_is_used_only_if_the_source_is_identical(installed):

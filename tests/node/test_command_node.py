@@ -8,7 +8,7 @@ import pytest
 
 from wetware import Limits, Node
 from wetware.process.reasons import Exited, Killed, Limit, Trapped
-from wetware.sandbox.replies import PROGRAM
+from wetware.sandbox.replies import SNIPPET_RUNNER_PROGRAM
 
 START = '(module (memory (export "memory") 1) (func $deep (call $deep)) (func (export "_start") %s))'
 COMPONENT = b"""(component
@@ -92,7 +92,7 @@ async def test_command_node_runs_python_and_resumes_existing_sessions(tmp_path, 
             assert node.find(node.ps()[-1].pid).fiber.program.engine.command
     async with Node(**where) as node, node.interpreter(start=saved.cid) as resumed:
         assert (await resumed.run("x")).value == 6
-        assert (await node.load(PROGRAM)).engine.command
+        assert (await node.load(SNIPPET_RUNNER_PROGRAM)).engine.command
         assert (await node.run("6 * 7", isolation="process")).value == 42
         assert "MemoryError" in (await node.run("bytes(1 << 30)")).stderr
         deep = "x = []\nfor _ in range(10**6): x = [x]\nrepr(x)"

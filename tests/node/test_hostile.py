@@ -332,21 +332,22 @@ async def test_deeply_nested_wat_text_is_refused(node, text):
 async def test_invalid_memory_export_is_refused(node, export, name):
     kinds = "i32 " * len(abi.SIGNATURES[name])
     zeros = "(i32.const 0)" * len(abi.SIGNATURES[name])
-    program = f"""(module (import "{abi.MODULE}" "{name}" (func $f (param {kinds}) (result i32))) {export}
+    program = f"""(module (import "{abi.MODULE_NAME}" "{name}" (func $f (param {kinds}) (result i32)))
+        {export}
         (func (export "_start") (drop (call $f {zeros}))))"""
     with pytest.raises(LocalError, match=r"memory"):
         await node.spawn(program.encode())
 
 
 async def test_memory64_guest_is_contained(node):
-    program = f"""(module (import "{abi.MODULE}" "random_get" (func $f (param i32 i32) (result i32)))
+    program = f"""(module (import "{abi.MODULE_NAME}" "random_get" (func $f (param i32 i32) (result i32)))
         (memory (export "memory") i64 1)
         (func (export "_start") (drop (call $f (i32.const 0) (i32.const 8)))))"""
     await contained(node, program.encode())
 
 
 async def test_memory64_guest_with_directories_is_contained(node, tmp_path):
-    program = f"""(module (import "{abi.MODULE}" "fd_tell" (func $f (param i32 i32) (result i32)))
+    program = f"""(module (import "{abi.MODULE_NAME}" "fd_tell" (func $f (param i32 i32) (result i32)))
         (memory (export "memory") i64 1)
         (func (export "_start") (drop (call $f (i32.const 3) (i32.const 8)))))"""
     process = await node.spawn(program.encode(), dirs=[Dir(tmp_path, "/data")], stdout="null")

@@ -14,7 +14,14 @@ from node_guests import EMPTY, SLEEPING, SPIN, exiting, settled, until
 from wetware import Limits
 from wetware.errors import LocalError
 from wetware.process.reasons import Exited, Killed, Limit, Trapped
-from wetware.wasm.isolation.messages import ENDED, MEMORY_SIZE, POLL_INPUT, READ, WRITE, message
+from wetware.wasm.isolation.messages import (
+    GUEST_ENDED,
+    MEMORY_SIZE,
+    POLL_INPUT,
+    READ_INPUT,
+    WRITE_OUTPUT,
+    message,
+)
 from wetware.wasm.isolation.stream_server import StreamServer
 from wetware.wasm.streams.inputs import CLOSED, BytesInput
 from wetware.wasm.streams.outputs import Capture
@@ -146,11 +153,11 @@ async def served(*said, stdin=CLOSED):
     "said",
     [
         message(99),
-        message(READ, b"123"),
+        message(READ_INPUT, b"123"),
         message(MEMORY_SIZE, b"1234567"),
-        message(WRITE),
-        message(ENDED, b"{"),
-        message(ENDED, b"[" * 100_000),
+        message(WRITE_OUTPUT),
+        message(GUEST_ENDED, b"{"),
+        message(GUEST_ENDED, b"[" * 100_000),
         b"\x01\xff\xff\xff\xff",
         bytes(range(200)),
     ],
@@ -163,8 +170,8 @@ async def test_invalid_worker_message_is_refused(said):
 
 
 async def test_worker_can_access_only_its_own_streams():
-    said = [message(WRITE, bytes([number]) + b"x") for number in (0, 1, 2, 3, 255)]
-    said += [message(MEMORY_SIZE, (1 << 63).to_bytes(8, "little")), message(ENDED, b"{}")]
+    said = [message(WRITE_OUTPUT, bytes([number]) + b"x") for number in (0, 1, 2, 3, 255)]
+    said += [message(MEMORY_SIZE, (1 << 63).to_bytes(8, "little")), message(GUEST_ENDED, b"{}")]
     async with served(*said) as (_, heard, output, _):
         assert await heard == ("ended", {})
         assert output.read_nowait() == b"xx"
@@ -175,7 +182,7 @@ async def test_unread_replies_to_a_worker_are_bounded():
         worker.setblocking(False)
         with contextlib.suppress(BlockingIOError):
             for _ in range(20_000):
-                worker.send(message(READ, b"\xff\xff\xff\xff") + message(POLL_INPUT))
+                worker.send(message(READ_INPUT, b"\xff\xff\xff\xff") + message(POLL_INPUT))
                 await asyncio.sleep(0)
         assert not heard.done()
         assert len(server._unsent) <= 1 << 20

@@ -7,12 +7,12 @@ import pytest
 
 from wetware.client.core.placement import Candidate
 from wetware.pool.core.dispatch import (
-    LOST_NODE_SECONDS,
+    LOST_NODE_BACKOFF_SECONDS,
     MAX_REJECTIONS,
-    NO_NODE_SECONDS,
-    Dispatch,
+    NO_NODE_TIMEOUT_SECONDS,
     FailRun,
     Run,
+    RunDispatcher,
     StartRun,
 )
 
@@ -26,7 +26,7 @@ class Story:
     """Named runs and the queue's orders for them: `x>a` starts x on a, and `x!lost` fails it."""
 
     def __init__(self, *nodes, each=None):
-        self.queue, self.runs, self.now = Dispatch(each), {}, 0.0
+        self.queue, self.runs, self.now = RunDispatcher(each), {}, 0.0
         self.queue.update_nodes(nodes, 0.0)
 
     def _told(self, orders):
@@ -94,7 +94,7 @@ def test_run_that_never_started_does_not_count_as_an_attempt():
     assert story.ask("xy") == "x>a y>b"
     assert story.lost("x", begun=False) == "x>c"
     assert story.lost("x", begun=True) == "x!lost"
-    story.now = LOST_NODE_SECONDS
+    story.now = LOST_NODE_BACKOFF_SECONDS
     assert story.seen(node("a"), node("b"), node("c")) == ""
     assert story.ask("z", tries=2) == "z>a"
     assert story.lost("z", begun=True) == "z>c"
@@ -110,7 +110,7 @@ def test_lost_node_gets_no_runs_until_it_restarts_or_a_delay_has_passed():
     assert story.lost("y", begun=True) == "y>a"  # lost with the previous incarnation
     story.now = 1.0
     assert story.lost("y", begun=True) == ""
-    story.now += LOST_NODE_SECONDS
+    story.now += LOST_NODE_BACKOFF_SECONDS
     assert story.seen(node("a", server=2)) == "y>a"
 
 
@@ -120,7 +120,7 @@ def test_run_fails_when_no_node_can_take_it():
     assert story.seen() == "x!nowhere"  # no node has ever matched
     story.seen(node("a"))
     assert story.ask("uvw") == "u>a v>a"
-    story.now = NO_NODE_SECONDS
+    story.now = NO_NODE_TIMEOUT_SECONDS
     assert story.seen() == ""  # it may come back
     story.now += 0.1
     assert story.seen() == "w!nowhere"
@@ -139,7 +139,7 @@ def test_every_run_completes_or_fails_exactly_once(seed):
     chance, now = random.Random(seed), 0.0
     servers = dict.fromkeys("abcd"[: chance.randint(1, 4)], 1)
     room = {peer: chance.randint(1, 3) for peer in servers}
-    queue, on, begun, over = Dispatch(), {}, Counter(), Counter()
+    queue, on, begun, over = RunDispatcher(), {}, Counter(), Counter()
     tries = {}
 
     def members():

@@ -73,7 +73,7 @@ async def test_partial_response_aborts_the_connection():
 
 
 async def test_request_gets_503_if_no_backend_is_available(monkeypatch):
-    monkeypatch.setattr(relay, "CONNECT_SECONDS", 0.01)
+    monkeypatch.setattr(relay, "CONNECT_TIMEOUT_SECONDS", 0.01)
 
     async def never():
         await asyncio.Event().wait()

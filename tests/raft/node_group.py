@@ -62,7 +62,7 @@ class Port:
         node.snapshot_received(assembly)
 
     async def change(self, node_id, goal, timeout):  # noqa: ASYNC109 - the protocol's name
-        return await self._node().change_here(node_id, goal, timeout=timeout)
+        return await self._node().change_as_leader(node_id, goal, timeout=timeout)
 
     async def gone(self):
         node = self._node()

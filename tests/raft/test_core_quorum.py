@@ -8,7 +8,14 @@ from hypothesis import strategies as st
 
 from wetware.errors import InternalError
 from wetware.raft.core import Change, ChangeType, ConfChange, Transition
-from wetware.raft.core.confchange import Membership, MisfitError, apply, enter_joint, leave_joint, simple
+from wetware.raft.core.confchange import (
+    Membership,
+    MisfitError,
+    apply,
+    apply_simple_change,
+    enter_joint,
+    leave_joint,
+)
 from wetware.raft.core.errors import ConfChangeError, ProtocolError
 from wetware.raft.core.quorum import MAX_INDEX, Vote, joint_index, joint_vote, majority_index, majority_vote
 from wetware.raft.core.tracker.inflights import Inflights
@@ -161,7 +168,7 @@ def test_membership_invariants_hold_for_any_changes(changes):
 def test_joint_and_simple_changes_give_the_same_membership(changes):
     members = Membership(frozenset({1, 2, 3}), learners=frozenset({4}))
     try:
-        direct = simple(members, changes)
+        direct = apply_simple_change(members, changes)
     except MisfitError:
         return
     assert leave_joint(enter_joint(members, changes, auto_leave=True)) == direct

@@ -6,7 +6,7 @@ import random
 import pytest
 
 from wetware.raft.log import LogLockedError
-from wetware.raft.testing.disk import SECTOR, CrashedError, SimulatedDisk
+from wetware.raft.testing.disk import SECTOR_BYTES, CrashedError, SimulatedDisk
 
 
 def disk(seed=0, **options):
@@ -49,12 +49,12 @@ def test_file_contents_are_durable_only_after_a_file_sync():
 
 def test_sectors_are_lost_independently():
     def prepare(fs):
-        file = written(fs, data=b"a" * 3 * SECTOR)
-        file.write_at(0, b"b" * 3 * SECTOR)
+        file = written(fs, data=b"a" * 3 * SECTOR_BYTES)
+        file.write_at(0, b"b" * 3 * SECTOR_BYTES)
 
     seen = {state[0][1] for state in outcomes(prepare)}
     assert all(
-        data[n * SECTOR : (n + 1) * SECTOR] in {b"a" * SECTOR, b"b" * SECTOR}
+        data[n * SECTOR_BYTES : (n + 1) * SECTOR_BYTES] in {b"a" * SECTOR_BYTES, b"b" * SECTOR_BYTES}
         for data in seen
         for n in range(3)
     )

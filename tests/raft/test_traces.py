@@ -20,9 +20,9 @@ from wetware.raft.core.confchange import (
     ConfChangeProblem,
     Membership,
     MisfitError,
+    apply_simple_change,
     enter_joint,
     leave_joint,
-    simple,
 )
 from wetware.raft.core.quorum import MAX_INDEX, Vote, joint_index, joint_vote, majority_index, majority_vote
 from wetware.raft.core.tracker.tracker import Tracker
@@ -94,7 +94,7 @@ class Memberships:
             if isinstance(changes, str):
                 return changes
             if directive.command == "simple":
-                changed = simple(members, changes)
+                changed = apply_simple_change(members, changes)
             elif directive.command == "enter-joint":
                 changed = enter_joint(members, changes, auto_leave=directive.flag("autoleave"))
             elif directive.command == "leave-joint":

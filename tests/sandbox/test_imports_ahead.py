@@ -11,7 +11,7 @@ from wetware import Limits, Node
 from wetware.errors import LocalError
 from wetware.wasm.python import preloading
 from wetware.wasm.python.bundle import MAIN, BundleError, pack
-from wetware.wasm.python.preloading import IMPORTS, imports_file, names_in
+from wetware.wasm.python.preloading import IMPORTS_FILE, imports_file, read_imports_file
 
 PLAIN = """
 import os, random, socket, tempfile
@@ -37,10 +37,10 @@ def test_invalid_module_names_are_rejected(names):
 
 
 def test_import_list_of_an_untrusted_archive_is_validated():
-    assert names_in(b"b\na") == b"a\nb"
+    assert read_imports_file(b"b\na") == b"a\nb"
     for content in (b"../x", b"\xff", "\n".join(f"m{number}" for number in range(300)).encode()):
         with pytest.raises(BundleError, match="imports file is invalid"):
-            names_in(content)
+            read_imports_file(content)
 
 
 @pytest.mark.slow
@@ -197,6 +197,6 @@ raise RuntimeError((plain.reached({address!r}), files, "SECRET" in plain.environ
         assert result.reason.which == "cpu"
 
     async def test_bundled_program_can_declare_preimports(self, node):
-        program = pack({MAIN: b"import sys\nprint('decimal' in sys.modules)", IMPORTS: b"decimal"})
+        program = pack({MAIN: b"import sys\nprint('decimal' in sys.modules)", IMPORTS_FILE: b"decimal"})
         assert (await node.run(program, name="python")).stdout == "True\n"
         assert (await node.run(program, name="other")).stdout == "False\n"

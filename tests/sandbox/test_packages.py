@@ -26,28 +26,28 @@ def wheels(tmp_path, monkeypatch):
 )
 async def test_pip_option_is_rejected_as_a_requirement(wheels, requirement):
     with pytest.raises(LocalError, match="invalid requirement"):
-        await packages.program_with([requirement, wheels])
+        await packages.program_with_packages([requirement, wheels])
 
 
 async def test_invalid_packages_argument_is_rejected(wheels):
     with pytest.raises(LocalError, match="packages must be a list"):
-        await packages.program_with("first")
+        await packages.program_with_packages("first")
     with pytest.raises(LocalError, match="must be a requirement string"):
-        await packages.program_with([1, wheels])
+        await packages.program_with_packages([1, wheels])
 
 
 async def test_bundle_is_cached_until_a_wheel_changes(wheels):
-    program = await packages.program_with(["first", wheels])
+    program = await packages.program_with_packages(["first", wheels])
     made = program.stat().st_mtime_ns
-    assert await packages.program_with([wheels, "first"]) == program
+    assert await packages.program_with_packages([wheels, "first"]) == program
     assert program.stat().st_mtime_ns == made
     os.utime(next(wheels.glob("second*")), ns=(1, 1))
-    assert await packages.program_with(["first", wheels]) != program
+    assert await packages.program_with_packages(["first", wheels]) != program
 
 
 async def test_directory_without_wheels_is_an_error(tmp_path, wheels):
     with pytest.raises(LocalError, match="no wheels in"):
-        await packages.program_with([tmp_path])
+        await packages.program_with_packages([tmp_path])
 
 
 class TestInside:
@@ -84,11 +84,11 @@ with open("second.txt", "w") as own:
         make_wheel(wheels, "later", files=files)
         needs = ["large", wheels]
         assert (await node.run("import sys; 'large' in sys.modules", packages=needs)).value is False
-        modules = (await node.load(await packages.program_with(needs))).modules
+        modules = (await node.load(await packages.program_with_packages(needs))).modules
         assert all(modules._find(file) for file in files)
-        await packages.program_with(["later", wheels])  # bundled, but not compiled yet
+        await packages.program_with_packages(["later", wheels])  # bundled, but not compiled yet
         await node.prepare(packages=["later", wheels])
-        modules = (await node.load(await packages.program_with(["later", wheels]))).modules
+        modules = (await node.load(await packages.program_with_packages(["later", wheels]))).modules
         assert all(modules._find(file) for file in files)
 
     async def test_native_wheel_is_refused(self, node, wheels):

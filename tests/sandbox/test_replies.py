@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from wetware.sandbox.replies import MAX_REPLY, extract_reply
+from wetware.sandbox.replies import MAX_REPLY_BYTES, extract_reply
 
 TOKEN = "0" * 32
 
@@ -34,7 +34,7 @@ def test_files_with_escaping_paths_are_dropped():
         TOKEN.encode(),
         f"{TOKEN}zzzzzzzz".encode(),
         f"{TOKEN}-0000001".encode(),
-        f"{TOKEN}{MAX_REPLY + 1:08x}".encode() + bytes(MAX_REPLY + 1),
+        f"{TOKEN}{MAX_REPLY_BYTES + 1:08x}".encode() + bytes(MAX_REPLY_BYTES + 1),
         written(b"[]"),
         written(b"{"),
         written({"files": 1}),

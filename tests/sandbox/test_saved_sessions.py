@@ -17,7 +17,7 @@ from wetware import Dir, Limits, Node
 from wetware.errors import LimitError, LocalError, RemoteError
 from wetware.services.blobs.client import Blobs
 from wetware.wasm import memory_image
-from wetware.wasm.dirty_pages import PAGE, OwnedFile
+from wetware.wasm.dirty_pages import PAGE_BYTES, OwnedFile
 from wetware.wasm.isolation.messages import MessageError
 from wetware.wasm.isolation.worker_snapshot import WorkerSnapshot, new_file
 from wetware.wasm.python.session_format import Description, InvalidSessionError, decode, encode
@@ -322,7 +322,7 @@ async def test_damaged_and_forged_sessions_are_contained(node, tmp_path):
     pages.write_bytes(random.Random(1).randbytes(len(content)))
     result = await go_on(await node.blobs.put(copy))
     assert not result.ok, "it has run in a memory of random bytes"
-    pages.write_bytes(content[:PAGE])
+    pages.write_bytes(content[:PAGE_BYTES])
     with pytest.raises(InvalidSessionError, match="not a saved session, or it is corrupt"):
         await go_on(await node.blobs.put(copy))
     (copy / "interpreter.wasm").write_bytes(b"\0asm\r\0\1\0")
@@ -353,7 +353,7 @@ async def test_compromised_worker_cannot_forge_saved_state(node):
         with pytest.raises(LocalError, match="cannot be saved: no room"):
             WorkerSnapshot(program, file, b"no room")
         with pytest.raises(InvalidSessionError):
-            WorkerSnapshot(program, file, struct.pack("<3Q", PAGE, 100, 100)).state()
+            WorkerSnapshot(program, file, struct.pack("<3Q", PAGE_BYTES, 100, 100)).state()
         with pytest.raises(PermissionError):
             os.ftruncate(file.descriptor, 0)
 
@@ -363,7 +363,7 @@ def test_mutated_session_description_is_refused_or_refers_only_to_its_own_data()
     rng = random.Random(7)
     files = [SavedFile("a", 2, 5, b"12"), SavedFile("b", 3, 5, None), SavedFile("b/c", 4, 5, "a")]
     good = Description("python", 4 << 16, [(1, 2, 0, 0), (9, 1, 1, 3)], files, 5, 6, Limits(cpu=1))
-    sizes = {"pages/0": 2 * PAGE, "pages/1": 4 * PAGE}
+    sizes = {"pages/0": 2 * PAGE_BYTES, "pages/1": 4 * PAGE_BYTES}
     assert decode(encode(good), b"12", 3 << 16, sizes) == good
     strange = [-1, 0, 1, 3, 1 << 40, 1 << 70, 0.5, "", "x", "../x", "b", None, True, [], {}, [[0, 1, 0, 0]]]
     passed = 0
@@ -379,8 +379,8 @@ def test_mutated_session_description_is_refused_or_refers_only_to_its_own_data()
         end = 0
         for begin, count, file, first in found.pages:
             assert end <= begin
-            assert (end := begin + count) * PAGE <= found.memory <= 1 << 32
-            assert (first + count) * PAGE <= sizes[f"pages/{file}"]
+            assert (end := begin + count) * PAGE_BYTES <= found.memory <= 1 << 32
+            assert (first + count) * PAGE_BYTES <= sizes[f"pages/{file}"]
         tree = FileTree(Space(), lambda _more: True)
         tree.restore(found.files)
     assert 0 < passed < 3000

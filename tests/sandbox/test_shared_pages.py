@@ -6,17 +6,17 @@ import random
 import pytest
 
 from wetware.sandbox.snapshots.shared_pages import MIN_PACK_BYTES, SharedPages
-from wetware.wasm.dirty_pages import PAGE, OwnedFile
-from wetware.wasm.memory_image import Run
+from wetware.wasm.dirty_pages import PAGE_BYTES, OwnedFile
+from wetware.wasm.memory_image import PageRun
 
-PAGES = MIN_PACK_BYTES // PAGE + 4
+PAGES = MIN_PACK_BYTES // PAGE_BYTES + 4
 
 
 def memory(content):
     """Return the pages of a memory, starting at its second page."""
     file = OwnedFile(os.memfd_create("test"))
     os.pwrite(file.descriptor, content, 0)
-    return [Run(PAGE, len(content), file, 0)]
+    return [PageRun(PAGE_BYTES, len(content), file, 0)]
 
 
 def content_of(runs):
@@ -25,23 +25,23 @@ def content_of(runs):
 
 @pytest.fixture
 def pages():
-    return random.Random(1).randbytes(PAGES * PAGE)
+    return random.Random(1).randbytes(PAGES * PAGE_BYTES)
 
 
 def test_later_session_reuses_unchanged_pages(pages):
     shared = SharedPages()
     first = shared.deduplicate_runs(memory(pages), "ada")
-    changed = pages[: 2 * PAGE] + bytes(PAGE) + pages[3 * PAGE :]
+    changed = pages[: 2 * PAGE_BYTES] + bytes(PAGE_BYTES) + pages[3 * PAGE_BYTES :]
     second = shared.deduplicate_runs(memory(changed), "ada")
     assert content_of(first) == pages
     assert content_of(second) == changed
-    assert [run.size for run in second if run.file is not first[0].file] == [PAGE]
+    assert [run.size for run in second if run.file is not first[0].file] == [PAGE_BYTES]
 
 
 def test_accounts_share_no_pages(pages):
     """A session references whole files, so another account's files would expose pages that it never had."""
     shared = SharedPages()
     of_ada = shared.deduplicate_runs(memory(pages), "ada")
-    of_bob = shared.deduplicate_runs(memory(pages[:PAGE]), "bob")
-    assert content_of(of_bob) == pages[:PAGE]
+    of_bob = shared.deduplicate_runs(memory(pages[:PAGE_BYTES]), "bob")
+    assert content_of(of_bob) == pages[:PAGE_BYTES]
     assert {run.file for run in of_ada}.isdisjoint(run.file for run in of_bob)

@@ -8,7 +8,7 @@ from wetware.base.quota import Quota
 from wetware.errors import LimitError, LocalError
 from wetware.services.capstore.core.table import (
     ENTRY_QUOTA,
-    MAX_NAME,
+    MAX_NAME_BYTES,
     MAX_TOMBSTONES,
     NAME_BYTES_QUOTA,
     PAGE_SIZE,
@@ -62,7 +62,7 @@ def test_delete_checks_the_version_and_frees_quota():
     assert mine.used == {ENTRY_QUOTA: 0, NAME_BYTES_QUOTA: 0}
 
 
-@pytest.mark.parametrize("name", ["", "x" * (MAX_NAME + 1), "ü" * 128])
+@pytest.mark.parametrize("name", ["", "x" * (MAX_NAME_BYTES + 1), "ü" * 128])
 def test_invalid_name_is_rejected(name):
     with pytest.raises(LocalError, match="must be 1 to 255 bytes"):
         Table().set(name, "x", quota())

@@ -128,7 +128,7 @@ def test_malformed_response_is_rejected(answer):
     ],
 )
 def test_header_size_is_limited(monkeypatch, begin, more):
-    monkeypatch.setattr(response_parser, "HEAD_BYTES", 2000)
+    monkeypatch.setattr(response_parser, "MAX_HEAD_BYTES", 2000)
     parser = ResponseParser()
     parser.feed(begin)
     with pytest.raises(ResponseSyntaxError, match="2000 bytes"):

@@ -7,7 +7,7 @@ from pubsub_nodes import WAIT_SECONDS, PubSubNetwork, until
 from wetware.errors import RemoteError
 from wetware.services.pubsub import receiver
 from wetware.services.pubsub.capabilities import TopicServer
-from wetware.services.pubsub.core.topics import BATCH_MESSAGES
+from wetware.services.pubsub.core.topics import MAX_BATCH_MESSAGES
 from wetware.services.pubsub.topic import join
 
 
@@ -36,10 +36,10 @@ async def test_publishes_are_batched_per_loop_iteration(monkeypatch):
     )
     async with PubSubNetwork(1) as (node,):
         topic = await join(node.router(), "news")
-        for _ in range(BATCH_MESSAGES + 100):
+        for _ in range(MAX_BATCH_MESSAGES + 100):
             await topic.publish(b"x")
         await topic.drain()
-        assert calls == [BATCH_MESSAGES, 100]
+        assert calls == [MAX_BATCH_MESSAGES, 100]
 
 
 async def test_messages_are_flushed_before_the_client_closes():

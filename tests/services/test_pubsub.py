@@ -12,7 +12,7 @@ from wetware.capnp.client import release
 from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.errors import ClosedError, LimitError, RemoteError
 from wetware.schema.pubsub_capnp import Router, Topic, Topic_Consumer, Topic_Reader_Server
-from wetware.services.pubsub.core.topics import MAX_MESSAGE
+from wetware.services.pubsub.core.topics import MAX_MESSAGE_BYTES
 from wetware.services.pubsub.topic import join
 
 
@@ -87,11 +87,11 @@ async def test_refused_publish_does_not_affect_later_ones(node):
     raw = topic.capability
     async with topic.subscribe() as messages:
         with pytest.raises(LimitError):
-            await topic.publish(b"x" * (MAX_MESSAGE + 1))
+            await topic.publish(b"x" * (MAX_MESSAGE_BYTES + 1))
         await topic.publish(b"1")
         await topic.drain()
         with pytest.raises(LimitError):  # the node enforces the limit for clients that do not check it
-            await raw.publish(msg=b"x" * (MAX_MESSAGE + 1))
+            await raw.publish(msg=b"x" * (MAX_MESSAGE_BYTES + 1))
         other = await join(node.router(), "news")
         await other.publish(b"2")
         assert [(await anext(messages)).content for _ in range(2)] == [b"1", b"2"]

@@ -6,14 +6,20 @@ from wetware.capnp.wire.framing import frame
 from wetware.cluster.keys.identity import NodeKey, SignatureError
 from wetware.errors import RemoteError
 from wetware.schema.relay_capnp import Relay_Batch
-from wetware.services.pubsub.core.topics import BATCH_MESSAGES, MAX_MESSAGE, Batch
-from wetware.services.pubsub.signed_batches import DOMAIN, MAX_BATCH, BatchError, decode_batch, encode_batch
+from wetware.services.pubsub.core.topics import MAX_BATCH_MESSAGES, MAX_MESSAGE_BYTES, Batch
+from wetware.services.pubsub.signed_batches import (
+    MAX_ENCODED_BATCH_BYTES,
+    SIGNATURE_DOMAIN,
+    BatchError,
+    decode_batch,
+    encode_batch,
+)
 
 KEY, OTHER = NodeKey(b"a" * 32), NodeKey(b"b" * 32)
 BATCH = Batch("news", 7, 3, (b"one", b"", b"three"))
 
 
-def signed(domain=DOMAIN, **fields):
+def signed(domain=SIGNATURE_DOMAIN, **fields):
     payload = bytes(frame(Relay_Batch.new(**{"topic": "news", "stream": 7, "first": 3, **fields})))
     return payload, KEY.sign(domain, payload)
 
@@ -25,9 +31,9 @@ def test_batch_round_trips():
 
 
 def test_largest_batches_fit_the_size_limit():
-    for messages in ((bytes(MAX_MESSAGE),), (b"x" * 512,) * BATCH_MESSAGES):
+    for messages in ((bytes(MAX_MESSAGE_BYTES),), (b"x" * 512,) * MAX_BATCH_MESSAGES):
         payload, signature = encode_batch(KEY, Batch("n" * 255, 1, 1, messages))
-        assert len(payload) <= MAX_BATCH
+        assert len(payload) <= MAX_ENCODED_BATCH_BYTES
         assert decode_batch(KEY.peer, payload, signature).messages == messages
 
 
@@ -45,7 +51,7 @@ def test_wrong_signer_or_domain_is_rejected():
     [
         {"sizes": [1], "contents": b""},
         {"sizes": [], "contents": b"a"},
-        {"sizes": [0] * (BATCH_MESSAGES + 1), "contents": b""},
+        {"sizes": [0] * (MAX_BATCH_MESSAGES + 1), "contents": b""},
         {"sizes": [2**32 - 1] * 3, "contents": b"abc"},
         {"topic": "", "sizes": [1], "contents": b"a"},
         {"topic": "a\nb", "sizes": [1], "contents": b"a"},
@@ -58,6 +64,6 @@ def test_invalid_batch_is_rejected_even_if_it_is_correctly_signed(fields):
 
 
 def test_signed_garbage_is_rejected():
-    for payload in (b"", bytes(8), b"\xff" * 64, bytes(MAX_BATCH + 8)):
+    for payload in (b"", bytes(8), b"\xff" * 64, bytes(MAX_ENCODED_BATCH_BYTES + 8)):
         with pytest.raises(RemoteError):
-            decode_batch(KEY.peer, payload, KEY.sign(DOMAIN, payload))
+            decode_batch(KEY.peer, payload, KEY.sign(SIGNATURE_DOMAIN, payload))

@@ -9,14 +9,19 @@ from wetware.errors import LimitError, LocalError
 from wetware.services.pubsub.core.subscriber_queue import Mailbox, Quota
 from wetware.services.pubsub.core.topics import (
     BATCH_BYTES,
-    BATCH_MESSAGES,
-    MAX_MESSAGE,
+    MAX_BATCH_MESSAGES,
+    MAX_MESSAGE_BYTES,
     MAX_TOPICS,
     SUBSCRIPTION_TTL_SECONDS,
     Batch,
     Topics,
 )
-from wetware.services.pubsub.signed_batches import MAX_BATCH, BatchError, decode_batch, encode_batch
+from wetware.services.pubsub.signed_batches import (
+    MAX_ENCODED_BATCH_BYTES,
+    BatchError,
+    decode_batch,
+    encode_batch,
+)
 
 
 def key(number):
@@ -97,9 +102,9 @@ def test_oversized_message_fails_the_whole_publish():
     hold = core.join()
     box = core.listen(hold)
     with pytest.raises(LimitError):
-        core.topics.publish(hold.topic, [b"small", b"x" * (MAX_MESSAGE + 1)])
+        core.topics.publish(hold.topic, [b"small", b"x" * (MAX_MESSAGE_BYTES + 1)])
     assert box.is_empty
-    core.topics.publish(hold.topic, [b"x" * MAX_MESSAGE])
+    core.topics.publish(hold.topic, [b"x" * MAX_MESSAGE_BYTES])
     assert len(box) == 1
 
 
@@ -164,9 +169,9 @@ def test_batches_are_bounded():
     core = Core()
     hold = core.join()
     core.topics.set_peer_subscriptions(OTHER, ["news"], 0.0)
-    core.topics.publish(hold.topic, [b""] * (BATCH_MESSAGES + 1))
+    core.topics.publish(hold.topic, [b""] * (MAX_BATCH_MESSAGES + 1))
     core.topics.publish(
-        hold.topic, [b"x" * MAX_MESSAGE, b"y" * (BATCH_BYTES // 2), b"z" * (BATCH_BYTES // 2)]
+        hold.topic, [b"x" * MAX_MESSAGE_BYTES, b"y" * (BATCH_BYTES // 2), b"z" * (BATCH_BYTES // 2)]
     )
     sizes = [(first, len(messages)) for first, messages, _ in core.sent()]
     assert sizes == [(0, 512), (512, 1), (513, 1), (514, 2)]
@@ -275,7 +280,10 @@ def test_batch_signature_is_bound_to_signer_and_domain():
 
 
 def test_largest_batches_round_trip():
-    for messages in ((b"x" * MAX_MESSAGE,), (b"x" * (BATCH_BYTES // BATCH_MESSAGES),) * BATCH_MESSAGES):
+    for messages in (
+        (b"x" * MAX_MESSAGE_BYTES,),
+        (b"x" * (BATCH_BYTES // MAX_BATCH_MESSAGES),) * MAX_BATCH_MESSAGES,
+    ):
         batch = Batch("n" * 255, 0, 0, messages)
         payload, signature = encode_batch(key(1), batch)
         assert decode_batch(ME, payload, signature) == batch
@@ -287,10 +295,10 @@ def test_largest_batches_round_trip():
         b"",
         b"\xff" * 64,
         bytes(8),
-        b"x" * (MAX_BATCH + 1),
+        b"x" * (MAX_ENCODED_BATCH_BYTES + 1),
         encode_batch(key(1), Batch("", 0, 0, ()))[0],
         encode_batch(key(1), Batch("news", 0, 2**64 - 1, (b"a",)))[0],
-        encode_batch(key(1), Batch("news", 0, 0, (b"",) * (BATCH_MESSAGES + 1)))[0],
+        encode_batch(key(1), Batch("news", 0, 0, (b"",) * (MAX_BATCH_MESSAGES + 1)))[0],
     ],
     ids=["empty", "noise", "null", "huge", "nameless", "numbers", "many"],
 )

@@ -5,7 +5,7 @@ from scripted_connection import ScriptedConnection
 
 from wetware.serving.connection import DISCARD_TIMEOUT_SECONDS, HEADER_TIMEOUT_SECONDS
 from wetware.serving.core.request_head import MAX_HEADER_BYTES
-from wetware.serving.wire.records import CLIENT_HALF_CLOSED, LENGTH, WINDOW_UPDATE
+from wetware.serving.wire.records import CLIENT_HALF_CLOSED, LENGTH_FORMAT, WINDOW_UPDATE
 
 GET = b"GET / HTTP/1.1\r\nhost: a\r\n\r\n"
 POST = b"POST /up HTTP/1.1\r\nhost: a\r\ncontent-length: 5\r\n\r\n"
@@ -61,12 +61,12 @@ def test_100_continue_is_sent_only_when_the_application_reads_the_body():
     talk.answer(b"first")
     talk.waits(40)
     assert talk.heard.endswith(b"first"), "it is the program's turn"
-    talk.asked[1].handle_record(WINDOW_UPDATE, LENGTH.pack(0))
+    talk.asked[1].handle_record(WINDOW_UPDATE, LENGTH_FORMAT.pack(0))
     assert talk.heard == b"HTTP/1.1 100 Continue\r\n\r\n"
     talk.says(b"hello")
     talk.answer(b"second")
     talk.says(expecting.replace(b"HTTP/1.1", b"HTTP/1.0"))
-    talk.asked[2].handle_record(WINDOW_UPDATE, LENGTH.pack(0))
+    talk.asked[2].handle_record(WINDOW_UPDATE, LENGTH_FORMAT.pack(0))
     assert b"100" not in talk.heard
 
 

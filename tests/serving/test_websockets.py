@@ -5,7 +5,13 @@ from scripted_connection import ScriptedConnection
 from wsproto.connection import Connection, ConnectionType
 from wsproto.events import BytesMessage, CloseConnection, Ping, Pong, TextMessage
 
-from wetware.serving.wire.records import ACCEPT, BODY_CHUNK, CLOSE, LENGTH, STATUS
+from wetware.serving.wire.records import (
+    BODY_CHUNK,
+    LENGTH_FORMAT,
+    RESPONSE_HEADER,
+    WEBSOCKET_ACCEPT,
+    WEBSOCKET_CLOSE,
+)
 
 KEY = b"dGhlIHNhbXBsZSBub25jZQ=="
 HELLO = (
@@ -21,7 +27,9 @@ class Chat(ScriptedConnection):
         super().__init__(**settings)
         self.client = Connection(ConnectionType.CLIENT)
         self.says(HELLO + early)
-        self.tells(ACCEPT, STATUS.pack(len(subprotocol), len(headers)) + headers + subprotocol)
+        self.tells(
+            WEBSOCKET_ACCEPT, RESPONSE_HEADER.pack(len(subprotocol), len(headers)) + headers + subprotocol
+        )
         self.head, _, rest = self.heard.partition(b"\r\n\r\n")
         self.client.receive_data(rest)
 
@@ -101,7 +109,7 @@ def test_pings_are_answered_until_close():
     chat.sends(Ping(b"1"))
     assert chat.gets() == [Pong(b"1")]
     chat.tells(BODY_CHUNK, b"last")
-    chat.tells(CLOSE, LENGTH.pack(4000) + b"enough")
+    chat.tells(WEBSOCKET_CLOSE, LENGTH_FORMAT.pack(4000) + b"enough")
     chat.says(frame(9, b"2"))
     assert chat.gets() == [BytesMessage(b"last"), CloseConnection(4000, "enough")]
     assert chat.transport.end is None, "the client has to answer"

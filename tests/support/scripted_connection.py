@@ -8,7 +8,7 @@ assert talk.heard.endswith(b"hello")
 
 from wetware.serving.connection import HttpConnection
 from wetware.serving.settings import Serve
-from wetware.serving.wire.records import LAST_BODY_CHUNK, RESPONSE, RESPONSE_START, STATUS
+from wetware.serving.wire.records import LAST_BODY_CHUNK, RESPONSE, RESPONSE_HEADER, RESPONSE_START
 
 __all__ = ["ScriptedConnection"]
 
@@ -131,10 +131,14 @@ class ScriptedConnection:
     # --- the program
     def answer(self, body=b"", status=200, headers=b"", *, of=-1):
         """Respond to the most recent request."""
-        return self.asked[of].handle_record(RESPONSE, STATUS.pack(status, len(headers)) + headers + body)
+        return self.asked[of].handle_record(
+            RESPONSE, RESPONSE_HEADER.pack(status, len(headers)) + headers + body
+        )
 
     def begin(self, body=b"", status=200, headers=b""):
-        self.asked[-1].handle_record(RESPONSE_START, STATUS.pack(status, len(headers)) + headers + body)
+        self.asked[-1].handle_record(
+            RESPONSE_START, RESPONSE_HEADER.pack(status, len(headers)) + headers + body
+        )
 
     def end(self, body=b""):
         self.asked[-1].handle_record(LAST_BODY_CHUNK, body)

@@ -63,7 +63,7 @@ class Disk:
         self.saved, self.lineages, self.inherited = None, {}, {}
         return path
 
-    def set_aside_replicas(self):
+    def replica_backups(self):
         return self.reasons
 
     def history(self):

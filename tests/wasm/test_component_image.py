@@ -2,7 +2,7 @@
 
 import pytest
 
-from wetware.wasm.component.image import without_data
+from wetware.wasm.component.image import split_data_segments
 from wetware.wasm.component.reader import read_component
 from wetware.wasm.engine import wat_to_wasm
 
@@ -17,7 +17,7 @@ def test_data_segments_are_moved_from_the_component_into_a_memory_image():
     """Each segment is placed at its offset, later ones overwrite earlier ones, and the rest is unchanged."""
     function = '(func (export "f") (result i32) (i32.load (i32.const 8)))'
     data = '(data (i32.const 8) "hello") (data (i32.const 65530) "end") (data (i32.const 9) "EL")'
-    found = without_data(
+    found = split_data_segments(
         component(f"(memory 2 3) {function} {data}", function.replace("i32.load", "i32.eqz"))
     )
     assert found is not None
@@ -41,12 +41,12 @@ def test_data_segments_are_moved_from_the_component_into_a_memory_image():
     ],
 )
 def test_unsupported_data_layout_is_left_in_place(modules):
-    assert without_data(component(*modules)) is None
+    assert split_data_segments(component(*modules)) is None
 
 
 def test_module_size_is_reencoded_correctly():
     """The size is re-encoded in as many bytes as it needs."""
     code = " ".join(["(func (nop))"] * 200)
-    found = without_data(component(f'(memory 1) {code} (data (i32.const 0) "{"x" * 20000}")'))
+    found = split_data_segments(component(f'(memory 1) {code} (data (i32.const 0) "{"x" * 20000}")'))
     assert found is not None
     assert found[0] == component(f"(memory 1) {code}")

@@ -6,24 +6,24 @@ import random
 import pytest
 
 from wetware.wasm import dirty_pages
-from wetware.wasm.dirty_pages import PAGE, DirtyPageScanner
+from wetware.wasm.dirty_pages import PAGE_BYTES, DirtyPageScanner
 from wetware.wasm.image_memory import MemoryCopy, MemoryImage, _Memory
 
 PAGES = 64
-ROOM = 4 * PAGES * PAGE
+ROOM = 4 * PAGES * PAGE_BYTES
 
 
 @pytest.fixture
 def pages():
     pages = DirtyPageScanner()
-    if pages.find(0, PAGE) is None:
+    if pages.find(0, PAGE_BYTES) is None:
         pytest.skip("this system does not report dirty pages")
     return pages
 
 
 @pytest.fixture
 def content():
-    return random.Random(1).randbytes(PAGES * PAGE)
+    return random.Random(1).randbytes(PAGES * PAGE_BYTES)
 
 
 @pytest.fixture
@@ -44,7 +44,7 @@ def write(memory, rng, count):
         ctypes.memmove(memory.address + at, rng.randbytes(8), 8)
 
 
-@pytest.mark.parametrize("resident", [ROOM, 8 * PAGE, PAGE])
+@pytest.mark.parametrize("resident", [ROOM, 8 * PAGE_BYTES, PAGE_BYTES])
 @pytest.mark.parametrize("seed", range(4))
 def test_resetting_a_memory_restores_the_content_of_its_image(
     pages, image, content, monkeypatch, resident, seed
@@ -55,7 +55,7 @@ def test_resetting_a_memory_restores_the_content_of_its_image(
     memory = _Memory(image, ROOM)
     assert held(memory) == content
     for count in (1, 20, 1000, 5):
-        memory.grow(rng.randrange(PAGES, 4 * PAGES + 1) * PAGE)
+        memory.grow(rng.randrange(PAGES, 4 * PAGES + 1) * PAGE_BYTES)
         write(memory, rng, count)
         assert memory.reset(pages)
         assert held(memory) == content
@@ -65,7 +65,7 @@ def test_resetting_a_memory_restores_the_content_of_its_image(
     memory.unmap()
 
 
-@pytest.mark.parametrize("resident", [ROOM, 2 * PAGE])
+@pytest.mark.parametrize("resident", [ROOM, 2 * PAGE_BYTES])
 def test_new_image_matches_its_source_memory(pages, image, monkeypatch, resident):
     """This holds for new and reused mappings, and the first image is unchanged."""
     monkeypatch.setattr(dirty_pages, "MAX_RESIDENT_BYTES", resident)
@@ -87,7 +87,7 @@ def test_new_image_matches_its_source_memory(pages, image, monkeypatch, resident
 def test_memory_cannot_grow_beyond_its_reserved_address_range(image):
     memory = _Memory(image, ROOM)
     with pytest.raises(OSError, match="memory"):
-        memory.grow(ROOM + PAGE)
+        memory.grow(ROOM + PAGE_BYTES)
     memory.unmap()
 
 

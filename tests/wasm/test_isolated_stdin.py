@@ -14,9 +14,9 @@ class QuickLink:
 
     def send(self, kind, _content, _waker):
         if kind == messages.POLL_INPUT:
-            self.stdin.on_response(messages.AVAILABLE, U32.pack(len(self.content)))
+            self.stdin.on_response(messages.INPUT_AVAILABLE, U32.pack(len(self.content)))
         else:
-            self.stdin.on_response(messages.INPUT, self.content)
+            self.stdin.on_response(messages.INPUT_DATA, self.content)
         return True
 
 

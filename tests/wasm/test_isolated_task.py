@@ -16,7 +16,7 @@ def test_worker_receives_every_descriptor_in_order(count):
     node, worker = socket.socketpair()
     with node, worker, Path(os.devnull).open("rb") as null, Path(__file__).open("rb") as source:
         files = [*[null.fileno()] * (count - 1), source.fileno()]
-        content = messages.message(messages.TASK, pickle.dumps("task"))
+        content = messages.message(messages.START_TASK, pickle.dumps("task"))
         assert messages.send_with_descriptors(node, content, files) == len(content)
         task, received = receive_task(worker)
         same = list(map(os.path.sameopenfile, files, received))

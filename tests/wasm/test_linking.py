@@ -11,12 +11,12 @@ from wetware.wasm.engine import Engine, wat_to_wasm
 from wetware.wasm.linking import linked_component
 from wetware.wasm.linking.adapters import adapt_functions
 from wetware.wasm.linking.exceptions import convert_legacy_exceptions
-from wetware.wasm.linking.layout import Interpreter, Layout, is_needed
+from wetware.wasm.linking.layout import Interpreter, Layout, is_library_needed
 from wetware.wasm.linking.setup import addresses_module
 from wetware.wasm.linking.shared_library import SharedLibrary, UnlinkableError
 from wetware.wasm.linking.stack_checks import add_stack_checks
 from wetware.wasm.linking.start_function import START_EXPORT, export_start_without_zeroing
-from wetware.wasm.linking.units import units_of
+from wetware.wasm.linking.units import split_into_units
 
 BASES = '(import "env" "__memory_base" (global i32)) (import "env" "__table_base" (global i32))'
 MEMORY = '(import "env" "memory" (memory 0)) (import "env" "__indirect_function_table" (table 0 funcref))'
@@ -149,7 +149,7 @@ def test_optional_library_is_needed_only_for_symbols_that_are_otherwise_missing(
         ('(import "env" "string" (func))', False),
         ('(import "env" "stream" (func)) (func (export "stream"))', False),
     ):
-        assert is_needed(optional, empty_interpreter(), [support, library(text)]) == needed
+        assert is_library_needed(optional, empty_interpreter(), [support, library(text)]) == needed
 
 
 @pytest.mark.parametrize(
@@ -201,7 +201,7 @@ def test_separately_compiled_modules_can_share_tags_and_constants():
         (memory 1) (func {code}))
       (core instance $given (instantiate $places))
       (core instance (instantiate $code (with "places" (instance $given)))))"""
-    units = units_of(wat_to_wasm(text.encode()))
+    units = split_into_units(wat_to_wasm(text.encode()))
     assert len(units.modules) == 2
     engine = Engine()
     engine.compile_component(units.component).close()
@@ -221,7 +221,7 @@ def test_only_libraries_and_large_modules_become_separate_units(source, stores):
       (core instance $given (instantiate $places))
       (core instance $made (instantiate $code (with "{source}" (instance $given))))
       (func (export "run") (canon lift (core func $made "f"))))"""
-    units = units_of(wat_to_wasm(text.encode()))
+    units = split_into_units(wat_to_wasm(text.encode()))
     assert list(units.modules) == ["module1"]
     engine = Engine()
     engine.compile_component(units.component).close()

@@ -16,7 +16,7 @@ from wetware.wasm import capi
 from wetware.wasm.engine import Engine, wat_to_wasm
 from wetware.wasm.hostcall import CURRENT_FIBERS
 from wetware.wasm.image_memory import ImageMemories, MemoryImage
-from wetware.wasm.memories import HEADROOM_BYTES, MAX_POOLED_MEMORIES, PAGE, Memories, Memory
+from wetware.wasm.memories import HEADROOM_BYTES, MAX_POOLED_MEMORIES, PAGE_BYTES, Memories, Memory
 
 WASM_PAGE = 65536
 BEYOND = Trapped("out-of-bounds memory access")
@@ -30,11 +30,11 @@ PLACES = [
     # address, offset, width
     (2 * WASM_PAGE - 3, 0, ""),
     (2 * WASM_PAGE, 0, "8_u"),
-    (2 * WASM_PAGE + PAGE, 0, "8_u"),
+    (2 * WASM_PAGE + PAGE_BYTES, 0, "8_u"),
     (0, 2 * WASM_PAGE, "8_u"),
     (3 * WASM_PAGE, 0, "8_u"),
     (HEADROOM_BYTES, 0, "8_u"),
-    (2 * HEADROOM_BYTES + PAGE, 0, "8_u"),
+    (2 * HEADROOM_BYTES + PAGE_BYTES, 0, "8_u"),
     (0x7FFF_FFFF, 0, ""),
     (-1, 0, ""),
     (-1, WASM_PAGE, ""),
@@ -186,10 +186,10 @@ def test_reused_memory_is_reset(pages, reserved):
     memories = Memories()
     for grown in (0, 1, 700):
         memory = memories.make(None, size, reserved, 0)
-        ctypes.memset(memory.address + size - 3 * PAGE, 7, 2 * PAGE)
+        ctypes.memset(memory.address + size - 3 * PAGE_BYTES, 7, 2 * PAGE_BYTES)
         ctypes.memset(memory.address, 7, 1)
         memory.grow(size + grown * WASM_PAGE)
-        ctypes.memset(memory.address + memory.size - PAGE, 7, PAGE)
+        ctypes.memset(memory.address + memory.size - PAGE_BYTES, 7, PAGE_BYTES)
         memories.release(memory)
         again = memories.make(None, size, reserved, 0)
         assert again.size == size

@@ -183,11 +183,11 @@ async def test_first_requester_is_charged_for_compilation(open_code, compiler):
 async def test_cpu_time_and_bytes_are_limited_per_program(open_code, compiler, monkeypatch):
     monkeypatch.setattr(module_code, "IDLE_SECONDS", 0)
     code = open_code()
-    compiler.cpu = module_code.CPU_SECONDS
+    compiler.cpu = module_code.MAX_COMPILE_CPU_SECONDS
     assert await Process().ask(code, "a.py") == b"A = 1"
     await code.close()
     assert await Process().ask(code, "b.py") == b""
-    monkeypatch.setattr(module_code, "MAX_BYTES", 8)
+    monkeypatch.setattr(module_code, "MAX_CODE_BYTES", 8)
     compiler.cpu = 0.0
     other = open_code()
     assert [await Process().ask(other, path) for path in ("a.py", "b.py")] == [b"A = 1", b""]

@@ -8,7 +8,7 @@ from wetware.wasm.engine import InvalidModuleError, wat_to_wasm
 from wetware.wasm.loading.loader import NotRunnableError
 from wetware.wasm.loading.module import read_module
 from wetware.wasm.loading.output_buffering import BUFFER_MEMORY_EXPORT
-from wetware.wasm.loading.preparation import START, defers_start, prepare
+from wetware.wasm.loading.preparation import START_EXPORT, defers_start, prepare
 
 WASI = '(import "wasi_snapshot_preview1" '
 WRITE = WASI + '"fd_write" (func $write (param i32 i32 i32 i32) (result i32)))'
@@ -113,10 +113,10 @@ def test_module_without_a_start_function_or_buffered_writes_is_not_rewritten():
     assert changed.start is None
     assert [export.name for export in changed.exports] == [
         *(e.name for e in before.exports),
-        START,
+        START_EXPORT,
         BUFFER_MEMORY_EXPORT,
     ]
-    named = SPEAKS.replace('(export "memory")', f'(export "memory") (export "{START}")')
+    named = SPEAKS.replace('(export "memory")', f'(export "memory") (export "{START_EXPORT}")')
     assert not defers_start(read(named))
 
 

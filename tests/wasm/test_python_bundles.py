@@ -12,7 +12,7 @@ from tiny_wheels import make_wheel
 from wetware.errors import BrokenError, LimitError
 from wetware.wasm.python import fetch as fetching
 from wetware.wasm.python.build import build
-from wetware.wasm.python.bundle import MAX_BYTES, BundleError, bundle, collect, pack, unbundle
+from wetware.wasm.python.bundle import MAX_BUNDLE_BYTES, BundleError, bundle, collect, pack, unbundle
 from wetware.wasm.python.declared import read_dependencies
 from wetware.wasm.python.wheels import NativeCodeError, merge, read_wheel
 
@@ -87,11 +87,11 @@ def test_pack_and_unbundle_round_trip():
 
 def test_archive_size_is_limited():
     with pytest.raises(LimitError, match="bytes"):
-        pack({"__main__.py": bytes(MAX_BYTES + 1)})
+        pack({"__main__.py": bytes(MAX_BUNDLE_BYTES + 1)})
 
 
 def test_unpacked_size_is_limited(monkeypatch):
-    monkeypatch.setattr("wetware.wasm.python.bundle.MAX_INFLATED", 1000)
+    monkeypatch.setattr("wetware.wasm.python.bundle.MAX_INFLATED_BYTES", 1000)
     files, packed = {"__main__.py": bytes(5000)}, io.BytesIO()
     assert unbundle(pack(files)) == files
     with zipfile.ZipFile(packed, "w", zipfile.ZIP_DEFLATED) as archive:

@@ -16,7 +16,7 @@ from wetware.wasm.loading.runnable import (
     check_runnable,
     module_requirements,
 )
-from wetware.wasm.wasi.abi import MODULE
+from wetware.wasm.wasi.abi import MODULE_NAME
 
 
 def problems(text):
@@ -56,7 +56,8 @@ def test_c_programs_are_runnable(c_program, name):
 
 def test_wasi_signatures_match_the_engine():
     imports = "".join(
-        f'(import "{MODULE}" "{name}" (func (param {" ".join(ty.params)}) (result {" ".join(ty.results)})))'
+        f'(import "{MODULE_NAME}" "{name}" '
+        f"(func (param {' '.join(ty.params)}) (result {' '.join(ty.results)})))"
         for (_, name), ty in PROVIDED_IMPORTS.items()
     )
     text = f'(module {imports} (memory (export "memory") 1) (func (export "_start")))'
@@ -91,16 +92,17 @@ CASES = {
     '(module (import "x" "f" (func)) (func (export "_start")))': [
         (UnknownImportError, "without this import")
     ],
-    f'(module (import "{MODULE}" "fd_fly" (func)) (memory (export "memory") 1) (func (export "_start")))': [
+    f'(module (import "{MODULE_NAME}" "fd_fly" (func)) '
+    '(memory (export "memory") 1) (func (export "_start")))': [
         (UnknownImportError, "does not use this call")
     ],
-    f'(module (import "{MODULE}" "sched_yield" (func)) (memory (export "memory") 1) (func (export "_start")))': [  # noqa: E501 - a module in one line
+    f'(module (import "{MODULE_NAME}" "sched_yield" (func)) (memory (export "memory") 1) (func (export "_start")))': [  # noqa: E501 - a module in one line
         (ImportTypeError, r"as \(\) -> \(\), but its type is \(\) -> \(i32\)")
     ],
-    f'(module (import "{MODULE}" "sched_yield" (func (result i32))) (func (export "_start")))': [
+    f'(module (import "{MODULE_NAME}" "sched_yield" (func (result i32))) (func (export "_start")))': [
         (MissingMemoryError, "no memory")
     ],
-    f'(module (import "{MODULE}" "proc_exit" (func (param i32))) (func (export "_start")))': [],
+    f'(module (import "{MODULE_NAME}" "proc_exit" (func (param i32))) (func (export "_start")))': [],
     '(module (import "a" "f" (func)) (import "b" "g" (global i32)))': [
         (UnknownImportError, "a.f"),
         (UnknownImportError, "the global b.g"),
@@ -123,8 +125,8 @@ def test_check_reports_every_reason_why_a_module_cannot_run(text):
 def test_module_requirements_list_all_imports_in_sorted_order():
     info = read_module(
         wasmtime.wat2wasm(
-            f"""(module (import "{MODULE}" "random_get" (func (param i32 i32) (result i32)))
-            (import "{MODULE}" "args_get" (func (param i32 i32) (result i32)))
+            f"""(module (import "{MODULE_NAME}" "random_get" (func (param i32 i32) (result i32)))
+            (import "{MODULE_NAME}" "args_get" (func (param i32 i32) (result i32)))
             (import "z" "f" (func)) (import "a" "m" (memory 3)) (memory 2))"""
         )
     )

@@ -7,7 +7,7 @@ import sys
 
 from wetware import Node
 from wetware.wasm import stacks
-from wetware.wasm.engine import FIBER_STACK, Engine, wat_to_wasm
+from wetware.wasm.engine import FIBER_STACK_BYTES, Engine, wat_to_wasm
 from wetware.wasm.stacks import MAX_POOLED_STACKS, Stacks
 
 EMPTY = wat_to_wasm(b'(module (func (export "_start")))')
@@ -15,14 +15,14 @@ out = ctypes.create_string_buffer(24)
 
 
 def new(made):
-    assert made._new(0, FIBER_STACK, 0, ctypes.addressof(out)) == 0
+    assert made._new(0, FIBER_STACK_BYTES, 0, ctypes.addressof(out)) == 0
     return int.from_bytes(out.raw[:8], "little")
 
 
 def test_stacks_are_reused_and_the_pool_is_bounded():
-    made = Stacks(FIBER_STACK)
+    made = Stacks(FIBER_STACK_BYTES)
     first = new(made)
-    ctypes.memset(first - FIBER_STACK, 1, FIBER_STACK)  # the whole stack is writable
+    ctypes.memset(first - FIBER_STACK_BYTES, 1, FIBER_STACK_BYTES)  # the whole stack is writable
     made._end(first)
     assert new(made) == first
     others = [new(made) for _ in range(MAX_POOLED_STACKS + 3)]
@@ -57,12 +57,12 @@ async def test_stack_allocation_failure_ends_only_that_process(monkeypatch):
 FAULT = f"""
 import asyncio, ctypes
 from wetware import Node
-from wetware.wasm.engine import FIBER_STACK
+from wetware.wasm.engine import FIBER_STACK_BYTES
 async def main():
     async with Node(command=True, cache=False) as node:
         divides = '(module (func (export "_start") (drop (i32.div_s (i32.const 1) (i32.const 0)))))'
         print(await (await node.spawn(divides.encode())).monitor(), flush=True)
-        ctypes.memset(node._parts[0]._stacks._pool[0] - {FIBER_STACK} - 1, 1, 1)
+        ctypes.memset(node._parts[0]._stacks._pool[0] - {FIBER_STACK_BYTES} - 1, 1, 1)
 asyncio.run(main())
 """
 

@@ -22,7 +22,7 @@ from wetware.wasm.loading.bytecode import BytecodeCache
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.memory_maps import MEMORY_MAP_BUDGET
 from wetware.wasm.python.interpreter_addresses import InterpreterAddresses
-from wetware.wasm.python.interpreter_files import Parts
+from wetware.wasm.python.interpreter_files import InterpreterParts
 from wetware.wasm.python.program import PythonProgram
 from wetware.wasm.python.runner import Runner
 from wetware.wasm.streams.inputs import CLOSED
@@ -102,7 +102,7 @@ def start(linkage, tmp_path):
     def run(*code, memory=64 << 20, **more):
         source = component(*code, **more)
         info, cid = read_component(source), Cid.of(source)
-        parts = Parts(
+        parts = InterpreterParts(
             cid, info.memories, info.tables, MemoryImage(tmp_path / "image"), InterpreterAddresses(0, 0, 0)
         )
         runner = Runner(cid, linkage, linkage.engine.compile_component(source), {}, parts)

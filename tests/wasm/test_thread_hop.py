@@ -9,7 +9,7 @@ from wetware.wasm.thread_hop import (
     MAX_HOP_NS,
     MAX_MEASUREMENT_NS,
     MIN_HOP_NS,
-    SAMPLES,
+    SAMPLE_COUNT,
     Thresholds,
     measured_hops,
     median_hop,
@@ -34,14 +34,14 @@ def test_outlier_samples_are_ignored(bad):
 
 
 def test_thread_switch_estimate_is_clamped():
-    assert median_hop([10**9] * SAMPLES) == MAX_HOP_NS
-    assert median_hop([1] * SAMPLES) == MIN_HOP_NS
+    assert median_hop([10**9] * SAMPLE_COUNT) == MAX_HOP_NS
+    assert median_hop([1] * SAMPLE_COUNT) == MIN_HOP_NS
     assert median_hop([50_000]) == 50_000
 
 
 def test_thread_switch_cost_is_half_a_round_trip():
     clock = itertools.count(0, 14_000)
-    assert measured_hops(lambda: next(clock)) == [7_000] * SAMPLES
+    assert measured_hops(lambda: next(clock)) == [7_000] * SAMPLE_COUNT
 
 
 def test_measurement_time_is_bounded():

@@ -160,7 +160,7 @@ def test_small_module_is_unchanged():
 
 async def test_unrolled_loop_can_be_preempted_and_killed():
     source = with_code("(loop $again (br $again))")
-    assert len(unroll(source)) > len(source) + 2 * unrolling.MIN_COPIES
+    assert len(unroll(source)) > len(source) + 2 * unrolling.MIN_UNROLL_FACTOR
     async with Node(runners=1, cache=False) as node:
         process = await node.spawn(source)
         process.pause()

@@ -32,9 +32,9 @@ if TYPE_CHECKING:
     from wetware.services.blobs.core.access import Hold
     from wetware.services.blobs.store import BlobStore
 
-__all__ = ["ACCOUNTS", "AccountsServer"]
+__all__ = ["ACCOUNTS_GRANT", "AccountsServer"]
 
-ACCOUNTS: Final = "accounts"
+ACCOUNTS_GRANT: Final = "accounts"
 """The operator grant to list and purge accounts."""
 _USAGE_RECORD_PREFIX: Final = "held/"
 """The prefix of the records in `kv/usage.py`."""
@@ -64,8 +64,8 @@ class AccountsServer(Accounts_Server):
         self._account = account
 
     def _require_operator(self) -> None:
-        if ACCOUNTS not in self._policy.decide(self._account):
-            raise RemoteError(f"the account {self._account} needs the grant {ACCOUNTS!r} or 'all'")
+        if ACCOUNTS_GRANT not in self._policy.decide(self._account):
+            raise RemoteError(f"the account {self._account} needs the grant {ACCOUNTS_GRANT!r} or 'all'")
 
     async def whoami(self, *, context: Any) -> Any:
         self._policy.decide(self._account)

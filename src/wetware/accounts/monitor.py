@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from wetware.errors import RemoteError
 from wetware.schema.accounts_capnp import Monitor_Server
-from wetware.work.core.records import JOBS
+from wetware.work.core.records import JOBS_GRANT
 from wetware.work.monitor.reports import Query, listing, overview
 
 if TYPE_CHECKING:
@@ -47,9 +47,10 @@ class MonitorServer(Monitor_Server):
         """Return the account whose work the caller may see, or None if it may see all accounts."""
         grant = self._policy.decide(self._account)
         # A leash restricts the reads of the records, and these reports would bypass it.
-        if JOBS not in grant or JOBS in grant.leashes:
+        if JOBS_GRANT not in grant or JOBS_GRANT in grant.leashes:
             raise RemoteError(
-                f"the account {self._account} needs the grant {JOBS!r}, with no leash (usage rules) attached"
+                f"the account {self._account} needs the grant {JOBS_GRANT!r}, "
+                "with no leash (usage rules) attached"
             )
         if grant.everything and not grant.leashes and not self._introduced:
             return wanted or None

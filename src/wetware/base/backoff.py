@@ -9,7 +9,7 @@ if TYPE_CHECKING:
 
 __all__ = ["ExponentialBackoff", "exponential_delay"]
 
-_JITTER: Final = 0.2
+_JITTER_FRACTION: Final = 0.2
 """The random fraction by which a delay varies, so that many callers do not retry in lockstep."""
 
 
@@ -44,7 +44,7 @@ class ExponentialBackoff:
         seconds = exponential_delay(self._attempt, self.first, self.most)
         self._attempt += 1
         if self._random is not None:
-            seconds *= self._random.uniform(1 - _JITTER, 1 + _JITTER)
+            seconds *= self._random.uniform(1 - _JITTER_FRACTION, 1 + _JITTER_FRACTION)
         return seconds
 
     def is_due(self, now: float) -> bool:

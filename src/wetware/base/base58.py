@@ -18,7 +18,7 @@ from wetware.errors import LocalError
 __all__ = ["b58decode", "b58encode"]
 
 _ALPHABET: Final = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz"
-_VALUES: Final = {character: value for value, character in enumerate(_ALPHABET)}
+_DIGIT_VALUES: Final = {character: value for value, character in enumerate(_ALPHABET)}
 _DIGIT_PAIRS: Final = [one + other for one in _ALPHABET for other in _ALPHABET]
 
 
@@ -44,7 +44,7 @@ def b58decode(text: str, *, longest: int = 128) -> bytes:
     number = 0
     try:
         for character in text:
-            number = number * 58 + _VALUES[character]
+            number = number * 58 + _DIGIT_VALUES[character]
     except KeyError:
         raise LocalError(f"{character!r} is not a base58btc digit") from None
     zeros = len(text) - len(text.lstrip("1"))

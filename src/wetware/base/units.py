@@ -12,7 +12,7 @@ import re
 
 __all__ = ["format_duration", "format_size", "parse_duration", "parse_size"]
 
-_SIZE = re.compile(r"([0-9]+(?:\.[0-9]+)?)\s*([a-z]*)", re.IGNORECASE)
+_SIZE_PATTERN = re.compile(r"([0-9]+(?:\.[0-9]+)?)\s*([a-z]*)", re.IGNORECASE)
 _SIZE_UNITS = {"": 1, "b": 1, "byte": 1, "bytes": 1}
 for _power, _letter in enumerate("kmgt", start=1):
     _SIZE_UNITS |= {
@@ -23,7 +23,7 @@ for _power, _letter in enumerate("kmgt", start=1):
     }
 _LARGEST_SIZE = 2**63 - 1
 
-_DURATION = re.compile(r"([0-9]+(?:\.[0-9]+)?)\s*([a-zµ]+)[\s,]*", re.IGNORECASE)
+_DURATION_PATTERN = re.compile(r"([0-9]+(?:\.[0-9]+)?)\s*([a-zµ]+)[\s,]*", re.IGNORECASE)
 _DURATION_UNITS = {
     spelling: seconds
     for spellings, seconds in (
@@ -46,7 +46,7 @@ def parse_size(text: str) -> int:
     Raises:
         ValueError: the text is not a size; the message gives examples.
     """
-    match = _SIZE.fullmatch(text.strip())
+    match = _SIZE_PATTERN.fullmatch(text.strip())
     factor = _SIZE_UNITS.get(match[2].lower()) if match else None
     if match is None or factor is None:
         raise ValueError(f"{text!r} is not a size; write it like 64MiB, 10MB or 4096")
@@ -68,8 +68,12 @@ def parse_duration(text: str) -> float:
     if re.fullmatch(r"[0-9]+(?:\.[0-9]+)?", stripped):
         seconds = float(stripped)
     else:
-        parts = [(float(number), unit.lower()) for number, unit in _DURATION.findall(stripped)]
-        if not parts or _DURATION.sub("", stripped) or any(unit not in _DURATION_UNITS for _, unit in parts):
+        parts = [(float(number), unit.lower()) for number, unit in _DURATION_PATTERN.findall(stripped)]
+        if (
+            not parts
+            or _DURATION_PATTERN.sub("", stripped)
+            or any(unit not in _DURATION_UNITS for _, unit in parts)
+        ):
             raise ValueError(f"{text!r} is not a duration; write it like 10s, 250ms or 1m30s")
         seconds = sum(number * _DURATION_UNITS[unit] for number, unit in parts)
     if seconds > _LONGEST_DURATION:

@@ -52,7 +52,7 @@ async def main():
 
 asyncio.run(main())
 """
-_PROGRESS: Final = re.compile(rb"(\d+) of (\d+) known pages")
+_PROGRESS_PATTERN: Final = re.compile(rb"(\d+) of (\d+) known pages")
 
 
 def examples_directory() -> Path | None:
@@ -91,7 +91,9 @@ async def contention(_folder: Path, *, quick: bool, say: Callable[[str], None]) 
         say(f"crawling {pages} pages")
         seconds, threads, before = await _crawl(found, fleet, notes)
         await asyncio.sleep(1.2)  # each node writes its observations once a second
-        observed = [_observations_since(*both) for both in zip(before, _read(notes), strict=True)]
+        observed = [
+            _observations_since(*both) for both in zip(before, _read_observations(notes), strict=True)
+        ]
     names = {int(thread): name for one in observed for thread, name in one["threads"].items()}
     section.settings["seconds"] = round(seconds, 1)
     section.tables += [_thread_state_table(threads, names, seconds), _code_location_table(observed, names)]
@@ -123,7 +125,7 @@ async def _serve_site(found: Path, pages: int) -> AsyncIterator[str]:
         await stop_process(process, signal.SIGKILL)
 
 
-def _read(notes: Sequence[Path]) -> list[dict[str, Any]]:
+def _read_observations(notes: Sequence[Path]) -> list[dict[str, Any]]:
     return [json.loads(note.read_text(encoding="utf-8")) for note in notes]
 
 
@@ -157,7 +159,7 @@ async def _crawl(
         try:
             if not await process.stdout.readline():
                 raise LocalError(f"the crawl did not start:\n{_read_error_output(errors)}")
-            before, began = _read(notes), time.perf_counter()
+            before, began = _read_observations(notes), time.perf_counter()
             threads = [Threads(node.pid) for node in fleet.nodes]
             ended = asyncio.create_task(_wait_for_last_page(process.stdout))
             while not ended.done():
@@ -175,7 +177,7 @@ async def _crawl(
 async def _wait_for_last_page(output: asyncio.StreamReader) -> bool:
     """Wait until the crawler reports its last page. Return False if it exits before that."""
     while line := await output.readline():
-        if (progress := _PROGRESS.search(line)) and progress[1] == progress[2]:
+        if (progress := _PROGRESS_PATTERN.search(line)) and progress[1] == progress[2]:
             return True
     return False
 

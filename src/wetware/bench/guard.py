@@ -125,7 +125,7 @@ async def _run(*words: str, wrapper: tuple[str, ...] | list[str] = ()) -> bytes:
     )
     out, errors = await process.communicate()
     if process.returncode:
-        raise InternalError(f"the guard's workload failed:\n{errors.decode(errors='replace')}")
+        raise InternalError(f"a benchmark of the regression check failed:\n{errors.decode(errors='replace')}")
     return errors if wrapper else out
 
 

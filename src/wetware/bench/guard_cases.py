@@ -38,7 +38,7 @@ from wetware.services.pubsub.core.topics import Topics
 
 __all__ = ["CASES", "Traffic"]
 
-_VALUE: Final = bytes(100)
+_PAYLOAD: Final = bytes(100)
 
 
 @dataclass(slots=True)
@@ -101,12 +101,12 @@ async def _call_case(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
     async with Vat() as vat, Vat(_Echo()) as other:
         mine, _ = vat.connect_memory(other)
         echo = mine.bootstrap(Signer)
-        await echo.sign(challenge=_VALUE)
+        await echo.sign(challenge=_PAYLOAD)
         _count_traffic(mine, traffic)
 
         async def run(count: int) -> None:
             for _ in range(count):
-                assert (await echo.sign(challenge=_VALUE)).signed == _VALUE
+                assert (await echo.sign(challenge=_PAYLOAD)).signed == _PAYLOAD
 
         yield run
 
@@ -118,11 +118,11 @@ async def _concurrent_calls_case(_folder: Path, _traffic: Traffic) -> AsyncItera
     async with Vat() as vat, Vat(_Echo()) as other:
         ends = await asyncio.gather(vat.connect_socket(left), other.connect_socket(right))
         echo = ends[0].bootstrap(Signer)
-        await echo.sign(challenge=_VALUE)
+        await echo.sign(challenge=_PAYLOAD)
 
         async def run(count: int) -> None:
-            answers = await asyncio.gather(*(echo.sign(challenge=_VALUE) for _ in range(count)))
-            assert all(answer.signed == _VALUE for answer in answers)
+            answers = await asyncio.gather(*(echo.sign(challenge=_PAYLOAD) for _ in range(count)))
+            assert all(answer.signed == _PAYLOAD for answer in answers)
 
         yield run
 
@@ -173,7 +173,7 @@ async def _raft_case(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
 
     async def run(count: int) -> None:
         for _ in range(count):
-            nodes[1].propose(_VALUE)
+            nodes[1].propose(_PAYLOAD)
             settle()
 
     yield run
@@ -190,7 +190,7 @@ async def _durable_log_case(folder: Path, _traffic: Traffic) -> AsyncIterator[Ru
         nonlocal at
         for _ in range(count):
             at += 1
-            log.save(entries=[Entry(1, at, data=_VALUE)])
+            log.save(entries=[Entry(1, at, data=_PAYLOAD)])
 
     try:
         yield run
@@ -256,7 +256,7 @@ async def _topic_case(_folder: Path, _traffic: Traffic) -> AsyncIterator[Run]:
 
     async def run(count: int) -> None:
         for _ in range(count):
-            here.publish(hold.topic, [_VALUE])
+            here.publish(hold.topic, [_PAYLOAD])
             for batch, _ in here.flush():
                 there.received(here.me, batch)
             _, heard = box.take(10)

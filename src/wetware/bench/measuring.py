@@ -119,9 +119,9 @@ def machine_info() -> dict[str, object]:
     """Return the conditions that the results depend on: the machine, its load, and software versions."""
     return {
         "time": datetime.now(UTC).isoformat(timespec="seconds"),
-        "processor": _field(Path("/proc/cpuinfo"), "model name") or platform.machine(),
+        "processor": _read_field(Path("/proc/cpuinfo"), "model name") or platform.machine(),
         "processors": len(available_cpus()),
-        "memory": _field(Path("/proc/meminfo"), "MemTotal"),
+        "memory": _read_field(Path("/proc/meminfo"), "MemTotal"),
         "system": f"{platform.system()} {platform.release()} {platform.machine()}",
         "load": round(os.getloadavg()[0], 2),
         "python": platform.python_version(),
@@ -138,7 +138,7 @@ def load_warning(facts: Mapping[str, object]) -> str:
     return f"the machine was busy (load {load:g}): speed-ups and times are worse than on a quiet one"
 
 
-def _field(path: Path, name: str) -> str:
+def _read_field(path: Path, name: str) -> str:
     with contextlib.suppress(OSError):
         for line in path.read_text(encoding="utf-8").splitlines():
             if line.startswith(name):

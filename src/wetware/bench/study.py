@@ -15,9 +15,9 @@ from wetware.bench.page import page
 from wetware.bench.results import Section
 from wetware.errors import WetwareError
 
-__all__ = ["PARTS", "measure", "write"]
+__all__ = ["STUDY_PARTS", "measure", "write"]
 
-PARTS: Final = {  # name: (module, function); the function receives a directory that all parts share
+STUDY_PARTS: Final = {  # name: (module, function); the function receives a directory that all parts share
     "busy": ("wetware.bench.busy", "busy_workload"),
     "native": ("wetware.bench.native", "compare_with_native"),
     "contention": ("wetware.bench.contention", "contention"),
@@ -33,7 +33,7 @@ async def measure(names: Sequence[str], *, quick: bool, say: Callable[[str], Non
     facts, sections = machine_info(), []
     with tempfile.TemporaryDirectory() as folder:
         for name in names:
-            module, function = PARTS[name]
+            module, function = STUDY_PARTS[name]
             part = cast("Callable[..., Awaitable[Section]]", getattr(import_module(module), function))
             try:
                 sections.append(await part(Path(folder), quick=quick, say=say))

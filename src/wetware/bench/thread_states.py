@@ -34,7 +34,7 @@ _SYSTEM_CALL_NUMBERS: Final = {  # system call numbers: futex, the polling calls
     "x86_64": ({202}, {7, 232, 281, 271}, {0, 1, 17, 18, 19, 20, 74, 75}),
     "aarch64": ({98}, {22, 73}, {63, 64, 65, 66, 67, 68, 82, 83}),
 }
-_RUNTIME_BYTES: Final = 1 << 20
+_MAX_PY_RUNTIME_BYTES: Final = 1 << 20
 """Larger than `_PyRuntime` in any Python version, and smaller than its distance from the heap."""
 
 
@@ -91,7 +91,7 @@ class Threads:
     def _state(self, call: list[str]) -> str:
         number = int(call[0])
         if number in self._futexes:
-            inside = 0 <= int(call[1], 16) - self._runtime < _RUNTIME_BYTES if self._runtime else False
+            inside = 0 <= int(call[1], 16) - self._runtime < _MAX_PY_RUNTIME_BYTES if self._runtime else False
             return "interpreter's lock" if inside else "locks and queues"
         return "loop" if number in self._polls else "files" if number in self._files else "else"
 

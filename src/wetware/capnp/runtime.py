@@ -258,24 +258,24 @@ def any_builder(struct: StructBuilder, offset: int, default: bytes | None = None
 
 def list_of_struct(reader: type[R]) -> StructListType[R, Any]:
     """Return the cached list type for a struct class, creating it on first use."""
-    made = _LISTS.get(reader)
+    made = _LIST_TYPE_CACHE.get(reader)
     if made is None:
         builder: Any = reader
-        made = _LISTS[reader] = StructListType(reader, builder.Builder)
+        made = _LIST_TYPE_CACHE[reader] = StructListType(reader, builder.Builder)
     return cast("StructListType[R, Any]", made)
 
 
 def list_of_enum(enum: type[E]) -> EnumListType[E]:
     """Return the list type for an enum (see `list_of_struct`)."""
-    return cast("EnumListType[E]", _LISTS.setdefault(enum, EnumListType(enum)))
+    return cast("EnumListType[E]", _LIST_TYPE_CACHE.setdefault(enum, EnumListType(enum)))
 
 
 def list_of_interface(client: type[C]) -> ClientListType[C]:
     """Return the list type for an interface (see `list_of_struct`)."""
-    return cast("ClientListType[C]", _LISTS.setdefault(client, ClientListType(client)))
+    return cast("ClientListType[C]", _LIST_TYPE_CACHE.setdefault(client, ClientListType(client)))
 
 
-_LISTS: dict[type, Any] = {}
+_LIST_TYPE_CACHE: dict[type, Any] = {}
 
 
 def reset(struct: StructBuilder, data: tuple[tuple[int, int], ...], pointers: tuple[int, ...]) -> None:

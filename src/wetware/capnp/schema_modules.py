@@ -43,7 +43,7 @@ def schema_module(importer: Mapping[str, Any], path: str, module: str, file_id: 
     if "_IN_MEMORY" in importer and file_id in in_memory:
         return in_memory[file_id]()
     folders = path.split("/")[:-1]  # the first one is empty for an absolute path
-    for name in dict.fromkeys(candidates(importer.get("__package__") or "", folders, module)):
+    for name in dict.fromkeys(candidate_module_names(importer.get("__package__") or "", folders, module)):
         found = try_import(name)
         if found is not None and is_generated_from(found, file_id):
             return found
@@ -65,7 +65,7 @@ def is_generated_from(module: ModuleType, file_id: int) -> bool:
     return hasattr(module, "_rt") and getattr(module, "_FILE_ID", file_id) == file_id
 
 
-def candidates(package: str, folders: list[str], module: str) -> Iterator[str]:
+def candidate_module_names(package: str, folders: list[str], module: str) -> Iterator[str]:
     """Yield the possible names of the module, most likely first."""
     around = package.split(".") if package else []
     if folders[:1] == [""]:

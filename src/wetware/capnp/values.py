@@ -29,7 +29,7 @@ from wetware.capnp.wire.copying import snapshot
 from wetware.capnp.wire.enums import CapnpEnum
 from wetware.capnp.wire.framing import frame
 from wetware.capnp.wire.lists import ListReader
-from wetware.capnp.wire.message_reader import EMPTY, AnyPointerReader, null_struct
+from wetware.capnp.wire.message_reader import EMPTY_MESSAGE, AnyPointerReader, null_struct
 from wetware.capnp.wire.notation import enumerant, join_truncated, to_camel_case, value_text
 from wetware.capnp.wire.segments import Limits
 from wetware.capnp.wire.struct_builder import StructBuilder
@@ -204,7 +204,7 @@ def items(struct: StructReader) -> Iterator[tuple[str, Any]]:
         value = getattr(struct, name)
         if isinstance(value, memoryview):
             value = bytes(value)
-        elif isinstance(value, StructReader) and value._m is EMPTY and is_struct_class(type(value)):
+        elif isinstance(value, StructReader) and value._m is EMPTY_MESSAGE and is_struct_class(type(value)):
             if name not in union:
                 continue
             value = {}
@@ -313,7 +313,7 @@ def fill(struct: Any, values: Mapping[str, Any]) -> None:
             raise EncodeError(f"{reader.__name__} has no field {key}; it has {', '.join(fields(reader))}")
         start = find_init_method(struct, name) if isinstance(value, (Mapping, list, tuple)) else None
         if start is not None:
-            if isinstance(value, Mapping) is takes_count(start):
+            if isinstance(value, Mapping) is is_list_initializer(start):
                 raise refusal(name, value)  # a struct was given for a list, or vice versa
             if isinstance(value, Mapping):
                 fill(start(), value)
@@ -338,7 +338,7 @@ def find_init_method(struct: Any, name: str) -> Any:
     return None
 
 
-def takes_count(start: Any) -> bool:
+def is_list_initializer(start: Any) -> bool:
     """Return whether a method from `find_init_method` creates a list, and therefore takes a length."""
     count: int = start.__code__.co_argcount
     return count == 2

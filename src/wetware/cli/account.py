@@ -12,7 +12,7 @@ import click
 from wetware.base.units import format_size
 from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.command_error import CommandError
-from wetware.cli.connection_options import client_options, connected
+from wetware.cli.connection_options import client_options, cluster_connection
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.results import AbbreviatedCell, Block, Fields, Table, Text, pluralize
 from wetware.errors import LocalError
@@ -67,7 +67,7 @@ class Report:
     exit_code: int = ExitCode.OK
     stream: Literal["stdout", "stderr"] = "stdout"
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return the report as blocks of text for the terminal."""
         return self.shown
 
@@ -92,7 +92,7 @@ def whoami(*, id_only: bool, **options: Any) -> Report:
         return Report([Text(me)], {"id": me})
 
     async def query() -> Report:
-        async with connected(**options) as client:
+        async with cluster_connection(**options) as client:
             entry, node = (
                 _account_fields((await accounts_of(client.session).whoami()).account),
                 str(client.node),
@@ -137,7 +137,7 @@ def ls(*, on: str | None, **options: Any) -> Report:
 
     async def query() -> list[dict[str, Any]]:
         if on is None:  # which works without the grants `view` and `exec`
-            async with connected(**options) as client:
+            async with cluster_connection(**options) as client:
                 return [*map(_account_fields, (await accounts_of(client.session).list()).accounts)]
         async with fleet(**options) as cluster:
             node = await cluster.node(cluster.select_nodes([on], [])[0])
@@ -174,7 +174,7 @@ def purge(*, who: str, yes: bool, **options: Any) -> Report:
     async def find() -> str:
         from wetware.cluster.keys.identity import PeerId
 
-        async with connected(**options) as client:
+        async with cluster_connection(**options) as client:
             entries = (await accounts_of(client.session).list()).accounts
         try:
             return next((entry.id for entry in entries if who and entry.name == who), None) or str(

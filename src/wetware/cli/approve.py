@@ -14,7 +14,7 @@ import click
 from wetware.base.units import format_duration
 from wetware.cli.app import json_option
 from wetware.cli.command_error import CommandError
-from wetware.cli.connection_options import client_options, connected
+from wetware.cli.connection_options import client_options, cluster_connection
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.render import note
 from wetware.cli.results import Block, Table, Text
@@ -45,7 +45,7 @@ async def open_approval_sources(**options: Any) -> AsyncIterator[ApprovalSource]
         found = await (await stack.enter_async_context(ControlConnections())).rescan()
         sources: dict[str, ApprovalSource] = {name: door.questions for name, door in found.items()}
         try:
-            client = await stack.enter_async_context(connected(reconnect=True, **options))
+            client = await stack.enter_async_context(cluster_connection(reconnect=True, **options))
         except UnreachableError:
             if options["peers"] or default_peers():
                 raise
@@ -57,12 +57,12 @@ async def open_approval_sources(**options: Any) -> AsyncIterator[ApprovalSource]
 def cluster_approval_source(client: ClusterClient) -> ApprovalSource:
     """Return the source of the cluster's approval requests for this account."""
     from wetware.capnp.rpc.exceptions import UnimplementedError
-    from wetware.leashes.approvals.server import QUESTIONS, RemoteQuestions
+    from wetware.leashes.approvals.server import QUESTIONS_GRANT, RemoteQuestions
     from wetware.schema.questions_capnp import Questions
 
     async def find() -> Questions:
         for extra in (await client.reached()).session.extra:
-            if extra.name == QUESTIONS:
+            if extra.name == QUESTIONS_GRANT:
                 return extra.client._as(Questions)  # noqa: SLF001 - clients are cast with `_as`
         raise UnimplementedError(
             "this account lacks the grant `questions`, which gives access to approval requests"
@@ -84,7 +84,7 @@ class PendingApprovals:
         """Always 0, even if there are no requests."""
         return ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return a table of the pending approval requests."""
         if not self.questions:
             return [Text("no pending approval requests")]
@@ -117,7 +117,7 @@ class AnswerResult:
         """Always 0: the answer was delivered."""
         return ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return the answer and the request as one line."""
         said = self.answer
         if isinstance(said, bool):

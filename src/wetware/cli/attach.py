@@ -75,13 +75,13 @@ async def follow(process: RemoteProcess, label: str, *, raw: bool) -> ExitReason
 
 def feed(processes: Sequence[RemoteProcess]) -> asyncio.Task[None]:
     """Start a task that copies this command's stdin to each of the processes."""
-    from wetware.cli.local_input import chunks
+    from wetware.cli.local_input import read_chunks
     from wetware.errors import WetwareError
 
     living = list(processes)
 
     async def pump() -> None:
-        async for chunk in chunks():
+        async for chunk in read_chunks():
             for process in list(living):
                 try:
                     await process.stdin.write(chunk)

@@ -42,7 +42,7 @@ class DetachedNode:
     exit_code: int = 0
     stream: Literal["stdout", "stderr"] = "stdout"
 
-    def blocks(self) -> list[Block]:
+    def output_blocks(self) -> list[Block]:
         """Return only the peer id, for use in scripts."""
         return [Text(self.fields["peer"])]
 

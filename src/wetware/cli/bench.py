@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 __all__ = ["BenchResult", "bench"]
 
-_PARTS = ("busy", "native", "contention", "guard")
+_BENCHMARK_NAMES = ("busy", "native", "contention", "guard")
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +44,7 @@ class BenchResult:
         """1 if a measurement exceeded its bound, else 0."""
         return ExitCode.FAILED if any(section.failed for section in self.sections) else ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return the tables of measurements."""
         from wetware.bench.measuring import load_warning
         from wetware.bench.results import format_cell
@@ -71,7 +71,7 @@ class BenchResult:
     short_help="Benchmark nodes and programs on this machine.",
     epilog="Example: ww bench --quick native",
 )
-@click.argument("parts", nargs=-1, type=click.Choice(_PARTS), metavar="[PART]...")
+@click.argument("parts", nargs=-1, type=click.Choice(_BENCHMARK_NAMES), metavar="[PART]...")
 @click.option(
     "--quick",
     is_flag=True,
@@ -108,6 +108,6 @@ def bench(*, parts: tuple[str, ...], quick: bool, out: Path) -> BenchResult:
         raise CommandError(f"{out} cannot be written", hint="choose another path with --out")
     from wetware.bench.study import measure, write
 
-    study = asyncio.run(measure(parts or _PARTS, quick=quick, say=note))
+    study = asyncio.run(measure(parts or _BENCHMARK_NAMES, quick=quick, say=note))
     page, _ = write(study, out)
     return BenchResult(study, page)

@@ -142,7 +142,7 @@ class StoredBlob:
         """Always 0: all nodes have the blob."""
         return ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return only the CID, for use in other commands."""
         return [Text(self.cid)]
 
@@ -311,7 +311,7 @@ class BlobList:
         """Always 0, even if the list is empty."""
         return ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return the table, most recently used first."""
         from wetware.services.blobs.core.blob_cid import BlobCid
 

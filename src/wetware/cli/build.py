@@ -74,7 +74,7 @@ class BuildResult:
     exit_code: int = 0
     stream: Literal["stdout", "stderr"] = "stdout"
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return the path and the CID, then the packages in the program."""
         rows = [("path", str(self.path)), ("cid", self.cid), ("size", format_size(self.size))]
         blocks: list[Block] = [Fields([*rows, ("run", f"ww run {shlex.quote(str(self.path))}")])]

@@ -11,7 +11,7 @@ import click
 
 from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.completing import complete_node
-from wetware.cli.connection_options import client_options, connected
+from wetware.cli.connection_options import client_options, cluster_connection
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.removal import Removal
 from wetware.cli.results import Block, Fields, Table
@@ -53,7 +53,7 @@ async def _store(on: str | None, options: dict[str, Any]) -> AsyncIterator[Store
     from wetware.services.capstore.store import store_of
 
     if on is None:
-        async with connected(**options) as client:
+        async with cluster_connection(**options) as client:
             yield store_of(client.session)
     else:
         async with fleet(**options) as cluster:
@@ -72,7 +72,7 @@ class CapabilityList:
         """Always 0, even if the list is empty."""
         return ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return a table of the capabilities."""
         rows = [(row.name, str(row.version), row.state) for row in self.rows]
         return [Table("capabilities", ("name", "version", "state"), rows)]
@@ -113,7 +113,7 @@ class CapabilityStatus:
         """0 if the provider responds, 127 if the name is unknown, else 1."""
         return {"live": ExitCode.OK, "missing": ExitCode.NOT_FOUND}.get(self.state, ExitCode.FAILED)
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return the capability's state as text."""
         return [Fields([(self.name, self.state)])]
 

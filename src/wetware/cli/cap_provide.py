@@ -17,7 +17,7 @@ import click
 
 from wetware.cli.app import json_option
 from wetware.cli.command_error import CommandError
-from wetware.cli.connection_options import client_options, connected
+from wetware.cli.connection_options import client_options, cluster_connection
 from wetware.cli.interrupts import interruptible
 from wetware.cli.network import network_options, pop_network_options
 from wetware.cli.results import SilentResult
@@ -73,7 +73,7 @@ def provide(*, name: str, replace: bool, **options: Any) -> ProvideResult:
 async def _provide(provider: Provider, options: dict[str, Any], interrupts: Interrupts) -> None:
     interrupts.exit_timeout += options["timeout"]  # give the nodes time to release the capability
     stop = asyncio.Event()
-    async with connected(reconnect=True, **options) as client:
+    async with cluster_connection(reconnect=True, **options) as client:
         # Without a connection, the capability cannot be withdrawn, so cancel immediately.
         interrupts.on_first = lambda: interrupts.cancel() if client.connection.is_closed else stop.set()
         serving = asyncio.create_task(_serve(provider, client, options["timeout"]))

@@ -111,13 +111,13 @@ class ClusterCheckRunner:
         return asyncio.run(self._check(ns))
 
     async def _check(self, ns: str) -> dict[str, Outcome]:
-        from wetware.cli.connection_options import connected
+        from wetware.cli.connection_options import cluster_connection
         from wetware.cli.fleet import Fleet
         from wetware.cli.health import ClusterHealth
 
         outcomes: dict[str, Outcome] = {}
         try:
-            async with connected(**{**self._options, "ns": ns}, reconnect=True) as client:
+            async with cluster_connection(**{**self._options, "ns": ns}, reconnect=True) as client:
                 health = ClusterHealth(Fleet(client, [], self._options["timeout"]))
                 if client.session.view:  # the store and the work can be checked without it
                     await health.refresh()

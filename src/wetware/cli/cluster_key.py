@@ -11,7 +11,7 @@ import click
 
 from wetware.cli.app import json_option
 from wetware.cli.command_error import CommandError
-from wetware.cli.connection_options import client_options, cluster_key_option, connected
+from wetware.cli.connection_options import client_options, cluster_connection, cluster_key_option
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.results import Block, Text, pluralize
 from wetware.errors import WetwareError
@@ -45,7 +45,7 @@ class KeyCommandResult:
         """Always 0."""
         return ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return the description of the change, followed by any keys to show.
 
         If there is no description, the output contains only the keys and can be piped to a file.
@@ -98,7 +98,9 @@ def _load_key_ring(path: Path) -> KeyRing:
     return load_ring(path)
 
 
-def _result(path: Path, ring: KeyRing, done: str = "", *, secret: bool = False) -> KeyCommandResult:
+def _key_command_result(
+    path: Path, ring: KeyRing, done: str = "", *, secret: bool = False
+) -> KeyCommandResult:
     keys = [(item.id.hex(), item.show() if secret else "") for item in ring.keys]
     return KeyCommandResult(str(path), done, keys)
 
@@ -118,7 +120,7 @@ def create(*, cluster_key: Path | None) -> KeyCommandResult:
             f"a cluster key already exists at {path}",
             hint="`ww cluster key show` shows it, `ww cluster key rotate` replaces it step by step",
         )
-    return _result(
+    return _key_command_result(
         path,
         ring,
         f"created the cluster key {ring.keys[0].id.hex()} in {path}\n"
@@ -133,7 +135,7 @@ def create(*, cluster_key: Path | None) -> KeyCommandResult:
 def show(*, cluster_key: Path | None) -> KeyCommandResult:
     """Print the cluster key, to copy it to another machine. Anyone who reads it can join the cluster."""
     path = _key_path(cluster_key)
-    return _result(path, _load_key_ring(path), secret=True)
+    return _key_command_result(path, _load_key_ring(path), secret=True)
 
 
 @key.command("import", epilog="Example: ww cluster key import --replace < key")
@@ -158,10 +160,10 @@ def import_key(*, cluster_key: Path | None, replace: bool) -> KeyCommandResult:
     if not save_ring(path, ring, replace=replace):
         existing = _load_key_ring(path)
         if [item.id for item in existing.keys] == [item.id for item in ring.keys]:
-            return _result(path, ring, f"{path} already contains this cluster key")
+            return _key_command_result(path, ring, f"{path} already contains this cluster key")
         raise CommandError(f"there is another cluster key at {path}", hint="use --replace to overwrite it")
     names = ", ".join(item.id.hex() for item in ring.keys)
-    return _result(path, ring, f"saved the cluster key {names} in {path}")
+    return _key_command_result(path, ring, f"saved the cluster key {names} in {path}")
 
 
 @key.command(epilog="Example: ww cluster key rotate --use")
@@ -204,7 +206,7 @@ def rotate(*, step: str | None, force: bool, **options: Any) -> KeyCommandResult
         if not force and not _check_secrets(ring.keys[1:], options):
             done += "\nno node runs here, so secrets were not checked; use --peer to check"
     save_ring(path, changed, replace=True)
-    return _result(path, changed, done)
+    return _key_command_result(path, changed, done)
 
 
 def _check_secrets(dropped: Sequence[ClusterKey], options: dict[str, Any]) -> bool:
@@ -219,7 +221,7 @@ def _check_secrets(dropped: Sequence[ClusterKey], options: dict[str, Any]) -> bo
         return False
 
     async def count() -> int:
-        async with connected(**options) as client:
+        async with cluster_connection(**options) as client:
             return (await accounts_of(client.session).secrets_needing(keys=[key.id for key in dropped])).count
 
     try:

@@ -32,9 +32,9 @@ from wetware.cli.interrupts import SIGNALS, Interrupts, interruptible
 from wetware.cli.node_selection import choose_nodes
 from wetware.cli.nodes import where_option
 from wetware.cli.options import (
-    GRANT,
-    PROGRAM,
-    VOLUME,
+    GRANT_TYPE,
+    PROGRAM_TYPE,
+    VOLUME_TYPE,
     environment_options,
     limit_options,
     limits_of,
@@ -78,7 +78,7 @@ NOTICE_DELAY_SECONDS = 1.0
     epilog="Example: ww cluster run --spread 9 --where gpu=yes prog.wasm",
     short_help="Run a program on a node of the cluster.",
 )
-@click.argument("file", type=PROGRAM)
+@click.argument("file", type=PROGRAM_TYPE)
 @click.argument("arguments", nargs=-1, type=click.UNPROCESSED)
 @click.option(
     "--on",
@@ -98,7 +98,7 @@ NOTICE_DELAY_SECONDS = 1.0
 @click.option(
     "--dir",
     "directories",
-    type=GRANT,
+    type=GRANT_TYPE,
     metavar="HOST[:GUEST]",
     multiple=True,
     help="Copy a local directory to the node, read-only; data that the node already has is not sent again. "
@@ -107,7 +107,7 @@ NOTICE_DELAY_SECONDS = 1.0
 @click.option(
     "--volume",
     "volumes",
-    type=VOLUME,
+    type=VOLUME_TYPE,
     metavar="VOLUME[:GUEST][:rw]",
     multiple=True,
     help="Mount one of the node's volumes, read-only unless it ends in :rw. Repeatable.",
@@ -209,7 +209,7 @@ class _RunOptions:
         Raises:
             CommandError: the file does not exist, or is not a program.
         """
-        from wetware.cli.loading import INSPECT_HINT, loading
+        from wetware.cli.loading import INSPECT_HINT, translate_load_errors
         from wetware.cli.program_by_cid import cid_of
         from wetware.cli.run import read_program
         from wetware.services.blobs.program_source import ProgramSource
@@ -220,7 +220,7 @@ class _RunOptions:
         source: bytes | Path = read_program(sys.stdin.buffer) if self.file == "-" else Path(self.file)
         if self.fetch:
             source = await asyncio.to_thread(with_packages, source, self.name)
-        with loading(self.name, lambda: INSPECT_HINT):
+        with translate_load_errors(self.name, lambda: INSPECT_HINT):
             return ProgramSource(await program_bytes(source))
 
 
@@ -325,11 +325,11 @@ async def _prepare_node(
     cluster: Fleet, row: NodeRow, job: _RunOptions, program: ProgramSource | Cid
 ) -> RemoteNode:
     """Ask a node to fetch and compile the program. Return the node, connected directly if possible."""
-    from wetware.cli.loading import INSPECT_HINT, loading
+    from wetware.cli.loading import INSPECT_HINT, translate_load_errors
 
     node = await cluster.client.at(row.peer)
     node.timeout = SPAWN_TIMEOUT_SECONDS
-    with loading(f"{_node_label(cluster, row)}: {job.name}", lambda: INSPECT_HINT):
+    with translate_load_errors(f"{_node_label(cluster, row)}: {job.name}", lambda: INSPECT_HINT):
         await node.prepare(program)
     node.timeout = cluster.timeout
     return node

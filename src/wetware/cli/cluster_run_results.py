@@ -32,7 +32,7 @@ class DetachedProcesses:
         """Always 0: all processes have started."""
         return ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return the short addresses, one per line."""
         return [Text("\n".join(self.short))]
 
@@ -63,7 +63,7 @@ class ExitedProcesses:
         """The exit code for the interrupting signal, if any, or else the first non-zero process exit code."""
         return self.interrupted or next((code for *_, end in self.ends if (code := end.exit_status)), 0)
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return one line for each process whose exit reason is not evident from the exit code."""
         if self.interrupted:
             return []

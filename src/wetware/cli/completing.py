@@ -21,7 +21,7 @@ TIMEOUT_SECONDS = 1.0
 def complete_node(ctx: click.Context, _parameter: click.Parameter, prefix: str) -> list[CompletionItem]:
     """Return the nodes whose names start with `prefix`."""
     rows, _ = _query_cluster(ctx, processes=False)
-    return node_items(rows, prefix)
+    return node_completions(rows, prefix)
 
 
 def complete_process(ctx: click.Context, _parameter: click.Parameter, prefix: str) -> list[CompletionItem]:
@@ -30,7 +30,7 @@ def complete_process(ctx: click.Context, _parameter: click.Parameter, prefix: st
     return [CompletionItem(name, help=line) for name, line in found if name.startswith(prefix)]
 
 
-def node_items(rows: list[NodeRow], prefix: str) -> list[CompletionItem]:
+def node_completions(rows: list[NodeRow], prefix: str) -> list[CompletionItem]:
     """Return completions by short name and by host, omitting hosts that have several nodes."""
     from wetware.cli.nodes import short_names
 

@@ -25,7 +25,7 @@ class CompletionScript:
     exit_code: int = 0
     stream: Literal["stdout", "stderr"] = "stdout"
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return only the script, because the shell evaluates the output."""
         return [Text(self.script)]
 

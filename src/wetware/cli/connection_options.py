@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import click
 
-from wetware.cli.options import DURATION, TextParamType
+from wetware.cli.options import DURATION_TYPE, TextParamType
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
@@ -20,8 +20,8 @@ __all__ = [
     "ADDRESS",
     "LISTEN_ADDRESS",
     "client_options",
+    "cluster_connection",
     "cluster_key_option",
-    "connected",
     "find_cluster_key_file",
     "ns_option",
 ]
@@ -74,7 +74,7 @@ _peer_option = click.option(
 _timeout_option = click.option(
     "--timeout",
     envvar="WW_TIMEOUT",
-    type=DURATION,
+    type=DURATION_TYPE,
     default=15.0,
     show_default="15s",
     help="How long to wait for the cluster.",
@@ -82,7 +82,7 @@ _timeout_option = click.option(
 
 
 def client_options(command: F) -> F:
-    """Add the options `peers`, `ns`, `cluster_key` and `timeout` to a command. Pass them to `connected`."""
+    """Add the options for `cluster_connection` to a command: `peers`, `ns`, `cluster_key` and `timeout`."""
     for option in (_timeout_option, cluster_key_option, ns_option, _peer_option):
         command = option(command)
     return command
@@ -101,7 +101,7 @@ def find_cluster_key_file(given: Path | None) -> Path | None:
     return usual if usual.exists() else None
 
 
-def connected(
+def cluster_connection(
     *, peers: tuple[str, ...], ns: str, cluster_key: Path | None, timeout: float, reconnect: bool = False
 ) -> AbstractAsyncContextManager[ClusterClient]:
     """Connect to a node of the selected cluster. `reconnect` is passed on to `connect`."""

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from wetware.client.remote import RemoteProcess
     from wetware.process.reasons import ExitReason
 
-__all__ = ["TARGET", "ControlResult", "WaitResult", "kill", "pause", "resume", "wait"]
+__all__ = ["TARGET_TYPE", "ControlResult", "WaitResult", "kill", "pause", "resume", "wait"]
 
 
 class _TargetParamType(TextParamType):
@@ -39,10 +39,15 @@ class _TargetParamType(TextParamType):
             raise ValueError(str(error)) from None
 
 
-TARGET = _TargetParamType()
+TARGET_TYPE = _TargetParamType()
 
 _targets_argument = click.argument(
-    "targets", metavar="PID[@NODE]...", nargs=-1, required=True, type=TARGET, shell_complete=complete_process
+    "targets",
+    metavar="PID[@NODE]...",
+    nargs=-1,
+    required=True,
+    type=TARGET_TYPE,
+    shell_complete=complete_process,
 )
 
 
@@ -68,7 +73,7 @@ class ControlResult:
         """0 if all processes were changed."""
         return self.code
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return no output, because success prints nothing and errors have already been printed."""
         return []
 
@@ -187,7 +192,7 @@ class WaitResult:
         """The first non-zero exit code of a process, or 0."""
         return next((code for _, reason in self.ends if (code := reason.exit_status)), 0)
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return one line of text for a single process, or a table for several processes."""
         if len(self.ends) == 1:
             return [Text(str(self.ends[0][1]))]

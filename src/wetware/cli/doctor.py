@@ -32,7 +32,7 @@ class Health:
         """1 if any check has the state "wrong", otherwise 0. The state "missing" is not a failure."""
         return ExitCode.FAILED if any(each.state == "wrong" for each in self.findings) else ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return one line for each finding."""
         width = max(len(each.what) for each in self.findings)
         lines = [

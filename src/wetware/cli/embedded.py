@@ -22,7 +22,7 @@ from wetware.base.records import field, record
 from wetware.cli.command_error import CommandError
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.interrupts import SIGNALS, Interrupts, interruptible
-from wetware.cli.loading import INSPECT_HINT, loading
+from wetware.cli.loading import INSPECT_HINT, translate_load_errors
 from wetware.cli.results import Block, Text
 from wetware.errors import LimitError
 from wetware.process.reasons import Exited, Trapped
@@ -114,7 +114,7 @@ class RunResult:
     hint: str = ""
     stream: Literal["stdout", "stderr"] = "stderr"
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return the exit reason, unless `quiet` is set, and the hint."""
         said = [] if self.quiet else [Text(f"ww: {self.name}: {self.reason}")]
         return [*said, Text(f"hint: {self.hint}")] if self.hint else said
@@ -202,7 +202,7 @@ async def _load_and_run(
         clean=outputs.escape_filter, load_seconds=request.compile_time, command=_runs_single_module(request)
     ) as node:
         started = time.perf_counter()
-        with loading(request.name, lambda: hint_for(request)):
+        with translate_load_errors(request.name, lambda: hint_for(request)):
             program = await node.load(request.program, on_slow=lambda: on_slow(lambda: node.compile_progress))
         loaded = time.perf_counter()
         on_loaded()

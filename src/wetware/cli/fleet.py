@@ -20,7 +20,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from wetware.cli.command_error import CommandError
-from wetware.cli.connection_options import connected
+from wetware.cli.connection_options import cluster_connection
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.nodes import (
     NodeRow,
@@ -240,7 +240,7 @@ class Fleet:
 @contextlib.asynccontextmanager
 async def fleet(*, timeout: float, **options: Any) -> AsyncIterator[Fleet]:  # noqa: ASYNC109 - an option of the command line
     """Connect to the cluster that the command-line options select."""
-    async with connected(timeout=timeout, reconnect=True, **options) as client:
+    async with cluster_connection(timeout=timeout, reconnect=True, **options) as client:
         try:
             async with asyncio.timeout(timeout):
                 rows = [NodeRow.of(record) for record in await client.nodes()]

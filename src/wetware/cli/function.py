@@ -13,7 +13,7 @@ import click
 from wetware.base.text import decode_text
 from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.command_error import CommandError
-from wetware.cli.connection_options import client_options, connected
+from wetware.cli.connection_options import client_options, cluster_connection
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.function_table import FunctionTable
 from wetware.cli.job import attempt_tables
@@ -62,7 +62,7 @@ class Outcome:
         """Always 0, regardless of the function's state."""
         return ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return the output for the terminal."""
         return self.shown
 
@@ -73,7 +73,7 @@ class Outcome:
 
 def _with_client(call: Callable[[ClusterClient], Awaitable[T]], options: Mapping[str, Any]) -> T:
     async def run() -> T:
-        async with connected(reconnect=True, **options) as client:
+        async with cluster_connection(reconnect=True, **options) as client:
             return await call(client)
 
     return asyncio.run(run())
@@ -201,7 +201,7 @@ def show(*, name: str, wait: bool, **options: Any) -> Outcome:
         attempts = () if result is None else result.attempts
         fields["attempts"] = [each._asdict() for each in attempts]
         return Outcome(
-            [*table.blocks(), *attempt_tables(attempts), *texts],
+            [*table.output_blocks(), *attempt_tables(attempts), *texts],
             {**fields, "stdout": stdout, "stderr": stderr},
         )
 

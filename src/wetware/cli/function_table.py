@@ -30,7 +30,7 @@ class FunctionTable:
         """Always 0, even if there are no functions."""
         return ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return a table of the functions."""
         rows = [
             (
@@ -69,7 +69,7 @@ class PartialOutput:
         """Always 0."""
         return ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return the function's stdout and stderr for display."""
         return [Text(text.removesuffix("\n")) for text in (self.stdout, self.stderr) if text]
 

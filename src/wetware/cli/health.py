@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from wetware.client.remote import RemoteNode
     from wetware.schema.accounts_capnp import Monitor
 
-__all__ = ["ClusterHealth", "problem"]
+__all__ = ["ClusterHealth", "problem_report"]
 
 T = TypeVar("T")
 
@@ -34,7 +34,7 @@ _NO_LEADER: Final = "the store has no leader"
 _PEER_ID: Final = re.compile(rf'(?<!"){PEER_ID_PREFIX}\w{{44}}')
 
 
-def problem(kind: str, title: str, detail: str, *target: str) -> dict[str, Any]:
+def problem_report(kind: str, title: str, detail: str, *target: str) -> dict[str, Any]:
     """Build a problem report in the same format as those from nodes (`work/monitor/problems.py`)."""
     return {"kind": kind, "title": title, "detail": detail, "target": target, "since": 0.0}
 
@@ -146,7 +146,7 @@ class ClusterHealth:
                 # Only the node that reports is named, because remedies contain peer ids to copy.
                 node, colon, rest = text.partition(": ")
                 detail = f"{self.name(node)}{colon}{rest}" if _PEER_ID.fullmatch(node) else text
-                found.append(problem("store", "The key-value store needs attention", detail, "store"))
+                found.append(problem_report("store", "The key-value store needs attention", detail, "store"))
         voters = [row for row in status.nodes if row["role"] in ("leader", "voter")]
         lost = [self.name(row["peer"]) or row["member"] for row in voters if not row["reachable"]]
         if lost:
@@ -154,10 +154,11 @@ class ClusterHealth:
             title = f"The key-value store has lost {'a voter' if reachable >= quorum else 'its quorum'}"
             detail = "; ".join(f"voter {name} is unreachable" for name in lost)
             detail += f" ({reachable} of {len(voters)} reachable, {quorum} needed)"
-            found.insert(0, problem("store", title, "; ".join([detail, *leaderless]), "store"))
+            found.insert(0, problem_report("store", title, "; ".join([detail, *leaderless]), "store"))
         else:
             found += [
-                problem("store", "The key-value store has no leader", text, "store") for text in leaderless
+                problem_report("store", "The key-value store has no leader", text, "store")
+                for text in leaderless
             ]
         return found
 
@@ -192,14 +193,16 @@ class ClusterHealth:
             gone = [row for row in status.nodes if row["member"] and row["peer"] not in listed]
             lost = [self.name(row["peer"]) or row["member"] for row in gone]
         except BrokenError as error:
-            problems.append(problem("store", "The key-value store cannot be checked", str(error), "store"))
+            problems.append(
+                problem_report("store", "The key-value store cannot be checked", str(error), "store")
+            )
         except WetwareError:
             pass  # only accounts with the whole store may see its status; the store's view shows the error
         work: dict[str, Any] = {"totals": None, "rows": [], "counts": {}}
         try:
             work = await self.work() if "jobs" in granted else work
         except WetwareError as error:
-            problems.append(problem("monitor", "Work cannot be checked", str(error), "nodes"))
+            problems.append(problem_report("monitor", "Work cannot be checked", str(error), "nodes"))
         return {
             "problems": problems + work["rows"],
             "counts": {**Counter(each["kind"] for each in problems), **work["counts"]},

@@ -24,7 +24,7 @@ class Help:
     exit_code: int = 0
     stream: Literal["stdout", "stderr"] = "stdout"
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return the help text for display."""
         return [Text(self.text)]
 

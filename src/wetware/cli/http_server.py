@@ -18,7 +18,7 @@ from urllib.parse import unquote
 
 import h11
 
-from wetware.pool.relay import listening
+from wetware.pool.relay import start_server
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
@@ -92,7 +92,7 @@ class HttpServer:
         self.port = address.port
 
     async def __aenter__(self) -> Self:
-        self._server = await listening(self._address, self._serve)
+        self._server = await start_server(self._address, self._serve)
         self.port = self._server.sockets[0].getsockname()[1]
         return self
 

@@ -13,7 +13,7 @@ from wetware.base.units import format_size
 from wetware.cli.app import json_option
 from wetware.cli.command_error import CommandError
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.options import PROGRAM
+from wetware.cli.options import PROGRAM_TYPE
 from wetware.cli.results import Block, Fields, Table
 from wetware.errors import WetwareError
 
@@ -85,7 +85,7 @@ class Inspection:
         """0 if the program can run, else 126."""
         return ExitCode.NOT_RUNNABLE if self.problems else ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return the summary, then the imports and exports."""
         rows = [("name", self.name), ("kind", self.kind), ("size", format_size(self.size)), ("cid", self.cid)]
         if self.memory is not None:
@@ -135,7 +135,7 @@ def _table(title: str, columns: Sequence[str], rows: Sequence[Sequence[str]]) ->
 @click.command(
     short_help="Show a program's type, imports and exports.", epilog="Example: ww inspect prog.wasm"
 )
-@click.argument("file", type=PROGRAM)
+@click.argument("file", type=PROGRAM_TYPE)
 @json_option
 def inspect(*, file: str) -> Inspection:
     """Show FILE's type, imports and exports, and check whether it can run here, without running it.
@@ -250,12 +250,12 @@ def _wat_to_wasm(text: bytes) -> bytes:
 
 
 def _other_imports(info: ModuleInfo) -> list[tuple[str, str, str]]:
-    from wetware.wasm.wasi.abi import MODULE
+    from wetware.wasm.wasi.abi import MODULE_NAME
 
     return [
         (wanted.module, wanted.name, f"{wanted.kind} {wanted.type}")
         for wanted in info.imports
-        if wanted.module != MODULE or wanted.kind != "function"
+        if wanted.module != MODULE_NAME or wanted.kind != "function"
     ]
 
 

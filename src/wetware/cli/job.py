@@ -15,10 +15,10 @@ from wetware.base.text import decode_text
 from wetware.base.units import format_duration, format_size
 from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.command_error import CommandError
-from wetware.cli.connection_options import client_options, connected
+from wetware.cli.connection_options import client_options, cluster_connection
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.job_items import FORMATS, read_items
-from wetware.cli.options import DURATION
+from wetware.cli.options import DURATION_TYPE
 from wetware.cli.ps import format_timestamp
 from wetware.cli.removal import Removal
 from wetware.cli.render import note
@@ -67,7 +67,7 @@ def job() -> None:
 
 def _with_queue(queue: str, options: Mapping[str, Any], call: Callable[[Jobs], Awaitable[T]]) -> T:
     async def run() -> T:
-        async with connected(
+        async with cluster_connection(
             reconnect=True, **{name: options[name] for name in _CONNECTION_OPTIONS}
         ) as client:
             return await call(await client.jobs(queue))
@@ -91,7 +91,7 @@ _priority_option = click.option("--priority", type=int, default=0, help="Higher 
 )
 @click.option("--concurrency", type=click.IntRange(1), help="The maximum number of jobs that run at a time.")
 @click.option("--rate", help="The maximum rate of starts, such as 10/m.")
-@click.option("--keep", type=DURATION, help="How long results are stored; by default until removed.")
+@click.option("--keep", type=DURATION_TYPE, help="How long results are stored; by default until removed.")
 @secret_option
 @source_options
 @client_options
@@ -109,7 +109,7 @@ def use(*, queue: str, file: str, **given: Any) -> SilentResult:
     program = decode_text(content, file, python=True) if file == "-" or file.endswith(".py") else Path(file)
 
     async def declare() -> None:
-        async with connected(reconnect=True, **options) as client:
+        async with cluster_connection(reconnect=True, **options) as client:
             await (await client.jobs(queue)).use(program, **spec, **await source_spec(client, given))
 
     asyncio.run(declare())
@@ -124,7 +124,7 @@ class AddResult(SilentResult):
     existing: int
     stream: Literal["stdout", "stderr"] = "stdout"
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return a one-line summary."""
         existing = f"; {self.existing} already existed" if self.existing else ""
         return [Text(f"added {pluralize(self.added, 'job', 'jobs')}{existing}")]
@@ -152,7 +152,7 @@ class AddResult(SilentResult):
 )
 @file_option
 @_priority_option
-@click.option("--delay", type=DURATION, help="How long the jobs wait before they may start.")
+@click.option("--delay", type=DURATION_TYPE, help="How long the jobs wait before they may start.")
 @client_options
 @json_option
 def add(*, queue: str, keys: tuple[str, ...], source: str | None, **given: Any) -> AddResult:
@@ -205,7 +205,7 @@ class JobDetails(SilentResult):
     result: JobResult | None
     stream: Literal["stdout", "stderr"] = "stdout"
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return the fields, and a table of the attempts."""
         state, result = self.state, self.result
         rows = [("key", state.key), ("state", state.state), ("waiting", describe_waiting(state))]
@@ -292,7 +292,7 @@ def cancel(*, queue: str, keys: tuple[str, ...], **options: Any) -> CancelledJob
 @queue_argument
 @click.argument("key")
 @click.argument("item", required=False)
-@click.option("--every", type=DURATION, help="The interval between two jobs.")
+@click.option("--every", type=DURATION_TYPE, help="The interval between two jobs.")
 @click.option("--cron", default="", help="A cron expression such as '0 3 * * mon-fri', or @daily.")
 @click.option("--zone", default="UTC", show_default=True, help="The time zone of the cron expression.")
 @click.option("--skip-if-running", is_flag=True, help="Skip a run while the previous job is unfinished.")

@@ -52,7 +52,9 @@ def read_items(content: bytes, name: str, form: str | None, key: str | None) -> 
         if not isinstance(found, str | int) or found == "":
             raise LocalError(f"item {number} of {name} has no key: select the key field with --key")
         if items.setdefault(str(found), row) != row:
-            raise LocalError(f"different items of {name} have the key {found!r}: choose a field with --key")
+            raise LocalError(
+                f"two items of {name} have the same key {found!r}: choose a unique field with --key"
+            )
     return items
 
 

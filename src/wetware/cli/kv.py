@@ -15,7 +15,7 @@ import click
 
 from wetware.cli.app import JSON_FLAG_KEY, LazyGroup, json_option
 from wetware.cli.command_error import CommandError
-from wetware.cli.connection_options import client_options, connected
+from wetware.cli.connection_options import client_options, cluster_connection
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.removal import Removal
 from wetware.cli.results import Block, SilentResult, Table, Text
@@ -72,7 +72,7 @@ def kv() -> None:
 async def _store(options: dict[str, Any]) -> AsyncIterator[Store]:
     from wetware.kv import store_of
 
-    async with connected(**options) as client:
+    async with cluster_connection(**options) as client:
         yield store_of(client.session)
 
 
@@ -104,7 +104,7 @@ class Value:
         """Always 0, because this result is returned only if the key exists."""
         return ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return the value."""
         return [Text(self.item.value.decode(errors="replace"))]
 
@@ -147,7 +147,7 @@ class TransactionResult:
         """0 if the keys were written; 1 if a version did not match."""
         return ExitCode.OK if self.committed else ExitCode.FAILED
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return the new version on success, or the keys' current versions if a version check failed."""
         if self.committed:
             return [Text(str(self.committed.revision))]
@@ -227,7 +227,7 @@ class Items:
         """Always 0, even if the list is empty."""
         return ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return a table of the keys and their versions."""
         return [_table("keys", self.items)]
 
@@ -293,23 +293,23 @@ def watch(
 
     async def follow(node: RemoteNode) -> None:
         from wetware.cli.render import escape_controls
-        from wetware.cli.streams import put
+        from wetware.cli.streams import write_and_flush
         from wetware.kv import store_of
 
         nonlocal since, left
         if since is not None and since > (current := await store_of(node.session).revision()):
             note = f"warning: the store is at version {current}; waiting for changes after {since}\n"
-            put(sys.stderr.buffer, note.encode())
+            write_and_flush(sys.stderr.buffer, note.encode())
         async with contextlib.aclosing(store_of(node.session).watch(prefix, since)) as events:
             async for event in events:
-                put(sys.stdout.buffer, escape_controls(line(event)).encode() + b"\n")
+                write_and_flush(sys.stdout.buffer, escape_controls(line(event)).encode() + b"\n")
                 since = event.version  # resume here after a failover
                 left = None if left is None else left - 1
                 if left == 0:
                     return
 
     async def watch_with_failover() -> None:
-        async with connected(reconnect=True, **options) as client:
+        async with cluster_connection(reconnect=True, **options) as client:
             await client.repeat(follow)
 
     asyncio.run(watch_with_failover())
@@ -328,7 +328,7 @@ class RecoveryResult:
         """Always 0, because this result is returned only after the new store has started."""
         return ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return the id of the new store."""
         return [Text(f"recovered as the new store {self.store}")]
 

@@ -13,11 +13,11 @@ from typing import TYPE_CHECKING, Any, Literal
 import click
 
 from wetware.cli.app import JSON_FLAG_KEY, json_option
-from wetware.cli.connection_options import client_options, connected
+from wetware.cli.connection_options import client_options, cluster_connection
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.progress import Progress
 from wetware.cli.results import Block, Text
-from wetware.cli.streams import put
+from wetware.cli.streams import write_and_flush
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -43,7 +43,7 @@ class BackupResult:
         """Always 0, because a failed backup or restore raises an error instead."""
         return ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return a summary of the backup's contents, and a list of any missing blobs."""
         summary = self.summary
         content = f"{summary.keys} keys and {summary.blobs} blobs as of {summary.time}"
@@ -92,7 +92,7 @@ def backup(*, file: Path, allow_missing_blobs: bool, **options: Any) -> BackupRe
         )
 
     async def run() -> Summary:
-        async with connected(**options) as client:
+        async with cluster_connection(**options) as client:
             backups = backups_of(client.session)
             return await take_backup(backups, target, allow_missing=allow_missing_blobs, report=report)
 
@@ -103,7 +103,7 @@ def backup(*, file: Path, allow_missing_blobs: bool, **options: Any) -> BackupRe
         if to_stdout:
             with target.open("rb") as written:
                 while chunk := written.read(1 << 20):
-                    put(sys.stdout.buffer, chunk)
+                    write_and_flush(sys.stdout.buffer, chunk)
     return BackupResult("wrote", file, summary, summary.revision, stream="stderr" if to_stdout else "stdout")
 
 
@@ -123,13 +123,13 @@ def restore(*, file: Path, skip_versions: int | None, **options: Any) -> BackupR
     Keys keep their versions, and later writes get higher versions and fencing tokens. If FILE is -, the
     backup is read from stdin. Needs the grant `backup`.
     """
-    from wetware.kv.backup.client import VERSION_GAP, backups_of, open_backup, restore_backup
+    from wetware.kv.backup.client import VERSIONS_SKIPPED_ON_RESTORE, backups_of, open_backup, restore_backup
 
     warnings: list[str] = []
 
     async def run() -> int:
-        async with connected(**options) as client:
-            gap = skip_versions or VERSION_GAP
+        async with cluster_connection(**options) as client:
+            gap = skip_versions or VERSIONS_SKIPPED_ON_RESTORE
             backups = backups_of(client.session)
             return await restore_backup(backups, reader, gap=gap, report=report, warn=warnings.append)
 

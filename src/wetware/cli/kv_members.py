@@ -11,7 +11,7 @@ import click
 from wetware.base.units import format_size
 from wetware.cli.app import json_option
 from wetware.cli.command_error import CommandError
-from wetware.cli.connection_options import client_options, connected
+from wetware.cli.connection_options import client_options, cluster_connection
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.results import Block, SilentResult, Table, Text
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 __all__ = ["Status", "read_status", "remove", "status"]
 
-_FIELDS = ("peer", "name", "role", "reachable", "lag", "revision", "keys", "bytes")
+_MEMBER_FIELDS = ("peer", "name", "role", "reachable", "lag", "revision", "keys", "bytes")
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,7 +39,7 @@ class Status:
         """0 even if the status lists problems."""
         return ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return a table of the store's members, followed by any problems."""
         warnings = [Text(f"warning: {problem}") for problem in self.problems]
         if self.store == "etcd":
@@ -74,7 +74,7 @@ async def read_status(store: Store) -> Status:
     """Request the status of a store."""
     answer = await store.capability.status()
     nodes = [
-        {name: getattr(node, name) for name in _FIELDS}
+        {name: getattr(node, name) for name in _MEMBER_FIELDS}
         | {"member": f"{node.member:x}" if node.member else ""}
         for node in answer.nodes
     ]
@@ -90,7 +90,7 @@ def status(**options: Any) -> Status:
     from wetware.kv import store_of
 
     async def request() -> Status:
-        async with connected(**options) as client:
+        async with cluster_connection(**options) as client:
             return await read_status(store_of(client.session))
 
     return asyncio.run(request())
@@ -124,7 +124,7 @@ def remove(*, node: str, **options: Any) -> SilentResult:
     from wetware.kv import store_of
 
     async def request() -> None:
-        async with connected(**options) as client:
+        async with cluster_connection(**options) as client:
             store = store_of(client.session)
             found = await read_status(store)
             # For etcd, the node responds with the right advice.

@@ -151,7 +151,7 @@ def _make_leash(thing: object, table: Any, where: str, folder: Path, name: str) 
         raise click.UsageError(f"{where}: `record` must be a file name")
     given = {name: table[name] for name in ("max_calls", "ask", "until", "dry_run") if name in table}
     try:
-        recorder = None if record is None else _recorder(record, folder)
+        recorder = None if record is None else _call_logger(record, folder)
         made = leash(thing, only=only, record=recorder, shown=True, **given)
     except (LocalError, TypeError) as error:
         raise click.UsageError(f"{where}: {error}") from None
@@ -160,7 +160,7 @@ def _make_leash(thing: object, table: Any, where: str, folder: Path, name: str) 
     return made
 
 
-def _recorder(name: str, folder: Path) -> Callable[[LeashedCall], None]:
+def _call_logger(name: str, folder: Path) -> Callable[[LeashedCall], None]:
     """Return a function that logs one line per call."""
     path = None if name == "-" else folder / name
 

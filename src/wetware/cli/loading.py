@@ -12,13 +12,13 @@ from wetware.errors import LimitError
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-__all__ = ["INSPECT_HINT", "loading"]
+__all__ = ["INSPECT_HINT", "translate_load_errors"]
 
 INSPECT_HINT: Final = "`ww inspect` shows what the file is"
 
 
 @contextlib.contextmanager
-def loading(name: str, hint: Callable[[], str]) -> Iterator[None]:
+def translate_load_errors(name: str, hint: Callable[[], str]) -> Iterator[None]:
     """Convert loader errors raised in the block to `CommandError`.
 
     Args:

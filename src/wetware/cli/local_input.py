@@ -11,12 +11,12 @@ from typing import TYPE_CHECKING, Final
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
 
-__all__ = ["chunks"]
+__all__ = ["read_chunks"]
 
 CHUNK_BYTES: Final = 64 << 10
 
 
-async def chunks(descriptor: int = 0) -> AsyncIterator[bytes]:
+async def read_chunks(descriptor: int = 0) -> AsyncIterator[bytes]:
     """Yield a file descriptor's content in chunks until EOF. The descriptor stays in blocking mode."""
     if stat.S_ISREG(os.fstat(descriptor).st_mode):
         while chunk := await asyncio.to_thread(os.read, descriptor, CHUNK_BYTES):

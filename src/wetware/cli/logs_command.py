@@ -11,10 +11,10 @@ import click
 
 from wetware.cli.completing import complete_process
 from wetware.cli.connection_options import client_options
-from wetware.cli.control import TARGET
+from wetware.cli.control import TARGET_TYPE
 from wetware.cli.node_logs import find_log, show_file
 from wetware.cli.results import SilentResult
-from wetware.cli.streams import escape_filter_for, put
+from wetware.cli.streams import escape_filter_for, write_and_flush
 
 if TYPE_CHECKING:
     from wetware.cli.nodes import Target
@@ -56,7 +56,7 @@ def logs(
     if node:
         show_file(find_log(target), follow=follow, raw=raw_output)
         return LogsResult()
-    meant: Target = TARGET.convert(target, None, ctx)
+    meant: Target = TARGET_TYPE.convert(target, None, ctx)
     from wetware.cli.fleet import fleet
 
     async def show() -> LogsResult:
@@ -82,8 +82,8 @@ async def _show(process: ReconnectingProcess, *, stderr: bool, follow: bool, raw
         if start > at:
             sys.stderr.write(f"ww: {start - at} bytes of older output were discarded\n")
         at = start + len(content)
-        put(stream, content if clean is None else clean.feed(content))
+        write_and_flush(stream, content if clean is None else clean.feed(content))
         if ended or not (content or follow):
             break
     if clean is not None:
-        put(stream, clean.close())
+        write_and_flush(stream, clean.close())

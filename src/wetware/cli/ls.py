@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Literal
 import click
 
 from wetware.cli.app import json_option
-from wetware.cli.connection_options import client_options, connected
+from wetware.cli.connection_options import client_options, cluster_connection
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.nodes import NodeRow, matches_conditions, parse_condition, short_names, where_option
 from wetware.cli.results import AbbreviatedCell, Block, Table
@@ -35,7 +35,7 @@ class Nodes:
         """Always 0, even if the list is empty."""
         return ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return a table of the nodes."""
         rows = [
             (
@@ -88,5 +88,5 @@ def _warn_of_two_stores(rows: Sequence[NodeRow]) -> None:
 
 
 async def _fetch_nodes(**options: Any) -> list[NodeRow]:
-    async with connected(reconnect=True, **options) as client:
+    async with cluster_connection(reconnect=True, **options) as client:
         return [NodeRow.of(record) for record in await client.nodes()]

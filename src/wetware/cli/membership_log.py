@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from wetware.cluster.core.load import LOAD_KEY
 from wetware.cluster.core.messages import Joined, Left, Recovered, Superseded, Suspected, Updated
-from wetware.kv.core.group import VOTER_META
+from wetware.kv.core.group import VOTER_META_ENTRY
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -97,5 +97,5 @@ def _host_and_meta(cluster: Cluster, peer: PeerId) -> tuple[str, tuple[str, ...]
         return "", ()
     beat = record.beat
     return beat.host, tuple(
-        entry for entry in beat.meta if entry.partition("=")[0] != LOAD_KEY and entry != VOTER_META
+        entry for entry in beat.meta if entry.partition("=")[0] != LOAD_KEY and entry != VOTER_META_ENTRY
     )

@@ -47,7 +47,7 @@ _EXIT_REASONS: Final = ("exited", "error", "killed", "shutdown", "linked", "limi
 _log: Final = logging.getLogger(__name__)
 
 
-def _family(metric: Metric) -> Family:
+def _metric_family(metric: Metric) -> Family:
     name, value = f"wetware_{metric.name}", metric.value
     if isinstance(value, Histogram):
         bounds = [*map(str, value.bounds), "+Inf"]
@@ -73,7 +73,7 @@ class _Scrape(Collector):
 
         versions = {"version": __version__, "engine": f"wasmtime {capi.VERSION}"}
         yield InfoMetricFamily("wetware", "The versions of this node.", versions)
-        yield from map(_family, self._metrics)
+        yield from map(_metric_family, self._metrics)
 
 
 class _MetricsServer(HttpServer):

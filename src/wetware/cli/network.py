@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
-from wetware.cli.options import DURATION, SIZE
+from wetware.cli.options import DURATION_TYPE, SIZE_TYPE
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -37,8 +37,10 @@ _OPTIONS = (
         help="Add a header, hidden from programs, to requests to HOST; its value comes from the "
         "environment VARIABLE. Repeatable.",
     ),
-    click.option("--http-size", type=SIZE, help="Maximum response size, such as 10MB; by default 64MiB."),
-    click.option("--http-time", type=DURATION, help="Request timeout, such as 10s; by default 1m."),
+    click.option(
+        "--http-size", type=SIZE_TYPE, help="Maximum response size, such as 10MB; by default 64MiB."
+    ),
+    click.option("--http-time", type=DURATION_TYPE, help="Request timeout, such as 10s; by default 1m."),
     click.option(
         "--connect",
         metavar="HOST:PORT[=ADDRESS]",

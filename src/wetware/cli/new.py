@@ -47,7 +47,7 @@ class NewProject:
     exit_code: int = 0
     stream: Literal["stdout", "stderr"] = "stdout"
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return the path and the next steps."""
         blocks: list[Block] = [Text(f"created a {self.language} project in {self.path}")]
         if self.warning:

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.cli.command_error import CommandError
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.nodes import PEER_ID_PREFIX
-from wetware.cli.streams import escape_filter_for, put
+from wetware.cli.streams import escape_filter_for, write_and_flush
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -126,7 +126,7 @@ def show_file(path: Path, *, follow: bool, raw: bool) -> None:
         with path.open("rb") as file:
             while True:
                 if content := file.read(1 << 16):
-                    put(stream, content if clean is None else clean.feed(content))
+                    write_and_flush(stream, content if clean is None else clean.feed(content))
                     continue
                 if not follow:
                     return

@@ -94,9 +94,9 @@ class NodeRow:
     @property
     def is_voter(self) -> bool:
         """Whether the node is a voting member of the store. Earlier versions do not report this."""
-        from wetware.kv.core.group import VOTER_META
+        from wetware.kv.core.group import VOTER_META_ENTRY
 
-        return VOTER_META in self.own
+        return VOTER_META_ENTRY in self.own
 
     @property
     def version(self) -> str:

@@ -18,12 +18,12 @@ if TYPE_CHECKING:
     from click.shell_completion import CompletionItem
 
 __all__ = [
-    "DURATION",
-    "ENVIRONMENT",
-    "GRANT",
-    "PROGRAM",
-    "SIZE",
-    "VOLUME",
+    "DURATION_TYPE",
+    "ENVIRONMENT_TYPE",
+    "GRANT_TYPE",
+    "PROGRAM_TYPE",
+    "SIZE_TYPE",
+    "VOLUME_TYPE",
     "Grant",
     "TextParamType",
     "VolumeGrant",
@@ -258,17 +258,19 @@ class _EnvironmentFile(TextParamType):
         return [CompletionItem(incomplete, type="file")]
 
 
-SIZE = _Size()
-DURATION = _Duration()
-GRANT = _Grant()
-VOLUME = _Volume()
-ENVIRONMENT = _Environment()
-PROGRAM = click.Path()  # the shell completes files; the loader checks the path, and has the better messages
+SIZE_TYPE = _Size()
+DURATION_TYPE = _Duration()
+GRANT_TYPE = _Grant()
+VOLUME_TYPE = _Volume()
+ENVIRONMENT_TYPE = _Environment()
+PROGRAM_TYPE = (
+    click.Path()
+)  # the shell completes files; the loader checks the path, and has the better messages
 
 _ENVIRONMENT_OPTIONS = (
     click.option(
         "--env",
-        type=ENVIRONMENT,
+        type=ENVIRONMENT_TYPE,
         multiple=True,
         help="Set an environment variable; NAME alone passes on its current value, if any. Repeatable.",
     ),
@@ -295,7 +297,7 @@ def _check_unique_mounts(
 
 dir_option = click.option(
     "--dir",
-    type=GRANT,
+    type=GRANT_TYPE,
     callback=_check_unique_mounts,
     metavar="HOST[:GUEST][:rw]",
     multiple=True,
@@ -307,10 +309,12 @@ stdin_option = click.option(
 _NO_LIMIT_SUFFIX = "; by default no limit."
 # The defaults repeat those of `wetware.Limits`, which is too slow to import for a help text.
 _LIMIT_OPTIONS = (
-    click.option("--memory", type=SIZE, help="Maximum memory, such as 64MiB; by default 256MiB."),
-    click.option("--deadline", type=DURATION, help=f"Maximum wall-clock time, such as 10s{_NO_LIMIT_SUFFIX}"),
-    click.option("--cpu", type=DURATION, help=f"Maximum CPU time, such as 5s{_NO_LIMIT_SUFFIX}"),
-    click.option("--output", type=SIZE, help=f"Maximum output, such as 10MB{_NO_LIMIT_SUFFIX}"),
+    click.option("--memory", type=SIZE_TYPE, help="Maximum memory, such as 64MiB; by default 256MiB."),
+    click.option(
+        "--deadline", type=DURATION_TYPE, help=f"Maximum wall-clock time, such as 10s{_NO_LIMIT_SUFFIX}"
+    ),
+    click.option("--cpu", type=DURATION_TYPE, help=f"Maximum CPU time, such as 5s{_NO_LIMIT_SUFFIX}"),
+    click.option("--output", type=SIZE_TYPE, help=f"Maximum output, such as 10MB{_NO_LIMIT_SUFFIX}"),
     click.option(
         "--max-children", type=click.IntRange(min=0), help="Maximum live child processes; by default 1000."
     ),
@@ -324,12 +328,12 @@ _LIMIT_OPTIONS = (
     ),
     click.option(
         "--total-memory",
-        type=SIZE,
+        type=SIZE_TYPE,
         help=f"Maximum total memory of the program and its descendants{_NO_LIMIT_SUFFIX}",
     ),
     click.option(
         "--total-cpu",
-        type=DURATION,
+        type=DURATION_TYPE,
         help=f"Maximum total CPU time of the program and its descendants{_NO_LIMIT_SUFFIX}",
     ),
 )

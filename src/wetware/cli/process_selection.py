@@ -23,16 +23,16 @@ if TYPE_CHECKING:
 
     from wetware.cli.nodes import NodeRow
 
-__all__ = ["KEYS", "Filter", "Template", "node_matches_name"]
+__all__ = ["PROCESS_KEYS", "Filter", "Template", "node_matches_name"]
 
-KEYS: Final = (
+PROCESS_KEYS: Final = (
     *("process", "node", "server", "host", "pid", "ppid", "state", "created", "cid", "name", "args"),
     *("cpu", "memory", "output", "reason", "exit_code"),
 )
 """The keys of a process, in JSON order."""
 
 _STATES: Final = get_args(DisplayState)
-_PLACEHOLDER: Final = re.compile(r"\{\{|\}\}|\{([^{}]*)\}|\\([tn\\])")
+_PLACEHOLDER_PATTERN: Final = re.compile(r"\{\{|\}\}|\{([^{}]*)\}|\\([tn\\])")
 _ESCAPES: Final = {"t": "\t", "n": "\n", "\\": "\\"}
 
 
@@ -80,7 +80,7 @@ class Template:
     """
 
     def __init__(self, text: str) -> None:
-        for place in _PLACEHOLDER.finditer(text):
+        for place in _PLACEHOLDER_PATTERN.finditer(text):
             if place[1] is not None:
                 _check_key(place[1])
         self._text = text
@@ -98,7 +98,7 @@ class Template:
                 return visible(as_text(facts[place[1]])).replace("\n", "\\n")
             return _ESCAPES[place[2]] if place[2] else place[0][0]
 
-        return _PLACEHOLDER.sub(value, self._text)
+        return _PLACEHOLDER_PATTERN.sub(value, self._text)
 
 
 def node_matches_name(row: NodeRow, name: str) -> bool:
@@ -125,5 +125,5 @@ def _matches(text: str, value: str) -> bool:
 
 
 def _check_key(key: str) -> None:
-    if key not in KEYS:
-        raise click.UsageError(f"unknown key {key!r}: use one of {', '.join(KEYS)}")
+    if key not in PROCESS_KEYS:
+        raise click.UsageError(f"unknown key {key!r}: use one of {', '.join(PROCESS_KEYS)}")

@@ -15,7 +15,7 @@ from wetware.cli.completing import complete_node
 from wetware.cli.connection_options import client_options
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.nodes import where_option
-from wetware.cli.process_selection import KEYS, Filter, Template
+from wetware.cli.process_selection import PROCESS_KEYS, Filter, Template
 from wetware.cli.results import AbbreviatedCell, Block, Table, Text
 from wetware.process.states import EXITED
 
@@ -28,14 +28,14 @@ if TYPE_CHECKING:
     from wetware.spawn.process_info import ProcessInfo
     from wetware.work.services import ServiceState
 
-__all__ = ["Listing", "in_tree_order", "process_json", "ps"]
+__all__ = ["ProcessListing", "in_tree_order", "process_json", "ps"]
 
 SERVICES_TIMEOUT_SECONDS = 2.0
 """How long to wait for the key-value store to list the services."""
 
 
 @dataclass(frozen=True, slots=True)
-class Listing:
+class ProcessListing:
     """The processes of each node, and the unreachable nodes.
 
     Attributes:
@@ -62,7 +62,7 @@ class Listing:
         """1 if a node did not respond, since the list is then incomplete; else 0."""
         return ExitCode.FAILED if self.silent else ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return the table, or one line per process in the requested format."""
         if self.line is not None:
             lines = [self.line(row, info) for row in self.rows for info in self.found.get(row.peer, ())]
@@ -168,8 +168,10 @@ def in_tree_order(infos: Iterable[ProcessInfo]) -> list[tuple[str, ProcessInfo]]
     "filters",
     multiple=True,
     metavar="KEY=VALUE",
-    shell_complete=lambda _context, _option, prefix: [f"{key}=" for key in KEYS if key.startswith(prefix)],
-    help=f"Only matching processes; VALUE* matches a prefix. Repeatable. Keys: {', '.join(KEYS)}.",
+    shell_complete=lambda _context, _option, prefix: [
+        f"{key}=" for key in PROCESS_KEYS if key.startswith(prefix)
+    ],
+    help=f"Only matching processes; VALUE* matches a prefix. Repeatable. Keys: {', '.join(PROCESS_KEYS)}.",
 )
 @click.option(
     "--format",
@@ -197,7 +199,7 @@ def ps(
     on: tuple[str, ...],
     where: tuple[str, ...],
     **options: Any,
-) -> Listing:
+) -> ProcessListing:
     """List the processes of all nodes, through the first node reached.
 
     --filter and --format accept the same keys. If a node cannot be reached, it is reported on stderr and the
@@ -229,7 +231,9 @@ def ps(
     return replace(listing, found=found, tree=tree, line=line if quiet or shape else None)
 
 
-async def _list(ended: bool, on: tuple[str, ...], where: tuple[str, ...], options: dict[str, Any]) -> Listing:
+async def _list(
+    ended: bool, on: tuple[str, ...], where: tuple[str, ...], options: dict[str, Any]
+) -> ProcessListing:
     from wetware.cli.fleet import fleet
 
     async with fleet(**options) as cluster:
@@ -238,7 +242,7 @@ async def _list(ended: bool, on: tuple[str, ...], where: tuple[str, ...], option
         (found, silent), failing = await asyncio.gather(
             cluster.processes(rows, ended=ended), _failing_services(client)
         )
-        return Listing(rows, cluster.short, found, silent, failing)
+        return ProcessListing(rows, cluster.short, found, silent, failing)
 
 
 async def _failing_services(client: ClusterClient | None) -> Sequence[ServiceState]:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Literal
 import click
 
 from wetware.cli.app import JSON_FLAG_KEY, json_option
-from wetware.cli.connection_options import client_options, connected
+from wetware.cli.connection_options import client_options, cluster_connection
 from wetware.cli.results import SilentResult, pluralize
 
 if TYPE_CHECKING:
@@ -55,7 +55,7 @@ async def _publish(name: str, messages: Sequence[str], options: dict[str, Any]) 
     from wetware.services.pubsub.topic import join, router_of
 
     count = 0
-    async with connected(**options) as client:
+    async with cluster_connection(**options) as client:
         topic = await join(router_of(client.session), name)
         if messages:
             await topic.publish(*(message.encode(errors="surrogateescape") for message in messages))
@@ -71,10 +71,10 @@ async def _publish(name: str, messages: Sequence[str], options: dict[str, Any]) 
 async def _stdin_lines() -> AsyncIterator[bytes]:
     """Yield the lines of stdin without their line endings, decoding any common text encoding."""
     from wetware.base.text import BomDecoder
-    from wetware.cli.local_input import chunks
+    from wetware.cli.local_input import read_chunks
 
     stream, rest = BomDecoder(), b""
-    async for chunk in chunks():
+    async for chunk in read_chunks():
         *lines, rest = (rest + stream.feed(chunk)).split(b"\n")
         for line in lines:
             yield line.removesuffix(b"\r")
@@ -138,7 +138,7 @@ async def _subscribe(
                 if received == count:
                     break
 
-    async with connected(reconnect=True, **options) as client:
+    async with cluster_connection(reconnect=True, **options) as client:
         await client.repeat(follow)
     return MessageCount(name, received)
 

@@ -33,7 +33,7 @@ class Removal:
         """127 if any name was not found, else 0."""
         return ExitCode.NOT_FOUND if self.missing else ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return a message for the names that were not found. If all were removed, there is no output."""
         return [Fields([(name, "not found") for name in self.missing])] if self.missing else []
 

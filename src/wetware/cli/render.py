@@ -73,7 +73,7 @@ def _show(result: Result, *, as_json: bool) -> None:
         # last line.
         print(_json(result.to_json(), indent=2 if stream is sys.stdout else None), file=stream, flush=True)
         return
-    blocks = result.blocks()
+    blocks = result.output_blocks()
     if not blocks:
         return
     if is_rich(stream):

@@ -72,7 +72,7 @@ class Result(Protocol):
     def stream(self) -> Literal["stdout", "stderr"]:
         """The stream to print the result on. This is stderr if a guest program is writing to stdout."""
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return the human-readable parts of the result, from top to bottom."""
 
     def to_json(self) -> dict[str, object]:
@@ -99,7 +99,7 @@ class SilentResult:
         """The stream for JSON output."""
         return "stderr"
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return no output, because it was already printed or the command prints nothing on success."""
         return []
 

@@ -15,8 +15,8 @@ from wetware.cli.command_error import CommandError
 from wetware.cli.leash_file import apply_leash_file, leash_option
 from wetware.cli.network import network_options, pop_network_options
 from wetware.cli.options import (
-    DURATION,
-    PROGRAM,
+    DURATION_TYPE,
+    PROGRAM_TYPE,
     Grant,
     dir_option,
     environment_options,
@@ -41,7 +41,7 @@ MAX_PIPED_PROGRAM_BYTES = 512 * 1024 * 1024
     options_metavar="[OPTIONS]",
     epilog="Example: ww run --dir data:/data --deadline 10s prog.wasm /data/input.txt",
 )
-@click.argument("file", type=PROGRAM)
+@click.argument("file", type=PROGRAM_TYPE)
 @click.argument("arguments", nargs=-1, type=click.UNPROCESSED)
 @dir_option
 @environment_options
@@ -65,7 +65,7 @@ MAX_PIPED_PROGRAM_BYTES = 512 * 1024 * 1024
 )
 @click.option(
     "--compile-time",
-    type=DURATION,
+    type=DURATION_TYPE,
     help="Time limit for compiling FILE, such as 30m; by default 10m of CPU time.",
 )
 @click.option(

@@ -25,7 +25,7 @@ from wetware.cli.toolchains import run_compiler
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-__all__ = ["Rust", "compile_rust", "find_rust", "rust_install_hint"]
+__all__ = ["RustToolchain", "compile_rust", "find_rust", "rust_install_hint"]
 
 _TARGETS: Final = ("wasm32-wasip1", "wasm32-wasi")
 _SYSTEM_BIN: Final = "/usr/bin"
@@ -40,7 +40,7 @@ _HINTS: Final = {
 
 
 @dataclass(frozen=True, slots=True)
-class Rust:
+class RustToolchain:
     """A Rust toolchain with a WASI target."""
 
     cargo: str
@@ -48,7 +48,7 @@ class Rust:
     target: str
 
 
-def find_rust(folder: Path | None = None) -> Rust | None:
+def find_rust(folder: Path | None = None) -> RustToolchain | None:
     """Find a toolchain, using the settings of the project in `folder` if given.
 
     Return None if none exists.
@@ -64,7 +64,7 @@ def find_rust(folder: Path | None = None) -> Rust | None:
                 check=False,
             )
             if not probe.returncode and any(Path(probe.stdout.strip()).glob("libstd-*.rlib")):
-                return Rust(cargo, rustc, target)
+                return RustToolchain(cargo, rustc, target)
     return None
 
 
@@ -100,7 +100,7 @@ def compile_rust(source: Path | None, folder: Path, output: Path) -> None:
         raise
 
 
-def _compile(rust: Rust, source: Path | None, folder: Path, output: Path) -> None:
+def _compile(rust: RustToolchain, source: Path | None, folder: Path, output: Path) -> None:
     if source is not None:
         options = ["--edition", "2021", "-O", "-C", "strip=symbols", f"--remap-path-prefix={folder}=."]
         run_compiler([rust.rustc, *options, "--target", rust.target, "-o", str(output), str(source)], folder)

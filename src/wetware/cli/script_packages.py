@@ -25,10 +25,12 @@ def with_packages(program: Path | bytes, name: str) -> Path | bytes:
     """
     if isinstance(program, Path) and program.suffix != ".py":  # the common case needs no imports
         return program
-    source = _source(program)
-    from wetware.wasm.python.compression import is_mentioned
+    source = _script_source(program)
+    from wetware.wasm.python.compression import mentions_compression
 
-    if (b"///" not in source or b"script" not in source) and not is_mentioned(source.decode("latin-1")):
+    if (b"///" not in source or b"script" not in source) and not mentions_compression(
+        source.decode("latin-1")
+    ):
         return program
     from wetware.cli.command_error import CommandError
     from wetware.cli.exit_codes import ExitCode
@@ -39,7 +41,7 @@ def with_packages(program: Path | bytes, name: str) -> Path | bytes:
     try:
         with WaitIndicator() as waiting:
             waiting.begin(f"fetching the packages that {name} requires; they will be cached", after=0.5)
-            return script_with_packages(source, _note) or program
+            return script_with_packages(source, _print_pip_line) or program
     except WetwareError as problem:
         raise CommandError(
             f"{name}: {problem}",
@@ -48,7 +50,7 @@ def with_packages(program: Path | bytes, name: str) -> Path | bytes:
         ) from None
 
 
-def _note(line: str) -> None:
+def _print_pip_line(line: str) -> None:
     """Print a line of pip's output, unless it only reports progress."""
     from wetware.cli.render import note
 
@@ -56,7 +58,7 @@ def _note(line: str) -> None:
         note(line)
 
 
-def _source(program: Path | bytes) -> bytes:
+def _script_source(program: Path | bytes) -> bytes:
     """Return the source of a program that is a single Python file, or empty bytes for any other program."""
     from wetware.base.text import strip_bom
 

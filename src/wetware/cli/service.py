@@ -12,11 +12,11 @@ import click
 
 from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.command_error import CommandError
-from wetware.cli.connection_options import client_options, connected
+from wetware.cli.connection_options import client_options, cluster_connection
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.nodes import MIN_SHORT_NAME_LENGTH, PEER_ID_PREFIX, where_option
 from wetware.cli.options import (
-    PROGRAM,
+    PROGRAM_TYPE,
     limit_options,
     limits_of,
 )
@@ -111,7 +111,7 @@ def _program_options(command: Callable[..., Any]) -> Callable[..., Any]:
 
 @contextlib.asynccontextmanager
 async def _service(name: str, options: Mapping[str, Any]) -> AsyncIterator[tuple[ClusterClient, Service]]:
-    async with connected(reconnect=True, **options) as client:
+    async with cluster_connection(reconnect=True, **options) as client:
         yield client, await client.service(name)
 
 
@@ -142,7 +142,7 @@ class Services:
         """Always 0, regardless of the state of the services."""
         return ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return the table."""
         if not self.copies:
             rows = [(each.name, f"{each.ready} of {each.wished}", str(each)) for each in self.services]
@@ -163,7 +163,7 @@ class ServiceResult(SilentResult):
 
     state: ServiceState
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return the addresses at which the replicas serve HTTP, if any."""
         addresses = [copy.address for copy in self.state.copies if copy.address]
         return [Text("\n".join(addresses))] if addresses else []
@@ -236,7 +236,7 @@ def _change_and_wait(name: str, change: Callable[..., Any], given: dict[str, Any
 @click.option(
     "--replicas", type=click.IntRange(0, MAX_REPLICAS), help="The number of replicas; 1 for a new service."
 )
-@click.argument("file", type=PROGRAM)
+@click.argument("file", type=PROGRAM_TYPE)
 @click.argument("arguments", nargs=-1, type=click.UNPROCESSED)
 @_program_options
 def run(*, replicas: int | None, **given: Any) -> ServiceResult:
@@ -261,7 +261,7 @@ def run(*, replicas: int | None, **given: Any) -> ServiceResult:
     epilog="Example: ww service update web --serve 127.0.0.1:0 app.py",
 )
 @_name_option
-@click.argument("file", type=PROGRAM)
+@click.argument("file", type=PROGRAM_TYPE)
 @click.argument("arguments", nargs=-1, type=click.UNPROCESSED)
 @_program_options
 def update(**given: Any) -> ServiceResult:
@@ -296,7 +296,7 @@ def ls(*, name: str | None, **options: Any) -> Services:
     """List the services of this account, or the replicas of service NAME."""
 
     async def fetch() -> Services:
-        async with connected(reconnect=True, **options) as client:
+        async with cluster_connection(reconnect=True, **options) as client:
             if name is None:
                 return Services(await client.services())
             return Services([await (await client.service(name)).state()], copies=True)
@@ -316,7 +316,7 @@ class Output:
         """Always 0, even if there is no output."""
         return ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return the lines, prefixed with the replica's number if there are several."""
         several = len(self.texts) > 1
         lines = [
@@ -378,7 +378,7 @@ def rm(*, names: tuple[str, ...], **options: Any) -> RemovedServices:
 
     async def remove() -> RemovedServices:
         removed, missing = list[str](), list[str]()
-        async with connected(reconnect=True, **options) as client:
+        async with cluster_connection(reconnect=True, **options) as client:
             for name in names:
                 handle = await client.service(name)
                 try:

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
-from wetware.cli.options import DURATION, SIZE
+from wetware.cli.options import DURATION_TYPE, SIZE_TYPE
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -18,7 +18,7 @@ __all__ = ["pop_serving_options", "serving_options"]
 
 F = TypeVar("F", bound="Callable[..., Any]")
 
-_FILE = click.Path(dir_okay=False)
+_FILE_TYPE = click.Path(dir_okay=False)
 _OPTION_NAMES = ("app", "processes", "fresh", "tls_cert", "tls_key", "request_size", "answer_time")
 # The defaults repeat those of `wetware.Serve`, which is too slow to import for a help text.
 _OPTIONS = (
@@ -36,12 +36,12 @@ _OPTIONS = (
     click.option(
         "--fresh", is_flag=True, help="Handle each request in a new process; by default 8 at a time."
     ),
-    click.option("--tls-cert", type=_FILE, help="Serve HTTPS with the certificate in this PEM file."),
-    click.option("--tls-key", type=_FILE, help="The certificate's private key file."),
-    click.option("--request-size", type=SIZE, help="Maximum request body size; by default 64MiB."),
-    click.option("--answer-time", type=DURATION, help="Response timeout; by default 1m."),
+    click.option("--tls-cert", type=_FILE_TYPE, help="Serve HTTPS with the certificate in this PEM file."),
+    click.option("--tls-key", type=_FILE_TYPE, help="The certificate's private key file."),
+    click.option("--request-size", type=SIZE_TYPE, help="Maximum request body size; by default 64MiB."),
+    click.option("--answer-time", type=DURATION_TYPE, help="Response timeout; by default 1m."),
 )
-DEFAULT_FRESH_PROCESSES = 8
+DEFAULT_SINGLE_USE_PROCESS_COUNT = 8
 """The default number of processes kept ready with `--fresh`, where each request gets a new process."""
 
 
@@ -72,7 +72,7 @@ def pop_serving_options(options: dict[str, Any]) -> Serve | None:
         return Serve(
             address,
             app or "app",
-            processes=processes or (DEFAULT_FRESH_PROCESSES if fresh else 1),
+            processes=processes or (DEFAULT_SINGLE_USE_PROCESS_COUNT if fresh else 1),
             fresh=fresh,
             certificate=_read_file(certificate),
             key=_read_file(key),

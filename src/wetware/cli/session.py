@@ -117,7 +117,7 @@ class SessionList:
         """Always 0, even if the list is empty."""
         return ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return the table, newest first."""
         rows = [(row.name, format_size(row.size), _format_time(row.saved), str(row.cid)) for row in self.rows]
         return [Table("sessions", ("name", "size", "saved", "cid"), rows)]
@@ -149,7 +149,7 @@ class SessionDetails:
         """Always 0: the session exists."""
         return ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return the session's details, one field per line."""
         found, files = self.description, [file for file in self.description.files if file.content is not None]
         return [
@@ -204,7 +204,7 @@ class NamedSession:
         """Always 0: the session is saved."""
         return ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return the session's new name."""
         return [Text(self.name)]
 

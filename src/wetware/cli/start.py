@@ -33,7 +33,7 @@ from wetware.cli.connection_options import (
     ns_option,
 )
 from wetware.cli.network import network_options, pop_network_options
-from wetware.cli.options import DURATION, SIZE, TextParamType
+from wetware.cli.options import DURATION_TYPE, SIZE_TYPE, TextParamType
 from wetware.cli.render import event_json, note
 from wetware.cli.results import SilentResult
 from wetware.cli.service_manager import notify_service_manager
@@ -170,10 +170,12 @@ class _MetaParamType(TextParamType):
 )
 @click.option(
     "--compile-time",
-    type=DURATION,
+    type=DURATION_TYPE,
     help="Time limit for compiling an uploaded program, such as 5m; by default 1m.",
 )
-@click.option("--compile-memory", type=SIZE, help="Memory limit for compiling a program; by default 2GiB.")
+@click.option(
+    "--compile-memory", type=SIZE_TYPE, help="Memory limit for compiling a program; by default 2GiB."
+)
 @click.option(
     "--store",
     default="",
@@ -185,7 +187,7 @@ class _MetaParamType(TextParamType):
     type=click.Path(path_type=Path),
     help="Store blobs in this directory; by default in --data, or in your data directory.",
 )
-@click.option("--blob-space", type=SIZE, help="Maximum disk space for blobs; by default 20GiB.")
+@click.option("--blob-space", type=SIZE_TYPE, help="Maximum disk space for blobs; by default 20GiB.")
 @network_options
 @click.option(
     "--serve",
@@ -207,7 +209,7 @@ class _MetaParamType(TextParamType):
 )
 @click.option(
     "--grace",
-    type=DURATION,
+    type=DURATION_TYPE,
     default=5.0,
     show_default="5s",
     help="How long running jobs get to finish when the node stops.",

@@ -17,7 +17,7 @@ from wetware.cli.completing import complete_node
 from wetware.cli.connection_options import ns_option
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.nodes import NodeRow, find_node, short_names
-from wetware.cli.options import DURATION
+from wetware.cli.options import DURATION_TYPE
 from wetware.cli.results import SilentResult
 from wetware.errors import WetwareError
 
@@ -54,7 +54,7 @@ class StoppedNodes(SilentResult):
 @click.option("--all", "everyone", is_flag=True, help="Stop all your nodes on this machine.")
 @click.option(
     "--timeout",
-    type=DURATION,
+    type=DURATION_TYPE,
     default=15.0,
     show_default="15s",
     help="How long to wait for the nodes to exit.",

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     from wetware.cli.terminal import EscapeFilter
 
-__all__ = ["MAX_LINE_BYTES", "Destination", "escape_filter_for", "put"]
+__all__ = ["MAX_LINE_BYTES", "Destination", "escape_filter_for", "write_and_flush"]
 
 MAX_LINE_BYTES: Final = 16 << 10
 
@@ -38,7 +38,7 @@ def escape_filter_for(stream: BinaryIO) -> EscapeFilter | None:
     return EscapeFilter(sys.stdout.encoding)
 
 
-def put(stream: BinaryIO, content: bytes) -> None:
+def write_and_flush(stream: BinaryIO, content: bytes) -> None:
     """Write to one of this command's streams, and flush it.
 
     Raises:
@@ -81,7 +81,7 @@ class Destination:
             if len(self._partial_line) > MAX_LINE_BYTES:
                 content += self._label + self._partial_line + b"\n"
                 self._partial_line = b""
-        put(self._stream, content)
+        write_and_flush(self._stream, content)
 
     def close(self) -> None:
         """Write any buffered output."""
@@ -90,5 +90,5 @@ class Destination:
         if self._partial_line:
             rest = self._label + self._partial_line + b"\n"
         if rest:
-            put(self._stream, rest)
+            write_and_flush(self._stream, rest)
         self._partial_line = b""

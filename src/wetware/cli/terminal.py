@@ -25,8 +25,8 @@ __all__ = ["MAX_SEQUENCE_LENGTH", "EscapeFilter"]
 
 MAX_SEQUENCE_LENGTH = 4096  # characters; the longest sequences in use are clipboard and hyperlink strings
 
-_CONTROL = re.compile(r"[\x00-\x07\x0b\x0c\x0e-\x1f\x7f-\x9f]")
-_SEQUENCE = re.compile(
+_CONTROL_CHARACTER_PATTERN = re.compile(r"[\x00-\x07\x0b\x0c\x0e-\x1f\x7f-\x9f]")
+_ESCAPE_SEQUENCE_PATTERN = re.compile(
     r"""
       (?:\x1b\[|\x9b) [0-?]* [\ -/]* [@-~]                          # CSI … final
     | (?:\x1b[\]PX^_]|[\x90\x98\x9d-\x9f])                          # a string and its end (OSC, DCS …)
@@ -35,7 +35,7 @@ _SEQUENCE = re.compile(
     """,
     re.VERBOSE,
 )
-_INCOMPLETE_SEQUENCE = re.compile(
+_INCOMPLETE_SEQUENCE_PATTERN = re.compile(
     r"""
       (?:\x1b\[|\x9b) [0-?]* [\ -/]*
     | (?:\x1b[\]PX^_]|[\x90\x98\x9d-\x9f]) [^\x07\x18\x1a\x1b\x9c\n]* \x1b?
@@ -71,20 +71,20 @@ class EscapeFilter:
     def _filter(self, text: str, *, final: bool) -> bytes:
         text = self._held + text
         self._held = ""
-        if _CONTROL.search(text):
+        if _CONTROL_CHARACTER_PATTERN.search(text):
             text = self._strip(text, final=final)
         return text.encode(self._encoding, "replace")
 
     def _strip(self, text: str, *, final: bool) -> str:
         kept: list[str] = []
         at = 0
-        while found := _CONTROL.search(text, at):
+        while found := _CONTROL_CHARACTER_PATTERN.search(text, at):
             start = found.start()
             kept.append(text[at:start])
-            if whole := _SEQUENCE.match(text, start):
+            if whole := _ESCAPE_SEQUENCE_PATTERN.match(text, start):
                 at = whole.end()
                 continue
-            unfinished = _INCOMPLETE_SEQUENCE.match(text, start)
+            unfinished = _INCOMPLETE_SEQUENCE_PATTERN.match(text, start)
             if (
                 unfinished
                 and unfinished.end() == len(text)

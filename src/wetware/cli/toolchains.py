@@ -39,7 +39,7 @@ C_SUFFIXES: Final = (".c", ".cc", ".cpp", ".cxx")
 
 _MAIN_PATTERN: Final = re.compile(r"\bmain\b")
 _CPP_SUFFIXES: Final = C_SUFFIXES[1:]
-_TARGET: Final = ("-target", "wasm32-wasi")
+_TARGET_ARGUMENTS: Final = ("-target", "wasm32-wasi")
 _NETWORK_ERRORS: Final = (
     "dial tcp",
     "module lookup disabled",
@@ -61,14 +61,25 @@ def compile_c(sources: Sequence[Path], folder: Path, output: Path) -> None:
         )
     mode = "c++" if any(source.suffix in _CPP_SUFFIXES for source in sources) else "cc"
     run_compiler(
-        [*_zig(), mode, *_TARGET, "-O2", "-s", "-I", str(folder), "-o", str(output), *map(str, sources)],
+        [
+            *_zig(),
+            mode,
+            *_TARGET_ARGUMENTS,
+            "-O2",
+            "-s",
+            "-I",
+            str(folder),
+            "-o",
+            str(output),
+            *map(str, sources),
+        ],
         folder,
     )
 
 
 def compile_zig(source: Path, folder: Path, output: Path) -> None:
     """Compile a Zig program from the file with its `main`."""
-    options = [*_TARGET, "-O", "ReleaseSmall", "-fstrip", "-lc", f"-femit-bin={output}"]
+    options = [*_TARGET_ARGUMENTS, "-O", "ReleaseSmall", "-fstrip", "-lc", f"-femit-bin={output}"]
     run_compiler([*_zig(), "build-exe", str(source), *options], folder)
 
 

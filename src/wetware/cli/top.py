@@ -13,10 +13,10 @@ from wetware.base.units import format_size
 from wetware.cli.app import JSON_FLAG_KEY, json_option
 from wetware.cli.completing import complete_process
 from wetware.cli.connection_options import client_options
-from wetware.cli.control import TARGET
+from wetware.cli.control import TARGET_TYPE
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.nodes import where_option
-from wetware.cli.options import DURATION
+from wetware.cli.options import DURATION_TYPE
 from wetware.cli.results import Block, Table, Text, pluralize
 
 if TYPE_CHECKING:
@@ -63,7 +63,7 @@ class CpuSample:
         """1 if a node did not respond, since the list is then incomplete; else 0."""
         return ExitCode.FAILED if self.silent else ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return a summary line and the busiest processes."""
         total = sum(usage.share for usage in self.usages)
         memory = sum(usage.info.memory for usage in self.usages)
@@ -135,9 +135,9 @@ def process_subtree(infos: Iterable[ProcessInfo], pid: int) -> list[ProcessInfo]
 
 @click.command(short_help="Show the processes that use the most CPU.", epilog="Example: ww top 7@k3fWq9")
 @click.argument(
-    "target", metavar="[PID[@NODE]]", required=False, type=TARGET, shell_complete=complete_process
+    "target", metavar="[PID[@NODE]]", required=False, type=TARGET_TYPE, shell_complete=complete_process
 )
-@click.option("--interval", type=DURATION, default=2.0, show_default="2s", help="Time between updates.")
+@click.option("--interval", type=DURATION_TYPE, default=2.0, show_default="2s", help="Time between updates.")
 @click.option(
     "--once", is_flag=True, help="Print once and exit; the default if the output is not a terminal."
 )

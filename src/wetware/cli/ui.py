@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import click
 
-from wetware.cli.connection_options import LISTEN_ADDRESS, client_options, connected
+from wetware.cli.connection_options import LISTEN_ADDRESS, client_options, cluster_connection
 from wetware.cli.render import note
 from wetware.cli.results import SilentResult
 from wetware.errors import LocalError
@@ -88,7 +88,7 @@ async def _serve(listen: str, opens: bool, approvals_only: bool, options: dict[s
     async with ControlConnections() as sockets, contextlib.AsyncExitStack() as stack:
         cluster, requests = None, None
         try:
-            client = await stack.enter_async_context(connected(reconnect=True, **options))
+            client = await stack.enter_async_context(cluster_connection(reconnect=True, **options))
         except UnreachableError:  # the user's local programs can be shown without a node
             if options["peers"] or default_peers():
                 raise

@@ -50,7 +50,7 @@ _UNTRUSTED_HEADERS: Final = {
     "base-uri 'none'; form-action 'none'; frame-ancestors 'self'",
     "referrer-policy": "no-referrer",
 }
-_NO_CLUSTER: Final = {"summary": "", "problem": "", "processes": [], "nodes": []}
+_STATE_WITHOUT_CLUSTER: Final = {"summary": "", "problem": "", "processes": [], "nodes": []}
 
 
 class _HttpError(LocalError):
@@ -61,7 +61,7 @@ class _HttpError(LocalError):
         self.status = status
 
 
-class _Cached:
+class _CachedQuery:
     """Shares one recent result of a query among all callers."""
 
     def __init__(self, query: Callable[[], Coroutine[Any, Any, dict[str, Any]]]) -> None:
@@ -112,8 +112,8 @@ class Page:
         self._token = token.encode()
         self._hosts = hosts
         self._files = _static_files()
-        self._overview = _Cached(self._read_overview)
-        self._state = _Cached(self._read_state)
+        self._overview = _CachedQuery(self._read_overview)
+        self._state = _CachedQuery(self._read_state)
 
     async def answer(self, request: Request) -> Response:
         """Return the response to a request."""
@@ -179,7 +179,7 @@ class Page:
             case "GET", "/output":
                 return await self._views.cluster.output(unquote(request.query))
             case "POST", "/act":
-                return await self._act(request)
+                return await self._run_action(request)
         raise _HttpError(HTTPStatus.NOT_FOUND, "not found")
 
     async def _read_programs(self) -> dict[str, Any]:
@@ -195,7 +195,7 @@ class Page:
         return overview
 
     async def _read_state(self) -> dict[str, Any]:
-        state = _NO_CLUSTER if self._connected is None else await self._connected.cluster.state()
+        state = _STATE_WITHOUT_CLUSTER if self._connected is None else await self._connected.cluster.state()
         return {"cluster": self._connected is not None, **state, **await self._read_programs()}
 
     # --- pictures and files of results
@@ -219,9 +219,9 @@ class Page:
         return Response(HTTPStatus.OK, body, "application/octet-stream", headers)
 
     # --- actions
-    async def _act(self, request: Request) -> dict[str, Any]:
+    async def _run_action(self, request: Request) -> dict[str, Any]:
         try:
-            action = self._action(json.loads(request.body))
+            action = self._parse_action(json.loads(request.body))
         except _HttpError:
             raise
         except (ValueError, KeyError, TypeError, AttributeError, RecursionError, LocalError):
@@ -236,7 +236,7 @@ class Page:
             self._state.clear()
         return {}
 
-    def _action(self, fields: Mapping[str, Any]) -> Awaitable[None]:
+    def _parse_action(self, fields: Mapping[str, Any]) -> Awaitable[None]:
         """Validate a request for a UI action, and return the action without running it."""
         what = fields["what"]
         if self._programs is not None and what == "answer":

@@ -51,15 +51,15 @@ T = TypeVar("T")
 WORK_ACTIONS: Final = ("retry", "retry all", "cancel", "remove", "run now")
 MAX_VALUE_LENGTH: Final = 20_000
 MAX_COUNTED_JOBS: Final = 1000
-MAX_LISTED_PARTS: Final = 200
+MAX_LISTED_ATTACHMENTS: Final = 200
 """The maximum number of files, and of pictures, that the view of a result lists."""
 _IMAGE_TYPES: Final = ("image/png", "image/jpeg", "image/gif")
-_FRAMED_TYPES: Final = ("image/svg+xml", "text/html")
+_SCRIPTABLE_MEDIA_TYPES: Final = ("image/svg+xml", "text/html")
 """Types that can contain scripts. The page shows them only in a sandboxed frame."""
 _TYPE_BY_SUFFIX: Final = dict(
     zip(
         (".png", ".jpg", ".gif", ".svg", ".html", ".jpeg"),
-        (*_IMAGE_TYPES, *_FRAMED_TYPES, "image/jpeg"),
+        (*_IMAGE_TYPES, *_SCRIPTABLE_MEDIA_TYPES, "image/jpeg"),
         strict=True,
     )
 )
@@ -150,16 +150,16 @@ class WorkViews:
             raise NotFoundError(f"unknown kind {subject.kind[:40]!r}: use one of {', '.join(views)}")
         return await views[subject.kind](subject)
 
-    def _reason(self, waiting: WaitingReason) -> dict[str, Any]:
-        return {"text": self._health.with_names(str(waiting)), "since": _time(waiting.since)}
+    def _describe_waiting_reason(self, waiting: WaitingReason) -> dict[str, Any]:
+        return {"text": self._health.with_names(str(waiting)), "since": _finite_seconds(waiting.since)}
 
     def _attempts(self, attempts: Iterable[Attempt]) -> list[dict[str, Any]]:
         return [
             {
                 "number": attempt.number,
                 "node": self._health.name(str(attempt.node)),
-                "started": _time(attempt.started),
-                "ended": _time(attempt.ended),
+                "started": _finite_seconds(attempt.started),
+                "ended": _finite_seconds(attempt.ended),
                 "error": self._health.with_names(str(attempt.error)),
             }
             for attempt in attempts
@@ -183,15 +183,21 @@ class WorkViews:
             return self._content_url({**subject._asdict(), "version": str(result.version), **part})
 
         def preview(media_type: str, **part: str) -> dict[str, str]:
-            return {"frame" if media_type in _FRAMED_TYPES else "image": url(type=media_type, **part)}
+            return {
+                "frame" if media_type in _SCRIPTABLE_MEDIA_TYPES else "image": url(type=media_type, **part)
+            }
 
         pictures, files = [], []
-        for number, forms in enumerate(result.display[:MAX_LISTED_PARTS]):
-            if media_type := next((each for each in (*_IMAGE_TYPES, *_FRAMED_TYPES) if each in forms), ""):
+        for number, forms in enumerate(result.display[:MAX_LISTED_ATTACHMENTS]):
+            if media_type := next(
+                (each for each in (*_IMAGE_TYPES, *_SCRIPTABLE_MEDIA_TYPES) if each in forms), ""
+            ):
                 pictures.append(preview(media_type, display=str(number)))
             else:
-                pictures.append({"text": _format(forms.get("text/plain") or next(iter(forms.values()), ""))})
-        for name in sorted(result.files)[:MAX_LISTED_PARTS]:
+                pictures.append(
+                    {"text": _format_value(forms.get("text/plain") or next(iter(forms.values()), ""))}
+                )
+        for name in sorted(result.files)[:MAX_LISTED_ATTACHMENTS]:
             files.append({"name": name, "size": len(result.files[name]), "url": url(file=name)})
             if media_type := _TYPE_BY_SUFFIX.get(PurePosixPath(name).suffix.lower(), ""):
                 pictures.append({"name": name, **preview(media_type, file=name)})
@@ -200,13 +206,15 @@ class WorkViews:
             "reason": self._health.with_names(str(result.reason)),
             "stdout": result.stdout,
             "stderr": result.stderr,
-            "value": result.value_repr or ("" if result.value is None else _format(result.value)),
-            "seconds": _time(result.seconds),
-            "cpu": _time(result.cpu),
+            "value": result.value_repr or ("" if result.value is None else _format_value(result.value)),
+            "seconds": _finite_seconds(result.seconds),
+            "cpu": _finite_seconds(result.cpu),
             "memory": result.memory,
             "pictures": pictures,
             "files": files,
-            "omitted": sum(max(len(parts) - MAX_LISTED_PARTS, 0) for parts in (result.display, result.files)),
+            "omitted": sum(
+                max(len(parts) - MAX_LISTED_ATTACHMENTS, 0) for parts in (result.display, result.files)
+            ),
         }
 
     async def content(self, fields: Mapping[str, str]) -> bytes:
@@ -226,17 +234,20 @@ class WorkViews:
             raise NotFoundError(f"queue {subject.queue!r} has no job {subject.name!r}")
         view: dict[str, Any] = {
             "state": state.state,
-            "reasons": [self._reason(each) for each in state.waiting],
+            "reasons": [self._describe_waiting_reason(each) for each in state.waiting],
             "attempts": self._attempts(state.attempts),
         }
         if (result := await self._result(subject)) is not None:
-            return view | self._describe_result(subject, result) | {"item": _format(result.item)}
+            return view | self._describe_result(subject, result) | {"item": _format_value(result.item)}
         if (record := await self._record(subject, JOB_PREFIX)) is not None:
             try:
                 job = Job.read(record.value)
             except LocalError:  # `reasons` has the error
                 return view
-            view |= {"item": f"blob {job.large}" if job.large else _format(job.item), "due": _time(job.due)}
+            view |= {
+                "item": f"blob {job.large}" if job.large else _format_value(job.item),
+                "due": _finite_seconds(job.due),
+            }
         return view
 
     async def _function(self, subject: WorkItemRef) -> dict[str, Any]:
@@ -261,19 +272,29 @@ class WorkViews:
         done, reasons = await access.work(answered), await self._queue(subject).waiting()
         return {
             "state": "running" if function.holder else "suspended" if function.turn else "waiting",
-            "started": _time(function.started),
-            "due": _time(function.due),
+            "started": _finite_seconds(function.started),
+            "due": _finite_seconds(function.due),
             "lines": [str(line) for line in function.lines],
             "stays": [str(each) for each in function.stays],
             "warnings": [self._health.with_names(str(each)) for each in function.warnings],
             "waits": [
-                {"key": w.id, "to": w.to, "what": w.what, "since": _time(w.since), "address": w.address}
+                {
+                    "key": w.id,
+                    "to": w.to,
+                    "what": w.what,
+                    "since": _finite_seconds(w.since),
+                    "address": w.address,
+                }
                 for w in open_waits(place, function)
                 if w.number not in done
             ],
-            "reasons": [self._reason(each) for each in reasons if each.covers(FUNCTION_PREFIX, subject.name)],
+            "reasons": [
+                self._describe_waiting_reason(each)
+                for each in reasons
+                if each.covers(FUNCTION_PREFIX, subject.name)
+            ],
             "source": given.source[:MAX_VALUE_LENGTH],
-            "item": _format(given.arguments),
+            "item": _format_value(given.arguments),
             "stdout": stdout,
             "stderr": stderr,
         }
@@ -293,18 +314,18 @@ class WorkViews:
             "replicas": replicas,
         }
 
-    async def _times(self, subject: WorkItemRef) -> Timetable:
+    async def _schedule_times(self, subject: WorkItemRef) -> Timetable:
         if (schedule := (await self._queue(subject).schedules()).get(subject.name)) is None:
             raise NotFoundError(f"queue {subject.queue!r} has no schedule {subject.name!r}")
         return schedule
 
     async def _schedule(self, subject: WorkItemRef) -> dict[str, Any]:
-        schedule = await self._times(subject)
+        schedule = await self._schedule_times(subject)
         return {
-            "every": _time(schedule.every),
+            "every": _finite_seconds(schedule.every),
             "cron": f"{schedule.cron} ({schedule.zone})",
-            "next": _time(schedule.due),
-            "item": _format(schedule.item),
+            "next": _finite_seconds(schedule.due),
+            "item": _format_value(schedule.item),
         }
 
     async def summary(self) -> dict[str, Any]:
@@ -360,7 +381,7 @@ class WorkViews:
             case "function", "remove":
                 await Functions(self._access(subject)).remove(name)
             case "schedule", "run now":
-                schedule = await self._times(subject)
+                schedule = await self._schedule_times(subject)
                 key = f"{name} {dt.datetime.now(dt.UTC):%Y-%m-%dT%H:%M:%SZ}"
                 if not await queue.add({key: schedule.item}, priority=schedule.priority):
                     raise LocalError(f"the schedule already has a job for this second: {key}")
@@ -370,12 +391,12 @@ class WorkViews:
             raise LocalError(f"nothing to {action}: the {subject.kind} has changed its state or was removed")
 
 
-def _time(seconds: object) -> float:
+def _finite_seconds(seconds: object) -> float:
     """Return a time or duration from a record, or 0 if it is not finite, which JSON could not represent."""
     return seconds if isinstance(seconds, int | float) and abs(seconds) < 1e12 else 0.0
 
 
-def _format(value: object) -> str:
+def _format_value(value: object) -> str:
     """Format plain data as Python would, up to `MAX_VALUE_LENGTH` characters."""
     if isinstance(value, BlobCid):
         return f"blob {value}"

@@ -14,7 +14,7 @@ import click
 from wetware.base.units import format_duration
 from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.command_error import CommandError
-from wetware.cli.connection_options import client_options, connected
+from wetware.cli.connection_options import client_options, cluster_connection
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.function_table import FunctionTable, PartialOutput
 from wetware.cli.ps import format_timestamp
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 __all__ = [
     "JobList",
     "Output",
-    "Queues",
+    "QueueList",
     "RetryResult",
     "describe_waiting",
     "logs",
@@ -75,7 +75,7 @@ queue_argument = click.argument("queue")
 
 @contextlib.asynccontextmanager
 async def _jobs(queue: str, options: dict[str, Any]) -> AsyncIterator[Jobs]:
-    async with connected(reconnect=True, **options) as client:
+    async with cluster_connection(reconnect=True, **options) as client:
         yield await client.jobs(queue)
 
 
@@ -90,7 +90,7 @@ def _progress(count: Counter[str]) -> str:
 
 
 @dataclass(frozen=True, slots=True)
-class Queues:
+class QueueList:
     """The queues of this account, with the number of jobs in each state."""
 
     queues: Mapping[str, Counter[str]]
@@ -101,7 +101,7 @@ class Queues:
         """Always 0, even if there are no queues."""
         return ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return a table of the queues."""
         states = ("waiting", "running", "done", "failed")
         rows = [
@@ -143,7 +143,7 @@ class JobList:
         """Always 0, even if there are no jobs."""
         return ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return a table of the jobs."""
         rows = [
             (
@@ -193,14 +193,14 @@ class JobList:
 @click.argument("queue", required=False)
 @client_options
 @json_option
-def ls(*, queue: str | None, **options: Any) -> Queues | JobList | FunctionTable:
+def ls(*, queue: str | None, **options: Any) -> QueueList | JobList | FunctionTable:
     """List the queues of this account, or the jobs of QUEUE.
 
     The queue `functions` lists durable functions.
     """
 
-    async def fetch() -> Queues | JobList | FunctionTable:
-        async with connected(reconnect=True, **options) as client:
+    async def fetch() -> QueueList | JobList | FunctionTable:
+        async with cluster_connection(reconnect=True, **options) as client:
             if queue == FUNCTIONS_QUEUE and (functions := [each async for each in client.functions.states()]):
                 return FunctionTable(functions)
             if queue is not None:
@@ -215,7 +215,7 @@ def ls(*, queue: str | None, **options: Any) -> Queues | JobList | FunctionTable
                 if name == FUNCTIONS_QUEUE:
                     states += [each.state async for each in client.functions.states()]
                 found[name] = Counter[str](states)
-            return Queues(found)
+            return QueueList(found)
 
     return asyncio.run(fetch())
 
@@ -232,7 +232,7 @@ class Output:
         """Always 0, even if the job failed."""
         return ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return the output and the exit reason."""
         texts = (self.result.stdout, self.result.stderr, str(self.result.reason))
         return [Text(text.removesuffix("\n")) for text in texts if text]
@@ -260,7 +260,7 @@ def logs(*, queue: str, key: str, **options: Any) -> Output | PartialOutput:
     """Show the tail of stdout and stderr from the last attempt of job KEY, once the job has finished."""
 
     async def fetch() -> JobResult | PartialOutput | None:
-        async with connected(reconnect=True, **options) as client:
+        async with cluster_connection(reconnect=True, **options) as client:
             if queue == FUNCTIONS_QUEUE:
                 if (written := await client.functions.output(key)) is not None:
                     return PartialOutput(*written)
@@ -292,7 +292,7 @@ class RetryResult:
         """Always 0, even if no job was retried."""
         return ExitCode.OK
 
-    def blocks(self) -> Sequence[Block]:
+    def output_blocks(self) -> Sequence[Block]:
         """Return a one-line summary."""
         return [Text(f"{pluralize(self.count, 'job', 'jobs')} again")]
 
@@ -340,7 +340,7 @@ def rm(*, queue: str, keys: tuple[str, ...], everything: bool, **options: Any) -
         raise click.UsageError("specify either job keys or --all, but not both")
 
     async def remove() -> RemovedJobs:
-        async with connected(reconnect=True, **options) as client:
+        async with cluster_connection(reconnect=True, **options) as client:
             jobs: Any = await client.jobs(queue)
             await _note_if_missing(client, queue)
             existing = {state.key async for state in jobs.states()}

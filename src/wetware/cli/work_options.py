@@ -14,8 +14,8 @@ from wetware.cli.durable_capabilities import capability_option, parse_capability
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.network import headers_by_host
 from wetware.cli.options import (
-    GRANT,
-    VOLUME,
+    GRANT_TYPE,
+    VOLUME_TYPE,
     environment_options,
     limit_options,
     limits_of,
@@ -58,7 +58,7 @@ _RESOURCE_OPTIONS = (
     click.option(
         "--dir",
         "directories",
-        type=GRANT,
+        type=GRANT_TYPE,
         metavar="HOST[:GUEST]",
         multiple=True,
         help="Upload a directory of this machine, and mount it read-only. Repeatable.",
@@ -66,7 +66,7 @@ _RESOURCE_OPTIONS = (
     click.option(
         "--volume",
         "volumes",
-        type=VOLUME,
+        type=VOLUME_TYPE,
         metavar="VOLUME[:GUEST]",
         multiple=True,
         help="Mount a volume of the node. Repeatable.",

@@ -185,7 +185,7 @@ class Roaming:
         """
         last = self.process
         if last is not None and isinstance(last.reason, NodeLost):
-            self._avoid(last.node.peer)
+            self._avoid_node(last.node.peer)
         left = matching(await self._cluster.nodes(), self._where)
         missing = await self._missing_fractions(left) if self._spawn.get("dirs") else {}
         failed: list[str] = []
@@ -246,9 +246,9 @@ class Roaming:
         """Record why a node could not run the program."""
         failed.append(f"{node.peer}: {error}")
         left.remove(node)
-        self._avoid(node.peer)
+        self._avoid_node(node.peer)
 
-    def _avoid(self, peer: str) -> None:
+    def _avoid_node(self, peer: str) -> None:
         self._cluster.forget(peer)
         if peer in self._avoided_peers:
             self._avoided_peers.remove(peer)

@@ -25,11 +25,11 @@ if TYPE_CHECKING:
     from wetware.cluster.keys.identity import PeerId
     from wetware.schema.core_capnp import Session
 
-__all__ = ["KEEP_ALIVE", "LoggedInClient", "disconnect_frozen_nodes"]
+__all__ = ["KEEP_ALIVE_SECONDS", "LoggedInClient", "disconnect_frozen_nodes"]
 
-KEEP_ALIVE: Final = 1.5
+KEEP_ALIVE_SECONDS: Final = 1.5
 """Seconds of silence after which a node is pinged."""
-SILENCE_SECONDS: Final = 2.5
+SUSPECT_AFTER_SECONDS: Final = 2.5
 """Seconds of silence after which other nodes are asked about a node. A healthy node answers a ping sooner."""
 POLL_INTERVAL_SECONDS: Final = 0.5
 """The time between two checks."""
@@ -52,7 +52,9 @@ async def disconnect_frozen_nodes(client: LoggedInClient) -> None:
     while True:
         await asyncio.sleep(POLL_INTERVAL_SECONDS)
         logins = client.logins()
-        silent = [peer for peer, (_, connection) in logins.items() if connection.silence >= SILENCE_SECONDS]
+        silent = [
+            peer for peer, (_, connection) in logins.items() if connection.silence >= SUSPECT_AFTER_SECONDS
+        ]
         for peer in silent:
             witness = next((session for other, (session, _) in logins.items() if other not in silent), None)
             if witness is None:

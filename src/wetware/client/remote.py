@@ -31,7 +31,7 @@ from typing import TYPE_CHECKING, Literal, TypeVar, Unpack, cast, overload
 from wetware.base.renamed import renamed_keywords
 from wetware.capnp.client import Client
 from wetware.capnp.pending import await_or_undo
-from wetware.capnp.rpc.exceptions import MAX_REASON, DisconnectedError, UnimplementedError
+from wetware.capnp.rpc.exceptions import MAX_REASON_LENGTH, DisconnectedError, UnimplementedError
 from wetware.client.old_nodes import check_limits, check_revision
 from wetware.client.remote_process import RemoteProcess, Started
 from wetware.client.remote_site import RemoteSite
@@ -50,7 +50,7 @@ from wetware.spawn.arguments import check_arguments
 from wetware.spawn.old_nodes import reject_old_node
 from wetware.spawn.process import client_of
 from wetware.spawn.process_info import info_of
-from wetware.spawn.spec import SERVE, VOLUME_PREFIX, SpawnSpec
+from wetware.spawn.spec import SERVE_GRANT, VOLUME_PREFIX, SpawnSpec
 from wetware.spawn.wire import new_request
 from wetware.wasm.limits import Limits
 from wetware.wasm.loading.cid import Cid
@@ -287,7 +287,7 @@ class RemoteNode(RemoteWorkMethods):
         capabilities = with_network(spec.get("capabilities"), spec.pop("http", None), spec.pop("tcp", None))
         site = None if spec.get("serve") is None else await self._reserve(spec["serve"])
         capabilities |= approval_notifier_for(capabilities.values())
-        spec["capabilities"] = capabilities if site is None else {**capabilities, SERVE: site}
+        spec["capabilities"] = capabilities if site is None else {**capabilities, SERVE_GRANT: site}
         link = spec.pop("link", None)  # linked afterwards, since the other process may be on any node
         if spec.get("name") is None and isinstance(program, str | os.PathLike):
             spec["name"] = Path(program).name or None  # shown in tracebacks and listings
@@ -334,7 +334,7 @@ class RemoteNode(RemoteWorkMethods):
         from wetware.serving.settings import Serve
 
         settings = serve if isinstance(serve, Serve) else Serve(str(serve))
-        granted = [extra.client for extra in self.session.extra if extra.name == SERVE]
+        granted = [extra.client for extra in self.session.extra if extra.name == SERVE_GRANT]
         if not granted:
             raise LocalError(
                 f"{self.name} does not allow this account to serve on any address; "
@@ -390,16 +390,16 @@ class RemoteNode(RemoteWorkMethods):
             NotRunnableError: the node cannot run the program; the message comes from the node.
             RemoteError, LimitError, BrokenError, LocalError: as for `spawn`.
         """
-        from wetware.sandbox.packages import compile_modules, program_with
+        from wetware.sandbox.packages import compile_modules, program_with_packages
         from wetware.wasm.loading.loader import NotRunnableError
 
         compiles = program is None and packages and not imports
         if program is None:
-            program = await program_with(packages, imports)
+            program = await program_with_packages(packages, imports)
         cid, source = await _cid_and_source(program)
         prepared = await self.ask_patiently(self.executor.prepare(cid=cid.binary, source=source))
         if prepared.problem:
-            raise NotRunnableError([RemoteError(prepared.problem[:MAX_REASON])])
+            raise NotRunnableError([RemoteError(prepared.problem[:MAX_REASON_LENGTH])])
         if compiles:
             await compile_modules(self, packages)
 

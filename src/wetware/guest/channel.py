@@ -16,8 +16,8 @@ __all__ = ["ChannelTransport", "connect", "open_streams"]
 
 P = TypeVar("P", bound=asyncio.Protocol)
 
-READ_SIZE: Final = 256 * 1024
-HIGH_WATER: Final = 64 * 1024
+READ_BYTES: Final = 256 * 1024
+HIGH_WATER_BYTES: Final = 64 * 1024
 
 
 class ChannelTransport(asyncio.Transport):
@@ -33,8 +33,8 @@ class ChannelTransport(asyncio.Transport):
         self._loop = loop
         self._protocol = protocol
         self._buffer = bytearray()
-        self._high = HIGH_WATER
-        self._low = HIGH_WATER // 4
+        self._high = HIGH_WATER_BYTES
+        self._low = HIGH_WATER_BYTES // 4
         self._reading = False
         self._read_ended = False
         self._write_paused = False
@@ -65,10 +65,10 @@ class ChannelTransport(asyncio.Transport):
             self._loop.add_reader(host.CHANNEL, self._readable)
 
     def _readable(self) -> None:
-        content = host.read(READ_SIZE)
+        content = host.read(READ_BYTES)
         protocol = cast("asyncio.Protocol", self._protocol)
         if content and isinstance(self._protocol, asyncio.BufferedProtocol):
-            _fill(self._protocol, content)
+            _fill_protocol_buffers(self._protocol, content)
         elif content:
             protocol.data_received(content)
         elif content is not None:
@@ -116,7 +116,7 @@ class ChannelTransport(asyncio.Transport):
                 self._force_close(None)
 
     def set_write_buffer_limits(self, high: int | None = None, low: int | None = None) -> None:
-        self._high = high if high is not None else 4 * low if low is not None else HIGH_WATER
+        self._high = high if high is not None else 4 * low if low is not None else HIGH_WATER_BYTES
         self._low = low if low is not None else self._high // 4
 
     def get_write_buffer_limits(self) -> tuple[int, int]:
@@ -168,7 +168,7 @@ class ChannelTransport(asyncio.Transport):
         self._loop.call_soon(self._protocol.connection_lost, error)
 
 
-def _fill(protocol: asyncio.BufferedProtocol, content: bytes) -> None:
+def _fill_protocol_buffers(protocol: asyncio.BufferedProtocol, content: bytes) -> None:
     """Copy bytes into the buffers that a `BufferedProtocol` provides."""
     view = memoryview(content)
     while view:

@@ -33,7 +33,7 @@ _REPR_METHODS: Final = {
     "_repr_javascript_": "application/javascript",
     "_repr_pdf_": "application/pdf",
 }
-_BUNDLE: Final = "_repr_mimebundle_"
+_MIME_BUNDLE_METHOD: Final = "_repr_mimebundle_"
 _BINARY_MEDIA_TYPES: Final = ("image/png", "image/jpeg", "image/gif", "image/webp", "application/pdf")
 _display_queue: Final[list[dict[str, str | bytes]]] = []
 
@@ -62,7 +62,7 @@ def _reporting_errors(origin: str) -> Iterator[None]:
         print(f"{origin} has failed: {type(error).__name__}: {error}", file=sys.stderr)  # noqa: T201 - as above
 
 
-def _add(forms: dict[str, str | bytes], bundle: Mapping[str, Any], origin: str) -> None:
+def _add_representations(forms: dict[str, str | bytes], bundle: Mapping[str, Any], origin: str) -> None:
     for media_type, content in bundle.items():
         if content is not None and media_type != "text/plain":
             with _reporting_errors(origin):
@@ -72,20 +72,24 @@ def _add(forms: dict[str, str | bytes], bundle: Mapping[str, Any], origin: str) 
 def _representations(value: Any) -> dict[str, str | bytes]:
     """Return the representations of a value other than plain text, by media type."""
     forms: dict[str, str | bytes] = {}
-    for method in (_BUNDLE, *_REPR_METHODS):
+    for method in (_MIME_BUNDLE_METHOD, *_REPR_METHODS):
         if not callable(getattr(type(value), method, None)) or _REPR_METHODS.get(method) in forms:
             continue
         origin = f"{type(value).__name__}.{method}"
         with _reporting_errors(origin):
             function = getattr(value, method)
-            found = _call_bundle(function) if method == _BUNDLE else function()
+            found = _call_mime_bundle_method(function) if method == _MIME_BUNDLE_METHOD else function()
             if isinstance(found, tuple):  # the second item is display metadata
                 found = found[0]
-            _add(forms, (found or {}) if method == _BUNDLE else {_REPR_METHODS[method]: found}, origin)
+            _add_representations(
+                forms,
+                (found or {}) if method == _MIME_BUNDLE_METHOD else {_REPR_METHODS[method]: found},
+                origin,
+            )
     return forms
 
 
-def _call_bundle(method: Callable[..., Any]) -> Any:
+def _call_mime_bundle_method(method: Callable[..., Any]) -> Any:
     """Call `_repr_mimebundle_` with IPython's keywords, or without them if it does not take them."""
     try:
         return method(include=None, exclude=None)
@@ -115,7 +119,7 @@ def display(*values: Any, raw: bool = False, **_options: object) -> None:
         if "text/plain" in value:
             print(value["text/plain"])  # noqa: T201 - as above
         forms: dict[str, str | bytes] = {}
-        _add(forms, value, "display")
+        _add_representations(forms, value, "display")
         if forms:
             _display_queue.append(forms)
 

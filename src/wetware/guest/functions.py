@@ -172,7 +172,7 @@ class _Function:
             "approvals": [number for number, wait in self._waits.items() if wait.approval],
             "rests": self._can_suspend(),
             "stays": [*_thread_blockers(), *(self._suspend_blockers or ())][:MAX_REPORTED_LINES],
-            "lines": _lines(asyncio.all_tasks(self._loop) - {asyncio.current_task(self._loop)}),
+            "lines": _waiting_lines(asyncio.all_tasks(self._loop) - {asyncio.current_task(self._loop)}),
         }
 
     def _end(self, _done: object = None) -> None:
@@ -238,14 +238,15 @@ def _thread_blockers() -> list[str]:
     """Describe the threads that keep the function from being suspended."""
     if not threads.are_running():
         return []
-    names = threads.running_names()
+    names = threads.busy_thread_names()
     return [f"the thread {name}" for name in names] if names or threading.active_count() > 1 else ["a thread"]
 
 
-def _lines(tasks: set[asyncio.Task[Any]]) -> list[str]:
+def _waiting_lines(tasks: set[asyncio.Task[Any]]) -> list[str]:
     """Return the source line at which each task is waiting, oldest task first."""
     found = (
-        _line_of(task) for task in sorted(tasks, key=lambda task: (len(task.get_name()), task.get_name()))
+        _waiting_line_of(task)
+        for task in sorted(tasks, key=lambda task: (len(task.get_name()), task.get_name()))
     )
     return list(dict.fromkeys(filter(None, found)))[:MAX_REPORTED_LINES]
 
@@ -256,7 +257,7 @@ _real_sleep: Final = time.sleep
 def _sleep(seconds: Any, /) -> None:
     """Replace `time.sleep`: report the calling line to the host, then block."""
     if seconds > MIN_SUSPEND_SECONDS and threads.is_main():
-        host.print_bytes(2, f"{SLEEP_MARKER}{_text_of(sys._getframe(1))}\n".encode())  # noqa: SLF001 - as `inspect` does
+        host.print_bytes(2, f"{SLEEP_MARKER}{_describe_frame(sys._getframe(1))}\n".encode())  # noqa: SLF001 - as `inspect` does
     _real_sleep(seconds)
 
 
@@ -264,13 +265,13 @@ def _is_runtime_frame(frame: FrameType) -> bool:
     return str(frame.f_globals.get("__name__")).startswith(_RUNTIME_MODULES)
 
 
-def _text_of(frame: FrameType) -> str:
+def _describe_frame(frame: FrameType) -> str:
     code = frame.f_code
     text = linecache.getline(code.co_filename, frame.f_lineno).strip()
     return f"line {frame.f_lineno} of {code.co_name}: {text}"
 
 
-def _line_of(task: asyncio.Task[Any]) -> str:
+def _waiting_line_of(task: asyncio.Task[Any]) -> str:
     """Return the source line of a task's innermost frame that is not in asyncio or wetware."""
     inner: Any = task.get_coro()
     found: FrameType | None = None
@@ -280,7 +281,7 @@ def _line_of(task: asyncio.Task[Any]) -> str:
         if frame is not None and not _is_runtime_frame(frame):
             found = frame
         inner = getattr(inner, "gi_yieldfrom" if kind == "gi" else f"{kind}_await", None)
-    return "" if found is None else _text_of(found)
+    return "" if found is None else _describe_frame(found)
 
 
 _active_function: Final[list[_Function]] = []
@@ -357,7 +358,7 @@ def _approval_from(answer: object) -> Approval:
     return Approval(approved=False, reason=str(answer))
 
 
-def _seconds(duration: float | str | timedelta) -> float:
+def _to_seconds(duration: float | str | timedelta) -> float:
     if isinstance(duration, timedelta):
         return duration.total_seconds()
     return parse_duration(duration) if isinstance(duration, str) else float(duration)
@@ -377,7 +378,7 @@ async def approve(
     """
     if not who:  # any program of the account could answer a wait that names no person
         raise LocalError("approve() needs the name of the account that may answer")
-    seconds = None if timeout is None else _seconds(timeout)
+    seconds = None if timeout is None else _to_seconds(timeout)
     _, answer = _mine().wait(str(who), str(question), approval=True)
     try:
         await asyncio.wait([answer], timeout=seconds)
@@ -398,7 +399,7 @@ async def ask(who: str, question: object) -> Any:
 
 async def sleep(duration: float | str | timedelta) -> None:
     """Sleep for a number of seconds, a `timedelta`, or a duration such as "3 days"."""
-    await asyncio.sleep(_seconds(duration))
+    await asyncio.sleep(_to_seconds(duration))
 
 
 class Reply:

@@ -236,7 +236,7 @@ def code(path: str) -> bytes:
 
 
 def files() -> int:
-    """Return bit flags that describe the process's use of files.
+    """Return bit flags that say whether the process has accessed files, and whether any is open.
 
     `FILES` is set once the process has accessed any file. `FILES_OPEN` is set while a file is open.
     """

@@ -31,8 +31,8 @@ RETRY_SECONDS: Final = 0.2
 LOOP_GRACE_SECONDS: Final = 0.05
 """How long a responsive event loop needs to notice an interrupt request."""
 
-_MESSAGE: Final = "interrupted by the host"
-_SIGNAL: Final = 30
+_CANCEL_MESSAGE: Final = "interrupted by the host"
+_INTERRUPT_SIGNAL: Final = 30
 _MONITORING_TOOL: Final = 4
 """A `sys.monitoring` tool id that debuggers and profilers do not use."""
 _HANDLE_RUN_CODE: Final = Handle._run.__code__  # noqa: SLF001 - there is no other way
@@ -63,8 +63,8 @@ class Interruption:
 
     def install(self) -> None:
         """Install the signal handler, so that the host can interrupt snippets."""
-        signal.signal(_SIGNAL, self._handle_signal)
-        host.set_interrupt_signal(_SIGNAL)
+        signal.signal(_INTERRUPT_SIGNAL, self._handle_signal)
+        host.set_interrupt_signal(_INTERRUPT_SIGNAL)
 
     def begin(self) -> None:
         """Reset the state at the start of a snippet."""
@@ -91,12 +91,14 @@ class Interruption:
         loop.remove_reader(host.STDIN)
         self._mark_interrupted()
         if self._task is not None:
-            self._task.cancel(_MESSAGE)
+            self._task.cancel(_CANCEL_MESSAGE)
             self._retry_timer = loop.call_later(RETRY_SECONDS, self._cancel, loop)
 
     def exception_for(self, error: asyncio.CancelledError) -> BaseException:
         """Return the exception with which a snippet ends after its task was cancelled."""
-        return KeyboardInterrupt(_MESSAGE).with_traceback(error.__traceback__) if self.happened else error
+        return (
+            KeyboardInterrupt(_CANCEL_MESSAGE).with_traceback(error.__traceback__) if self.happened else error
+        )
 
     # --- the handler
     def _handle_signal(self, _signal: int, frame: FrameType | None) -> None:
@@ -131,9 +133,9 @@ class Interruption:
     def _interrupt(self) -> NoReturn:
         self._mark_interrupted()
         if self._task is not None:
-            self._task.cancel(_MESSAGE)
-            raise asyncio.CancelledError(_MESSAGE)
-        raise KeyboardInterrupt(_MESSAGE)
+            self._task.cancel(_CANCEL_MESSAGE)
+            raise asyncio.CancelledError(_CANCEL_MESSAGE)
+        raise KeyboardInterrupt(_CANCEL_MESSAGE)
 
     def _interrupt_on_return(self, code: CodeType) -> None:
         """Interrupt the function whose code object is `code`, as soon as its current call returns."""

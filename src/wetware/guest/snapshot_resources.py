@@ -41,7 +41,7 @@ __all__ = ["record_open_resources", "restore_resources"]
 _MAX_DESCRIPTORS: Final = 1100
 """An upper bound on a process's file descriptors (`wasm/wasi2/file_tree.py`)."""
 _UNLINKED_PREFIX: Final = "/tmp/.open-"  # noqa: S108 - the host's name for an unlinked file
-_BUFFERS: Final = (io.BufferedReader, io.BufferedWriter, io.BufferedRandom)
+_BUFFERED_FILE_TYPES: Final = (io.BufferedReader, io.BufferedWriter, io.BufferedRandom)
 _SOCKET_CALLS: Final = (
     *("accept", "connect", "recv", "recv_into", "recvfrom", "send", "sendall", "sendto", "getpeername"),
     *("getsockname", "getsockopt", "setsockopt", "shutdown"),
@@ -220,7 +220,7 @@ def _invalidate(lost: dict[int, str], objects: list[Any], loop: GuestLoop | None
     Otherwise such an object would access a new file that reuses the descriptor's number.
     """
     for each in objects:
-        if type(each) in _BUFFERS:
+        if type(each) in _BUFFERED_FILE_TYPES:
             with contextlib.suppress(ValueError, OSError):  # closed or detached
                 if type(each.raw) is io.FileIO and each.raw.fileno() in lost:
                     each.__init__(_LostFile(lost[each.raw.fileno()]))

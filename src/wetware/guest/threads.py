@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "are_running",
+    "busy_thread_names",
     "end_idle_workers",
     "install",
     "is_main",
@@ -31,13 +32,12 @@ __all__ = [
     "pause_others",
     "prepare_snapshot",
     "resume_others",
-    "running_names",
 ]
 
 MAX_EXIT_TURNS: Final = 10
 """The maximum number of turns that threads get to leave the host, after their Python code has ended."""
 
-_EXECUTORS: Final = "concurrent.futures.thread"
+_EXECUTOR_MODULE: Final = "concurrent.futures.thread"
 _MAIN_IDENT: Final = _thread.get_ident()
 _pauses: Final[list[None]] = []
 """Has an entry while other threads are paused."""
@@ -87,7 +87,7 @@ def resume_others() -> None:
         _pauses.clear()
 
 
-def running_names() -> list[str]:
+def busy_thread_names() -> list[str]:
     """Return the names of the threads that prevent saving the session. Idle pool workers are excluded."""
     return [thread.name for thread, pool in _idle_pools().items() if pool is None]
 
@@ -110,7 +110,7 @@ def prepare_snapshot() -> None:
     if not host.thread_count():
         return
     end_idle_workers()
-    names = running_names()
+    names = busy_thread_names()
     host.describe_threads(", ".join(names))
     if not names and not are_running():
         resume_others()
@@ -144,7 +144,7 @@ def _idle_pool_of(thread: Any, running: CodeType) -> Any:
     pools: Any = sys.modules.get("wetware.guest.pools")
     if pools is not None and isinstance(workers := getattr(target, "__self__", None), pools.Workers):
         return workers if workers.is_idle else None
-    executors: Any = sys.modules.get(_EXECUTORS)
+    executors: Any = sys.modules.get(_EXECUTOR_MODULE)
     if executors is None or running is not executors._worker.__code__:  # noqa: SLF001 - it has no API for this
         return None
     executor = thread._args[0]()  # noqa: SLF001 - as above
@@ -156,7 +156,7 @@ def _executors_have_work() -> bool:
 
     Checking the executors' queues is not enough, because a queue hands a call directly to a waiting worker.
     """
-    executors: Any = sys.modules.get(_EXECUTORS)
+    executors: Any = sys.modules.get(_EXECUTOR_MODULE)
     if executors is None:
         return False
     item = executors._WorkItem  # noqa: SLF001 - as above
@@ -174,6 +174,8 @@ class _IdleExecutor:
         state = vars(self._executor)
         if state["_threads"]:  # there is one of these objects for each worker
             was_shut_down = state["_shutdown"]
-            sys.modules[_EXECUTORS].ThreadPoolExecutor.shutdown(self._executor)  # not a subclass's method
+            sys.modules[_EXECUTOR_MODULE].ThreadPoolExecutor.shutdown(
+                self._executor
+            )  # not a subclass's method
             state.update(_shutdown=was_shut_down, _threads=set(), _idle_semaphore=threading.Semaphore(0))
             state["_work_queue"] = type(state["_work_queue"])()  # the old one holds the request to end

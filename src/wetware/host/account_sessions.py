@@ -67,7 +67,7 @@ class AccountSessions:
     def make(self, account: PeerId, grant: Grant, *, introduced: bool = False) -> Session_Builder:
         """Build an account's session, after a direct login or when another node vouches for the account."""
         builder, guests = Session.new(), self._guests()
-        held = partial(self._restricted, account, grant)
+        held = partial(self._restrict_capability, account, grant)
         peer, builder.local.server, builder.local.host = self._local
         builder.local.peer = str(peer)
         builder.local.revision = PROTOCOL_REVISION
@@ -98,7 +98,7 @@ class AccountSessions:
                 item.name, item.client = name, held(name, capability)
         return builder
 
-    def _restricted(self, account: PeerId, grant: Grant, name: str, capability: Any) -> Any:
+    def _restrict_capability(self, account: PeerId, grant: Grant, name: str, capability: Any) -> Any:
         """Let the node's extensions restrict a capability, and return the restricted capability."""
         given = capability
         for extension in self._guests().extensions:
@@ -149,7 +149,7 @@ class AccountSessions:
             raise RemoteError(f"this node has granted no {name!r} to this account")
         made = self._extras[name](account)
         prepare(made)
-        return self._restricted(account, grant, name, made)
+        return self._restrict_capability(account, grant, name, made)
 
     def peering(self, account: PeerId) -> PeeringServer:
         """Return the node-to-node `Peering` capability for another node that has logged in.

@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.rpc.exceptions import FailedError
 from wetware.process.stimuli import Kill
-from wetware.wasm.limits import DEFAULT
+from wetware.wasm.limits import DEFAULT_LIMITS
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -62,7 +62,7 @@ class ClientSession:
         self,
         account: PeerId | None = None,
         owner: Owner | None = None,
-        limits: Limits = DEFAULT,
+        limits: Limits = DEFAULT_LIMITS,
         blobs: int | None = None,
     ) -> None:
         self.account = account

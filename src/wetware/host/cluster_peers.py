@@ -8,7 +8,7 @@ from wetware.capnp.client import hook_of
 from wetware.errors import RemoteError
 from wetware.schema.peering_capnp import Peering
 from wetware.schema.relay_capnp import Relay
-from wetware.services.pubsub.relay import RELAY
+from wetware.services.pubsub.relay import RELAY_GRANT
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -17,9 +17,9 @@ if TYPE_CHECKING:
     from wetware.cluster.keys.identity import PeerId
     from wetware.cluster.net.peers import Peers
 
-__all__ = ["PEERING", "ClusterPeers"]
+__all__ = ["PEERING_GRANT", "ClusterPeers"]
 
-PEERING = "peering"
+PEERING_GRANT = "peering"
 """The name of the `Peering` capability in sessions and in policy grants."""
 
 
@@ -48,16 +48,16 @@ class ClusterPeers:
             UnreachableError: the node cannot be reached; the message says what was tried.
             RemoteError: the node's policy does not grant `peering` to this one.
         """
-        return Peering(await self._extra(peer, PEERING))
+        return Peering(await self._peer_capability(peer, PEERING_GRANT))
 
     async def relay(self, peer: PeerId) -> Relay:
         """Return the `Relay` for subscribing to another node's topics.
 
         Raises the same errors as `peering`.
         """
-        return Relay(await self._extra(peer, RELAY))
+        return Relay(await self._peer_capability(peer, RELAY_GRANT))
 
-    async def _extra(self, peer: PeerId, name: str) -> Hook | None:
+    async def _peer_capability(self, peer: PeerId, name: str) -> Hook | None:
         session = await self._peers.session(peer)
         for extra in session.extra:
             if extra.name == name:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from wetware.host.cluster_peers import PEERING
+from wetware.host.cluster_peers import PEERING_GRANT
 from wetware.host.extension import Extension
-from wetware.services.blobs.rights import BLOBS
+from wetware.services.blobs.rights import BLOBS_GRANT
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -46,10 +46,10 @@ class ClusterServices(Extension):
         held = {
             name: make(account)
             for name, make in self._extras.items()
-            if name in grant and not (introduced and name == PEERING)
+            if name in grant and not (introduced and name == PEERING_GRANT)
         }
         if (blobs := self._blobs.handle_for_grant(account, grant)) is not None:
-            held[BLOBS] = blobs
+            held[BLOBS_GRANT] = blobs
         return held
 
     def revoke(self, account: PeerId, reason: str) -> None:

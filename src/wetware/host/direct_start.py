@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
 __all__ = ["can_start_directly", "start_directly"]
 
-_ARGUMENTS: Final = frozenset(
+_SUPPORTED_ARGUMENTS: Final = frozenset(
     {"args", "name", "env", "dirs", "limits", "stdin", "stdout", "stderr", "capabilities", "isolation"}
 )
 
@@ -43,7 +43,7 @@ def can_start_directly(executor: object, spec: Mapping[str, Any]) -> TypeGuard[E
     return (
         isinstance(executor, ExecutorFacade)
         and executor.client_session is not None
-        and spec.keys() <= _ARGUMENTS
+        and spec.keys() <= _SUPPORTED_ARGUMENTS
         and spec.get("stdout") == spec.get("stderr") == "pipe"
         and isinstance(spec.get("stdin"), bytes)
         # An account writes its own records. Anything but text here would break the listings of all accounts.

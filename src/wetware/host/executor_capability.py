@@ -36,7 +36,7 @@ from wetware.schema.core_capnp import Executor_Server, Limits
 from wetware.services.volumes import local_volumes
 from wetware.spawn.process_info import info_fields, reason_fields
 from wetware.spawn.wire import arguments_of, session_arguments
-from wetware.wasm.limits import DEFAULT
+from wetware.wasm.limits import DEFAULT_LIMITS
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.compiler import from_elsewhere
 from wetware.wasm.loading.loader import NotRunnableError
@@ -187,7 +187,7 @@ class ExecutorFacade(Executor_Server):
         if self.root is not None:
             return effective_limits(asked, self.root.fiber.limits)
         return effective_limits(
-            asked, DEFAULT if self.client_session is None else self.client_session.limits, strict=True
+            asked, DEFAULT_LIMITS if self.client_session is None else self.client_session.limits, strict=True
         )
 
     # --- methods of the Go middleware ---

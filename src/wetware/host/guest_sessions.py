@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
 from wetware.base.deadline import Deadline
 from wetware.base.stopwatch import Stopwatch
 from wetware.capnp.rpc.vat import Vat, local
-from wetware.cluster.net.view import NoView
+from wetware.cluster.net.view import DeniedViewServer
 from wetware.errors import WetwareError
 from wetware.host.client_session import ClientSession
 from wetware.host.executor_capability import ExecutorFacade, ProcessFacade
@@ -190,7 +190,7 @@ class Guests:
         return Session.new(
             local=cast("Any", plan.get("local") or {"host": self.host}),
             # A Go middleware guest would wait forever for the records of a null view.
-            view=plan.get("view") or (NoView() if process.numbered else None),
+            view=plan.get("view") or (DeniedViewServer() if process.numbered else None),
             exec=executor or None,
             cap_store=self.cap_store.client() if cap_store is True else cap_store or None,
             extra=[{"name": name, "client": held} for name, held in (plan.get("capabilities") or {}).items()],

@@ -6,8 +6,8 @@ Invariants:
    same for every caller.
 2. A pre-started process is invisible. It gets a pid, a parent and capabilities only when it is adopted. The
    spawn must match how it was started: the same name, no other arguments, and the same memory limit.
-3. `DEFAULT_STANDBY` processes are kept ready, until `IDLE_TIMEOUT_SECONDS` after the last adoption. If the
-   node has a `standby` count, that many are kept ready for as long as it runs.
+3. `DEFAULT_STANDBY_PROCESSES` processes are kept ready, until `IDLE_TIMEOUT_SECONDS` after the last adoption.
+   If the node has a `standby` count, that many are kept ready for as long as it runs.
 4. Pre-starting happens only when the runner threads are idle.
 
 Pre-starting saves no CPU time, but it reduces a snippet's latency: from 2.4 to 0.5 ms at best, and from 13 to
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 
 __all__ = ["PrestartedProcesses"]
 
-DEFAULT_STANDBY: Final = 2
+DEFAULT_STANDBY_PROCESSES: Final = 2
 IDLE_TIMEOUT_SECONDS: Final = 10.0
 
 
@@ -122,7 +122,7 @@ class PrestartedProcesses:
         self._last_requested_at = loop.time()
         if self._idle_timer is None and not self._standby:
             self._idle_timer = loop.call_later(IDLE_TIMEOUT_SECONDS, self._expire_idle)
-        missing = max(DEFAULT_STANDBY, self._standby) - len(self._prestarted)
+        missing = max(DEFAULT_STANDBY_PROCESSES, self._standby) - len(self._prestarted)
         for _ in range(missing if self._standby else min(missing, 1)):
             nothing = _BlockingInput(), NULL, NULL
             begun = Fiber(self._scheduler, program, Limits(memory=memory), *nothing, WasiSetup((name,)), None)

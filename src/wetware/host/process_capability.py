@@ -69,7 +69,7 @@ class ProcessFacade(Process_Server):
             self._apply(Unlink(self.process.entry, theirs.entry, self.caller))
 
     async def link_local(self, *, other: int, context: Any) -> Any:
-        self._apply(Link(self.process.entry, self._by_pid(other), self.caller))
+        self._apply(Link(self.process.entry, self._process_by_pid(other), self.caller))
 
     async def unlink_local(self, *, other: int, context: Any) -> Any:
         entry = self.process.executor.table.find(other)
@@ -140,7 +140,7 @@ class ProcessFacade(Process_Server):
             raise LocalError("cannot link to a null capability: pass a process")
         return await local_process_of(other, self.process.executor)
 
-    def _by_pid(self, pid: int) -> Entry:
+    def _process_by_pid(self, pid: int) -> Entry:
         entry = self.process.executor.table.find(pid)
         if entry is None or pid == INIT_PID or not self._executor_facade.is_visible(entry):
             raise LocalError(f"process {pid} not found")

@@ -95,9 +95,9 @@ class Resumption:
     def watch(self, peer: PeerId, name: bytes, connection: Connection) -> None:
         """Register a new connection to another node."""
         self._open[peer, name] = connection
-        connection.link.peer.connection.ending = partial(self._ended, peer, name)
+        connection.link.peer.connection.ending = partial(self._on_connection_closing, peer, name)
 
-    def _ended(self, peer: PeerId, name: bytes, tables: Tables) -> None:
+    def _on_connection_closing(self, peer: PeerId, name: bytes, tables: Tables) -> None:
         """Retain the capabilities of a closing connection, before its capability tables are cleared."""
         del self._open[peer, name]
         if self._cluster_peers is None:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import LimitError
 from wetware.process.reasons import amount
-from wetware.wasm.limits import DEFAULT, Limits
+from wetware.wasm.limits import DEFAULT_LIMITS, Limits
 
 if TYPE_CHECKING:
     from wetware.cluster.core.policy import AccountLimits
@@ -23,7 +23,7 @@ def max_limits_for(account: AccountLimits) -> Limits:
     """Return the maximum limits for a process of an account."""
     return Limits(
         **{
-            limit.name: getattr(DEFAULT, limit.name) if maximum is None else maximum
+            limit.name: getattr(DEFAULT_LIMITS, limit.name) if maximum is None else maximum
             for limit in fields(Limits)
             for maximum in [getattr(account, limit.name, None)]
         }
@@ -50,7 +50,8 @@ def effective_limits(asked: WireLimits, allowed: Limits, *, strict: bool = False
 def limits_within(asked: Limits, allowed: Limits) -> Limits:
     """Return what the strict form of `effective_limits` returns for a request with the limits `asked`."""
     values = (
-        0 if getattr(asked, name) == getattr(DEFAULT, name) else getattr(asked, name) for name in _LIMIT_NAMES
+        0 if getattr(asked, name) == getattr(DEFAULT_LIMITS, name) else getattr(asked, name)
+        for name in _LIMIT_NAMES
     )
     return _capped_limits(tuple(values), allowed, strict=True)
 
@@ -74,7 +75,7 @@ def _capped_limits(values: tuple[Any, ...], allowed: Limits, *, strict: bool) ->
             )
 
     def finite(name: str) -> int:
-        return int(min(asked[name] or getattr(DEFAULT, name), getattr(allowed, name)))
+        return int(min(asked[name] or getattr(DEFAULT_LIMITS, name), getattr(allowed, name)))
 
     def total(name: str) -> Any:
         """Return the requested limit for the whole process tree, or None if none was requested.
@@ -107,5 +108,5 @@ def _default_limits(allowed: Limits) -> Limits:
     """Return the default limits for a process that does not request any."""
     maximum = {name: getattr(allowed, name) for name in ("deadline", "cpu", "output")}
     for name in ("memory", "children", "descriptors"):
-        maximum[name] = min(getattr(DEFAULT, name), getattr(allowed, name))
+        maximum[name] = min(getattr(DEFAULT_LIMITS, name), getattr(allowed, name))
     return Limits(**maximum)

@@ -16,7 +16,7 @@ import asyncio
 import secrets
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.cluster.core.login import LOGIN_TIMEOUT, NONCE_BYTES, Login, LoginError
+from wetware.cluster.core.login import LOGIN_TIMEOUT_SECONDS, NONCE_BYTES, Login, LoginError
 from wetware.errors import LimitError, LocalError
 from wetware.schema.core_capnp import Terminal_Server
 
@@ -65,7 +65,7 @@ class Terminal(Terminal_Server):
         login = Login(self._channel, secrets.token_bytes(NONCE_BYTES), loop.time())
         self._pending += 1
         try:
-            async with asyncio.timeout(LOGIN_TIMEOUT):
+            async with asyncio.timeout(LOGIN_TIMEOUT_SECONDS):
                 signed = (await account.sign(challenge=login.challenge)).signed
         except TimeoutError:
             raise LoginError("the login challenge was not signed in time: log in again") from None

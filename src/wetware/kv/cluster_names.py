@@ -121,18 +121,18 @@ class ClusterNames:
             committed = await self._write(name, number, versions)
             if not committed:
                 return 0
-            self._apply(name, self._value(number), committed.revision)
+            self._apply(name, self._encode_record(number), committed.revision)
         except BaseException:
             self._local.pop(number, None)
             raise
         self._ahead[name] = committed.revision
         return table.version(name)
 
-    def _value(self, number: int) -> bytes:
+    def _encode_record(self, number: int) -> bytes:
         return f"live {self._store.service.home or '-'} {number}".encode()
 
     async def _write(self, name: str, number: int, expected: dict[str, int] | None) -> Committed:
-        value = {RECORD_PREFIX + name: self._value(number)}
+        value = {RECORD_PREFIX + name: self._encode_record(number)}
         for attempt in range(2):
             async with self._lease_lock:
                 if not self._lease:

@@ -56,7 +56,7 @@ class KvExtension(Extension):
         return ClusterStore(self._data, self._guests.blobs, self._etcd, self._sessions())
 
     @property
-    def _in_use(self) -> bool:
+    def _has_created_store(self) -> bool:
         return "store" in self.__dict__
 
     def _cluster_names(self) -> ClusterNames:
@@ -76,7 +76,7 @@ class KvExtension(Extension):
         return self.store.member() if method == "store" else None
 
     def revoke(self, account: PeerId, reason: str) -> None:
-        if self._in_use:
+        if self._has_created_store:
             self.store.service.revoke(account, reason)
 
     async def open(self, cluster: ClusterContext) -> None:
@@ -97,15 +97,15 @@ class KvExtension(Extension):
 
     def _is_node(self, peer: PeerId) -> bool:
         """Return whether the policy admits a peer as a node."""
-        from wetware.host.cluster_peers import PEERING
+        from wetware.host.cluster_peers import PEERING_GRANT
 
         grant = self._cluster.policy.grant_of(peer)
-        return grant is not None and PEERING in grant
+        return grant is not None and PEERING_GRANT in grant
 
     def metadata(self) -> Sequence[str]:
-        from wetware.kv.core.group import REPLICA_META_KEY, VOTER_META
+        from wetware.kv.core.group import REPLICA_META_KEY, VOTER_META_ENTRY
 
-        voter, replica = [VOTER_META] if self.store.own.is_voter else [], self.store.replica_state
+        voter, replica = [VOTER_META_ENTRY] if self.store.own.is_voter else [], self.store.replica_state
         return voter if replica is None else [*voter, f"{REPLICA_META_KEY}={replica}"]
 
     async def metrics(self) -> Sequence[Metric]:
@@ -114,5 +114,5 @@ class KvExtension(Extension):
         return store_metrics(self.store, self._cluster.members())
 
     async def close(self) -> None:
-        if self._in_use:
+        if self._has_created_store:
             await self.store.close()

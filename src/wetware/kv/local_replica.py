@@ -26,11 +26,11 @@ from wetware.kv.core.inherited_voters import (
     select_inherited_voters,
 )
 from wetware.kv.core.keyspace import State
-from wetware.kv.core.transaction import VERSION_GAP
+from wetware.kv.core.transaction import VERSIONS_SKIPPED_ON_RESTORE
 from wetware.kv.embedded import EmbeddedEngine, describe_failure, encode_initial_snapshot
 from wetware.kv.leader import Leader
 from wetware.kv.replica_directory import Identity, ReplicaDirectory, new_member_id, new_store_id
-from wetware.kv.replica_guard import ReplicaGuard, Verdict
+from wetware.kv.replica_guard import ReplicaGuard, RetirementDecision
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -138,8 +138,8 @@ class LocalReplica:
 
     def problems(self) -> list[str]:
         """Return the replica's problems that need an operator's attention."""
-        aside = {} if self._directory is None else self._directory.set_aside_replicas()
-        found = [_set_aside_message(path, reason) for path, reason in aside.items()]
+        aside = {} if self._directory is None else self._directory.replica_backups()
+        found = [_replica_backup_message(path, reason) for path, reason in aside.items()]
         if self.guard is not None:
             found += map(self.guard.describe, self.guard.conflicts)
         return [self.failure, *found] if self.failure else found
@@ -269,10 +269,12 @@ class LocalReplica:
             await self.close()
             if not content and engine is not None:
                 engine.keyspace.skip_revisions(
-                    VERSION_GAP
+                    VERSIONS_SKIPPED_ON_RESTORE
                 )  # only now: the old group must never see these revisions
                 content = await engine.snapshot_bytes()
-            content = content or encode_initial_snapshot(State(VERSION_GAP, 0, {}, {}, (VERSION_GAP, [])))
+            content = content or encode_initial_snapshot(
+                State(VERSIONS_SKIPPED_ON_RESTORE, 0, {}, {}, (VERSIONS_SKIPPED_ON_RESTORE, []))
+            )
             replaced = (self._known_store,) if old is None else (*old.replaced, old.store)
             identity = Identity(new_store_id(), new_member_id(), founder=True, replaced=replaced)
             self._directory.create(identity)
@@ -308,7 +310,7 @@ class LocalReplica:
             return
         self._record_inherited_voters(mine.store, neighbours)
         if guard.has_revoked_link:
-            await self._apply_verdict(guard, None)
+            await self._retire_replica(guard, None)
             return
         for peer, other in neighbours.replicas().items():
             if other.store and other.store != mine.store:
@@ -318,15 +320,15 @@ class LocalReplica:
                     if must_drop_replica(mine, *theirs):
                         log.warning("this node's store is being replaced by the store of node %s", peer)
                         reason = f"the store was replaced by that of {peer}, which may lack its last writes"
-                        await self._apply_verdict(guard, Verdict("" if mine.empty else reason))
+                        await self._retire_replica(guard, RetirementDecision("" if mine.empty else reason))
                         return
         if (verdict := await guard.check()) is not None:
-            await self._apply_verdict(guard, verdict)
+            await self._retire_replica(guard, verdict)
 
-    async def _apply_verdict(self, guard: ReplicaGuard, verdict: Verdict | None) -> None:
-        """Close the replica, and move it to a backup directory if `verdict` still applies.
+    async def _retire_replica(self, guard: ReplicaGuard, verdict: RetirementDecision | None) -> None:
+        """Close the replica, and move it to a backup directory as the guard has decided in `verdict`.
 
-        If the verdict no longer applies, the replica is reopened.
+        If there is no such decision, or the rival store has lost its quorum, the replica is reopened instead.
         """
         async with self._open_lock:
             engine, identity = self.engine, self._identity
@@ -341,7 +343,7 @@ class LocalReplica:
             if verdict.reason:
                 space = engine.keyspace
                 reason = f"{verdict.reason} (version {space.revision}, {len(space)} keys)"
-                log.warning("%s", _set_aside_message(self._directory.move_to_backup(reason), reason))
+                log.warning("%s", _replica_backup_message(self._directory.move_to_backup(reason), reason))
                 self.divergences += 1
                 status = engine.node.status()  # each entry that it has not applied may be one more revision
                 self.abandoned_revision = space.revision + max(status.last_index - status.applied, 0)
@@ -351,5 +353,5 @@ class LocalReplica:
             self._neighbours.announce()
 
 
-def _set_aside_message(path: str, reason: str) -> str:
+def _replica_backup_message(path: str, reason: str) -> str:
     return f"a replica of the store was set aside in {path}: {reason}. Delete it once you have checked it"

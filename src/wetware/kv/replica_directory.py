@@ -139,7 +139,7 @@ class ReplicaDirectory:
         shutil.rmtree(self._path, ignore_errors=True)  # a replica whose creation was interrupted
         return str(before)
 
-    def set_aside_replicas(self) -> dict[str, str]:
+    def replica_backups(self) -> dict[str, str]:
         """Return the path of each permanent backup of a discarded replica, with the reason for the backup."""
         notes = sorted(self._path.parent.glob("store.before*/REASON"))
         return {str(note.parent): note.read_text(errors="replace")[:1000].strip() for note in notes}

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.errors import BrokenError, WetwareError
-from wetware.kv.core.history import Lineage, decode, diverged_members, encode, merge_histories
+from wetware.kv.core.history import StartupHistory, decode, diverged_members, encode, merge_histories
 from wetware.kv.replica_directory import new_token
 
 if TYPE_CHECKING:
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from wetware.kv.store_neighbours import StoreNeighbours
     from wetware.schema.raft_capnp import Raft
 
-__all__ = ["Quorum", "ReplicaGuard", "Verdict"]
+__all__ = ["Quorum", "ReplicaGuard", "RetirementDecision"]
 
 CHECKPOINT_INTERVAL_SECONDS: Final = 5.0
 PROBE_TIMEOUT_SECONDS: Final = 1.0
@@ -48,7 +48,7 @@ class Quorum(NamedTuple):
     leadership: tuple[int, int]
 
 
-class Verdict(NamedTuple):
+class RetirementDecision(NamedTuple):
     """A decision to stop using this node's replica and move it to a backup directory.
 
     Attributes:
@@ -84,7 +84,7 @@ class ReplicaGuard:
         self._history_lock = asyncio.Lock()
         self._checkpoint = asyncio.get_running_loop().time(), engine.node.status().last_index
         self._no_quorum_since: float | None = None
-        mine = self.history.get(identity.member, Lineage())
+        mine = self.history.get(identity.member, StartupHistory())
         started = mine.started(new_token(), neighbours.me, neighbours.name(neighbours.me))
         with contextlib.suppress(WetwareError):  # the disk is full: never announce an unsaved start
             directory.save_history(self.history | {identity.member: started})
@@ -105,7 +105,7 @@ class ReplicaGuard:
                 self.conflicts[peer] = forked
                 return False
             self.conflicts.pop(peer, None)
-            known = self.history.get(member, Lineage()).peer or peer
+            known = self.history.get(member, StartupHistory()).peer or peer
             if known != peer and self._neighbours.is_store_member(known, self._identity.store, member):
                 return False  # a clone: recording its start would make the original look like an old copy
             # `member` may come from a stale heartbeat, so a clone can also respond under another member id.
@@ -121,7 +121,7 @@ class ReplicaGuard:
                 await self._save(history)
             return True
 
-    def _is_clone(self, member: int, lineage: Lineage) -> bool:
+    def _is_clone(self, member: int, lineage: StartupHistory) -> bool:
         """Return whether a member's startup history comes from a clone of a node that is still running."""
         known = self.history.get(member)
         if known is None or known.peer == lineage.peer or not lineage.extends(known):
@@ -154,7 +154,7 @@ class ReplicaGuard:
         peers = [peer for peer, copy in neighbours.replicas().items() if copy[:2] == (store, member)]
         if not peers:
             return None
-        known = self.history.get(member, Lineage()).peer
+        known = self.history.get(member, StartupHistory()).peer
         peer = min(peers, key=lambda each: (each in self.conflicts, each != known))
         if not await self._compare(peer, member):
             raise BrokenError(self.describe(peer))
@@ -190,7 +190,7 @@ class ReplicaGuard:
         except WetwareError:
             return False
 
-    async def check(self) -> Verdict | None:
+    async def check(self) -> RetirementDecision | None:
         """Exchange startup histories with the other replicas, and decide whether to discard this replica."""
         node, neighbours, now = self._engine.node, self._neighbours, asyncio.get_running_loop().time()
         copies = neighbours.replicas().items()
@@ -199,7 +199,7 @@ class ReplicaGuard:
         at, index = self._checkpoint
         if others and last != index and now - at >= CHECKPOINT_INTERVAL_SECONDS and node.id in self.history:
             async with self._history_lock:  # exposes copies that were taken while the node ran
-                await self._save(self.history | {node.id: self.history[node.id].checkpointed()})
+                await self._save(self.history | {node.id: self.history[node.id].with_checkpoint()})
             self._checkpoint, self._synced_replicas = (now, last), set()
         self._synced_replicas = {
             each for each in self._synced_replicas & others.items() if each[0] not in self.conflicts
@@ -209,16 +209,16 @@ class ReplicaGuard:
         )
         self.conflicts = {peer: forked for peer, forked in self.conflicts.items() if peer in others}
         if node.lost_entries:
-            return Verdict("it is an old copy: it lacks entries that it had acknowledged")
+            return RetirementDecision("it is an old copy: it lacks entries that it had acknowledged")
         if node.member.removed:
-            return Verdict("")
+            return RetirementDecision("")
         # A learner never times out on its leader, so `has_leader` does not show that it was removed.
         if not others or (self._engine.has_leader and not self.conflicts and node.id in node.status().voters):
             self._no_quorum_since = None
             return None
-        return await self._decide_verdict(others, now)
+        return await self._decide_retirement(others, now)
 
-    async def _decide_verdict(self, others: dict[str, int], now: float) -> Verdict | None:
+    async def _decide_retirement(self, others: dict[str, int], now: float) -> RetirementDecision | None:
         """Decide whether to discard this replica because of a conflict or its removal from the Raft group.
 
         If startup histories conflict, this replica is discarded only if the other replica has a quorum.
@@ -238,7 +238,7 @@ class ReplicaGuard:
                     and status.last_index
                     and (peer, others[peer]) in self._synced_replicas
                 ):
-                    return Verdict("", peer)
+                    return RetirementDecision("", peer)
                 continue
             if mine is None:
                 # An old copy from the time when it was the only voter has a quorum by itself.
@@ -248,7 +248,7 @@ class ReplicaGuard:
             else:
                 yields = (mine.voters, mine.applied, me) < (theirs.voters, theirs.applied, peer)
             if yields:
-                return Verdict(
+                return RetirementDecision(
                     f"its history conflicts with that of {peer}, because a data directory was restored from "
                     "an old copy or cloned; it may hold acknowledged writes that the store lacks",
                     peer,

@@ -449,7 +449,7 @@ class StoreHandle(Store_Server):
         if self._prefix:
             raise RemoteError(
                 "access to the store's members requires a handle without a key prefix, "
-                "such as the grant 'all' provides"
+                "which the grant 'all' provides"
             )
         if self._service.operations is None:
             raise LocalError("the store has no members: this node is not in a cluster")

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 __all__ = ["StoreNeighbours"]
 
-SETTLE_SECONDS: Final = 0.8
+DISCOVERY_QUIET_SECONDS: Final = 0.8
 """Discovery is complete after this long without a new node. Nodes send four greetings in this time."""
 DISCOVERY_TIMEOUT_SECONDS: Final = 2.0
 """The cluster counts as discovered this long after joining, even if new nodes keep appearing."""
@@ -153,7 +153,9 @@ class StoreNeighbours:
         known = frozenset(record.beat.peer.text for record in self._records())
         if known != self._known_peers:
             self._known_peers, self._changed = known, now
-        return now - self._changed >= SETTLE_SECONDS or now - self._joined >= DISCOVERY_TIMEOUT_SECONDS
+        return (
+            now - self._changed >= DISCOVERY_QUIET_SECONDS or now - self._joined >= DISCOVERY_TIMEOUT_SECONDS
+        )
 
     def replicas(self) -> Mapping[str, ReplicaState]:
         """See `leader.Neighbours`."""
@@ -206,7 +208,7 @@ class StoreNeighbours:
 
         async def is_store_member(peer: str) -> bool:
             with contextlib.suppress(WetwareError, TimeoutError):
-                async with asyncio.timeout(SETTLE_SECONDS):
+                async with asyncio.timeout(DISCOVERY_QUIET_SECONDS):
                     copy, _ = await self.query_replica(peer)
                     if copy.store:
                         self.record_replica(peer, copy)

@@ -23,7 +23,7 @@ MAX_ITEMS: Final = 20
 """The maximum number of items in a recorded list or mapping."""
 MAX_DEPTH: Final = 5
 _SCALAR_TYPES: Final = (str, bytes, int, float, type(None))
-_SECRET_NAME: Final = re.compile(
+_SECRET_NAME_PATTERN: Final = re.compile(
     r"pass(word|wd|phrase)|secret|token|credential|auth|cookie|api.?key|private", re.IGNORECASE
 )
 
@@ -100,7 +100,7 @@ def sanitize(value: object, name: str = "", depth: int = 0, max_length: int = MA
 
     Text and bytes are truncated to `max_length`.
     """
-    if name and _SECRET_NAME.search(name):
+    if name and _SECRET_NAME_PATTERN.search(name):
         return ELLIPSIS
     if isinstance(value, str | bytes) and len(value) > max_length:
         unit = "bytes" if isinstance(value, bytes) else "characters"

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 __all__ = ["LeashExtension"]
 
-_QUESTIONS: Final = "questions"
+_QUESTIONS_GRANT: Final = "questions"
 
 
 class LeashExtension(Extension):
@@ -33,7 +33,7 @@ class LeashExtension(Extension):
         stored_requests: returns the requests of durable functions that an account may see.
     """
 
-    grants = frozenset({_QUESTIONS})
+    grants = frozenset({_QUESTIONS_GRANT})
     _policy: Policy
     _leashes: LeashedGrants
     _questions: ClusterApprovals
@@ -51,15 +51,15 @@ class LeashExtension(Extension):
 
     def capabilities(self, account: PeerId, grant: Grant, *, introduced: bool) -> Mapping[str, Server]:
         # A program can request an introduced session, and must not be able to approve its own calls.
-        if introduced or _QUESTIONS not in grant:
+        if introduced or _QUESTIONS_GRANT not in grant:
             return {}
-        return {_QUESTIONS: self._questions.cluster_source(account)}
+        return {_QUESTIONS_GRANT: self._questions.cluster_source(account)}
 
     def restrict(self, account: PeerId, grant: Grant, name: str, capability: Any) -> Any:
         return self._leashes.apply_leash(account, grant, name, capability)
 
     def peer_capability(self, method: str, account: PeerId) -> Server | None:
-        return self._questions.local_source(account) if method == _QUESTIONS else None
+        return self._questions.local_source(account) if method == _QUESTIONS_GRANT else None
 
     async def metrics(self) -> Sequence[Metric]:
         from wetware.base.metrics import Metric

@@ -55,7 +55,7 @@ __all__ = ["Leash", "leash"]
 Arguments: TypeAlias = "tuple[Any, Any]"
 """The positional and keyword arguments of a call."""
 
-NO_CONTENT: Final = 204
+NO_CONTENT_STATUS: Final = 204
 MAX_APPROVAL_VALUE_LENGTH: Final = 20_000
 """The maximum number of characters or bytes of a value in an approval request."""
 
@@ -372,7 +372,7 @@ def _results(info: MethodInfo, fields: dict[str, Any]) -> Content:
 def _dry_run_results(info: MethodInfo | None) -> Content:
     """Return the results of a dry-run call. Raises `FailedError` if they would contain a capability."""
     if info is not None and info.interface_id == Requester._id and info.name != "narrowed":  # noqa: SLF001 - as above
-        return _results(info, {"response": {"status": NO_CONTENT}})
+        return _results(info, {"response": {"status": NO_CONTENT_STATUS}})
     results = None if info is None else _results(info, {})
     if results is None or info is None or _holds_capabilities(info):
         raise FailedError(f"{'the call' if info is None else info.name} was skipped: this is a dry run")

@@ -31,9 +31,9 @@ from wetware.client.core.placement import PROCESSORS_KEY, Candidate, matching
 from wetware.client.remote import RemoteNode
 from wetware.cluster.net.addresses import parse_address
 from wetware.errors import BrokenError, LimitError, LocalError, NodeLostError, RemoteError, WetwareError
-from wetware.pool.core.dispatch import Dispatch, Run, StartRun
+from wetware.pool.core.dispatch import Run, RunDispatcher, StartRun
 from wetware.pool.mapping import map_concurrently
-from wetware.sandbox.function_source import ITEM, source_with_call
+from wetware.sandbox.function_source import ITEM_VARIABLE, source_with_call
 from wetware.sandbox.run import RunSpec
 from wetware.sandbox.source_text import reject_file_name
 
@@ -129,7 +129,7 @@ class Pool:
             raise LocalError(f"per_node_concurrency must be at least 1, not {per_node_concurrency}")
         self._nodes = nodes
         self._where = where
-        self._queue = Dispatch(per_node_concurrency)
+        self._queue = RunDispatcher(per_node_concurrency)
         self._waiters: dict[Run, _RunWaiter] = {}
         self._poll_task: asyncio.Task[None] | None = None
         self._no_node_error: WetwareError | None = None
@@ -233,11 +233,11 @@ class Pool:
         text = (
             source
             if isinstance(source, str)
-            else source_with_call(source, ITEM, [*given, *(spec.get("capabilities") or ())])
+            else source_with_call(source, ITEM_VARIABLE, [*given, *(spec.get("capabilities") or ())])
         )
 
         async def work(item: Any) -> Result:
-            return replace(await self.run(text, values={**given, ITEM: item}, **options), item=item)
+            return replace(await self.run(text, values={**given, ITEM_VARIABLE: item}, **options), item=item)
 
         return map_concurrently(items, work, at_once=concurrency, ordered=ordered)
 

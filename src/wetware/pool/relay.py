@@ -6,7 +6,7 @@ Invariants:
 2. If the application is lost before its response starts, the client gets a 502. The request is never retried,
    because it may have been processed. A response that has already started is aborted, so it cannot be
    mistaken for a complete one (test_request_gets_502_if_the_backend_is_lost_before_responding).
-3. A connection waits up to `CONNECT_SECONDS` seconds for the application, and then gets a 503.
+3. A connection waits up to `CONNECT_TIMEOUT_SECONDS` seconds for the application, and then gets a 503.
 
 The named test is in `tests/pool/test_pool_relay.py`.
 """
@@ -27,10 +27,10 @@ if TYPE_CHECKING:
 
     from wetware.cluster.net.addresses import Address
 
-__all__ = ["Relay", "SocketStream", "Stream", "listening"]
+__all__ = ["Relay", "SocketStream", "Stream", "start_server"]
 
 CHUNK_BYTES: Final = 64 << 10
-CONNECT_SECONDS: Final = 30.0
+CONNECT_TIMEOUT_SECONDS: Final = 30.0
 MAX_CONNECTIONS: Final = 1000
 """The maximum number of open connections. Further ones get a 503."""
 SWITCHING_PROTOCOLS_STATUS: Final = b" 101 "
@@ -53,7 +53,7 @@ class Stream(Protocol):
         """Close the connection at once."""
 
 
-async def listening(
+async def start_server(
     address: Address, accept: Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
 ) -> asyncio.Server:
     """Start a server on a local address. Raises `LocalError` if the address cannot be used."""
@@ -124,7 +124,7 @@ class Relay:
 
     async def listen(self, address: Address) -> int:
         """Start listening and return the port. Raises `LocalError` if the address cannot be used."""
-        self._server = await listening(address, self._accept)
+        self._server = await start_server(address, self._accept)
         return int(self._server.sockets[0].getsockname()[1])
 
     async def close(self) -> None:
@@ -145,7 +145,7 @@ class Relay:
                 await self._refuse(client, 503, "too many connections are open")
                 return
             try:
-                async with asyncio.timeout(CONNECT_SECONDS):
+                async with asyncio.timeout(CONNECT_TIMEOUT_SECONDS):
                     program = await self._connect()
             except (TimeoutError, WetwareError) as error:
                 await self._refuse(client, 503, f"no node is serving this application: {error}".rstrip(": "))

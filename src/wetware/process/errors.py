@@ -14,7 +14,7 @@ from wetware.process.entry import INIT_PID
 if TYPE_CHECKING:
     from wetware.process.entry import Entry
 
-__all__ = ["EndingError", "InitError", "illegal_stimulus_error", "init_error", "limit_reached"]
+__all__ = ["EndingError", "InitError", "illegal_stimulus_error", "init_error", "limit_reached_error"]
 
 
 class EndingError(ClosedError):
@@ -30,7 +30,7 @@ def init_error(verb: str) -> InitError:
     return InitError(f"process {INIT_PID} is the root of the process tree and cannot be {verb}")
 
 
-def limit_reached(name: str, used: int, allowed: int, whose: str) -> LimitError:
+def limit_reached_error(name: str, used: int, allowed: int, whose: str) -> LimitError:
     """Return the error for a limit that has been reached."""
     return LimitError(
         f"limit on {name} reached: {used} of {allowed} for {whose}; end some or raise the limit",

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.errors import InternalError
 from wetware.process.ending import end, linked_exit_reason
 from wetware.process.entry import is_live_requester
-from wetware.process.errors import init_error, limit_reached
+from wetware.process.errors import init_error, limit_reached_error
 from wetware.process.instructions import EndForeign, Instruction
 from wetware.process.reasons import Linked, NodeLost
 from wetware.process.states import EXITED
@@ -53,7 +53,7 @@ class Links:
         """Raise `LimitError` if the process has reached its link limit."""
         used = len(entry.links or ()) + len(entry.foreign or ())
         if used >= self.allowed:
-            raise limit_reached("links", used, self.allowed, f"process {entry.pid}")
+            raise limit_reached_error("links", used, self.allowed, f"process {entry.pid}")
 
     @staticmethod
     def connect(a: Entry, b: Entry) -> None:

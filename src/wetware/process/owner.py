@@ -19,9 +19,9 @@ if TYPE_CHECKING:
 
     from wetware.process.entry import Entry
 
-__all__ = ["ACCOUNT_PROCESSES", "Owner"]
+__all__ = ["ACCOUNT_PROCESSES_LIMIT_NAME", "Owner"]
 
-ACCOUNT_PROCESSES = "account-processes"
+ACCOUNT_PROCESSES_LIMIT_NAME = "account-processes"
 """The name of this limit in errors."""
 
 

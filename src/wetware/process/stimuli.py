@@ -47,7 +47,7 @@ __all__ = [
     "Wait",
 ]
 
-_KILLED = Killed()
+_DEFAULT_KILL_REASON = Killed()
 
 
 @record(slots=True)
@@ -131,7 +131,7 @@ class Kill:
     """
 
     entry: Entry
-    reason: ExitReason = _KILLED
+    reason: ExitReason = _DEFAULT_KILL_REASON
     by: Entry | None = None
 
 

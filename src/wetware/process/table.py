@@ -29,10 +29,10 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.errors import ClosedError, InternalError, WetwareError
 from wetware.process.ending import begin_end, end
 from wetware.process.entry import FIRST_PID, INIT_PID, MAX_PID, Entry, is_live_requester
-from wetware.process.errors import EndingError, illegal_stimulus_error, init_error, limit_reached
+from wetware.process.errors import EndingError, illegal_stimulus_error, init_error, limit_reached_error
 from wetware.process.instructions import Instruction, Release, Start
 from wetware.process.links import Links
-from wetware.process.owner import ACCOUNT_PROCESSES
+from wetware.process.owner import ACCOUNT_PROCESSES_LIMIT_NAME
 from wetware.process.pause import pause, register_handler, resume, start
 from wetware.process.reasons import Killed, Shutdown
 from wetware.process.recorder import DEFAULT_HISTORY_LENGTH, Recorder
@@ -113,14 +113,14 @@ class ProcessTable:
         self.watchers = Watchers(self.init, max_waits, max_monitors)
         self._handlers: dict[type, Callable[[Any], Sequence[Instruction]]] = {
             Spawn: self._spawn,
-            Started: self._started,
-            Stopped: self._stopped,
-            Released: self._released,
+            Started: self._on_started,
+            Stopped: self._on_stopped,
+            Released: self._on_released,
             Kill: self._kill,
             ShutdownAll: self._shutdown_all,
             Pause: self._pause,
             Resume: self._resume,
-            HandlerRegistered: self._handler_registered,
+            HandlerRegistered: self._on_handler_registered,
             Link: self.links.link,
             Unlink: self.links.unlink,
             LinkForeign: self.links.link_foreign,
@@ -222,21 +222,21 @@ class ProcessTable:
                 raise EndingError(f"cannot link to process {link_to.pid}: it is ending")
             self.links.check_limit(link_to)
         if len(by_pid) >= self.max_processes:
-            raise limit_reached("processes", len(by_pid), self.max_processes, "this node")
+            raise limit_reached_error("processes", len(by_pid), self.max_processes, "this node")
         child_count = len(parent.children or ())
         if parent.max_children is not None and child_count >= parent.max_children:
-            raise limit_reached("children", child_count, parent.max_children, f"process {parent.pid}")
+            raise limit_reached_error("children", child_count, parent.max_children, f"process {parent.pid}")
         owner = stimulus.owner or (None if by is None else by.owner)
         if owner is not None and owner.max_processes is not None:
             owned = len(owner.entries)
             if owned >= owner.max_processes:
-                raise limit_reached(
-                    ACCOUNT_PROCESSES, owned, owner.max_processes, f"the account {owner.name}"
+                raise limit_reached_error(
+                    ACCOUNT_PROCESSES_LIMIT_NAME, owned, owner.max_processes, f"the account {owner.name}"
                 )
         for budget in self._budgets(parent, stimulus):
             budget.check_process_limit()
         if stimulus.monitors and len(dict.fromkeys(stimulus.monitors)) > self.watchers.max_monitors:
-            raise limit_reached(
+            raise limit_reached_error(
                 "monitors", len(stimulus.monitors), self.watchers.max_monitors, "the new process"
             )
         return parent
@@ -294,7 +294,7 @@ class ProcessTable:
         self._recorder.spawned(entry, stimulus)
         return (Start(entry),)
 
-    def _started(self, stimulus: Started) -> Sequence[Instruction]:
+    def _on_started(self, stimulus: Started) -> Sequence[Instruction]:
         entry = stimulus.entry
         if entry.state == STARTING:
             return start(entry)
@@ -321,7 +321,7 @@ class ProcessTable:
             end(entry, reason, out)
         return out
 
-    def _stopped(self, stimulus: Stopped) -> Sequence[Instruction]:
+    def _on_stopped(self, stimulus: Stopped) -> Sequence[Instruction]:
         entry = stimulus.entry
         if entry.reason is not None or entry is self.init:
             raise illegal_stimulus_error(stimulus, entry)
@@ -332,7 +332,7 @@ class ProcessTable:
             begin_end(entry)
         return (Release(entry),)
 
-    def _released(self, stimulus: Released) -> Sequence[Instruction]:
+    def _on_released(self, stimulus: Released) -> Sequence[Instruction]:
         entry = stimulus.entry
         reason, parent = entry.reason, entry.parent
         if reason is None or parent is None or parent.children is None:  # not stopped yet, or gone already
@@ -379,5 +379,5 @@ class ProcessTable:
             raise init_error("resumed")
         return resume(stimulus.entry)
 
-    def _handler_registered(self, stimulus: HandlerRegistered) -> Sequence[Instruction]:
+    def _on_handler_registered(self, stimulus: HandlerRegistered) -> Sequence[Instruction]:
         return register_handler(stimulus.entry, present=stimulus.present)

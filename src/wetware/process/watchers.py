@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from wetware.process.errors import illegal_stimulus_error, init_error, limit_reached
+from wetware.process.errors import illegal_stimulus_error, init_error, limit_reached_error
 from wetware.process.instructions import AnswerWait, Instruction, NotifyMonitor
 from wetware.process.states import EXITED
 
@@ -63,7 +63,7 @@ class Watchers:
         if token in tokens:
             raise illegal_stimulus_error(stimulus, entry)
         if len(tokens) >= allowed:
-            raise limit_reached(name, len(tokens), allowed, f"process {entry.pid}")
+            raise limit_reached_error(name, len(tokens), allowed, f"process {entry.pid}")
         tokens[token] = None
         return tokens
 

@@ -21,9 +21,9 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Collection
     from types import CodeType
 
-__all__ = ["ITEM", "last_function", "source_of", "source_with_call"]
+__all__ = ["ITEM_VARIABLE", "last_function", "source_of", "source_with_call"]
 
-ITEM: Final = "item"
+ITEM_VARIABLE: Final = "item"
 """The variable that holds the current item when the same source is run over many items."""
 
 
@@ -77,8 +77,8 @@ def source_of(function: Callable[..., Any], given: Collection[str] = ()) -> str:
         raise LocalError(f"{name} uses {outer[0]!r} from an enclosing function: pass it in `values`")
     flags = __future__.annotations.compiler_flag
     compiled = compile(tree, "<function>", "exec", flags, dont_inherit=True)
-    missing = _names(compiled) - {name, *given, *dir(builtins)}
-    if missing := missing & (function.__globals__.keys() | _names(compiled, nested=False)):
+    missing = _global_names(compiled) - {name, *given, *dir(builtins)}
+    if missing := missing & (function.__globals__.keys() | _global_names(compiled, nested=False)):
         raise LocalError(
             f"{name} uses {min(missing)!r} from its module, but the module is not sent to the sandbox: "
             "import or define it in the function, or pass it in `values` or `capabilities`"
@@ -101,7 +101,7 @@ def last_function(source: str) -> str:
     return defined[-1]
 
 
-def _names(code: CodeType, *, nested: bool = True) -> set[str]:
+def _global_names(code: CodeType, *, nested: bool = True) -> set[str]:
     """Return the global names that `code` reads."""
     import dis
 
@@ -110,5 +110,5 @@ def _names(code: CodeType, *, nested: bool = True) -> set[str]:
     }
     for inner in code.co_consts if nested else ():
         if inspect.iscode(inner):
-            found |= _names(inner)
+            found |= _global_names(inner)
     return found

@@ -150,5 +150,5 @@ def interpreter(
     if keep is None:
         return Interpreter(node, idle, spec, start)
     if start is not None:
-        raise LocalError("a named session resumes from its own state: pass `start` or `keep`, not both")
+        raise LocalError("`keep` resumes the session of that name, so `start` cannot be given as well")
     return NamedInterpreter(node, idle, spec, keep, expires)

@@ -31,21 +31,21 @@ from wetware.errors import LocalError
 from wetware.wasm.limits import Limits
 from wetware.wasm.python import data_package
 from wetware.wasm.python.bundle import MAIN, BundleError, pack, unbundle
-from wetware.wasm.python.compression import is_mentioned, with_compression
+from wetware.wasm.python.compression import mentions_compression, with_compression
 from wetware.wasm.python.declared import is_index_requirement, script_requirements
-from wetware.wasm.python.preloading import IMPORTS, imports_file
+from wetware.wasm.python.preloading import IMPORTS_FILE, imports_file
 from wetware.wasm.python.program import RUN_SNIPPETS
-from wetware.wasm.python.wheels import PYTHON
+from wetware.wasm.python.wheels import PYTHON_VERSION
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-__all__ = ["compile_modules", "program_with", "script_with_packages"]
+__all__ = ["compile_modules", "program_with_packages", "script_with_packages"]
 
 PRECOMPILE_THRESHOLD_BYTES: Final = 64 << 10
 """The program size from which modules are compiled before the first run."""
 _PRECOMPILE_LIMITS: Final = Limits(memory="1GiB", deadline="5m")
-_IMPORT_ALL: Final = """
+_IMPORT_ALL_SOURCE: Final = """
 import importlib, os, sys
 for name in sorted({file.removesuffix(".py") for file in os.listdir(sys.path[-1])}):
     if name.isidentifier() and not name.startswith(("__", "test")):
@@ -60,7 +60,7 @@ _program_paths: Final[dict[tuple[object, ...], Path]] = {}
 _MAX_CACHED_PATHS: Final = 100
 
 
-async def program_with(
+async def program_with_packages(
     packages: Iterable[str | Path], imports: Iterable[str] = (), *, node: Any = None
 ) -> Path:
     """Return the path of a program that runs snippets with these packages, building it if needed.
@@ -122,7 +122,7 @@ def script_with_packages(source: bytes, say: Callable[[str], object]) -> bytes |
                 f"its script metadata names {requirement[:80]!r}, which is not a package from an index: "
                 "use `ww build` for wheels from other sources"
             )
-    if is_mentioned(source.decode("latin-1")):
+    if mentions_compression(source.decode("latin-1")):
         requirements = tuple(with_compression(requirements))
     if not requirements:
         return None
@@ -134,11 +134,11 @@ async def compile_modules(node: Any, packages: Iterable[str | Path]) -> None:
     """Compile the packages' modules on a `Node` or `RemoteNode`, which caches the code for later runs."""
     packages = list(packages)
     try:
-        await node.run(_IMPORT_ALL, packages=packages, limits=_PRECOMPILE_LIMITS)
+        await node.run(_IMPORT_ALL_SOURCE, packages=packages, limits=_PRECOMPILE_LIMITS)
     except OverloadedError:
         # A remote node's policy may allow less. The caller never asked for these limits, so they must not
         # be the reason that its run is refused.
-        await node.run(_IMPORT_ALL, packages=packages)
+        await node.run(_IMPORT_ALL_SOURCE, packages=packages)
 
 
 def _get_or_build(
@@ -152,7 +152,13 @@ def _get_or_build(
     extras = data_package.folders(data_package.WHEELS) if requirements else []
     found = _wheels([*links, *extras])
     wheels = [(str(wheel), wheel.stat().st_size, wheel.stat().st_mtime_ns) for wheel in found]
-    made_of = [PYTHON, RUN_SNIPPETS.decode(), requirements, wheels, *([imports.decode()] if imports else [])]
+    made_of = [
+        PYTHON_VERSION,
+        RUN_SNIPPETS.decode(),
+        requirements,
+        wheels,
+        *([imports.decode()] if imports else []),
+    ]
     key = blake3(json.dumps(made_of).encode()).hexdigest()
     path = private_directory(cache_root() / "packages") / f"{key}.pyz"
     with directory_lock(path.parent):  # concurrent callers wait, and then find the program built
@@ -170,7 +176,7 @@ def _wheels(links: list[Path]) -> list[Path]:
 def _build(requirements: list[str], links: list[Path], imports: bytes, say: Callable[[str], object]) -> bytes:
     from wetware.wasm.python.build import build
 
-    more = {IMPORTS: imports} if imports else {}
+    more = {IMPORTS_FILE: imports} if imports else {}
     if not requirements and not links:
         return pack({MAIN: RUN_SNIPPETS, **more})
     # If only directories are given, install all wheels in them.

@@ -3,7 +3,7 @@
 Invariants:
 
 1. The guest is untrusted: an unreadable reply stays in the output, and is reported as an exceeded limit.
-2. `MAX_REPLY` bounds the memory and time that the host spends decoding a reply.
+2. `MAX_REPLY_BYTES` bounds the memory and time that the host spends decoding a reply.
 3. A file whose name would escape the directory in which the caller saves it is dropped.
 """
 
@@ -23,11 +23,19 @@ from wetware.wasm.python.program import RUN_SNIPPETS
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-__all__ = ["PROGRAM", "exceeded_limit", "extract_reply", "framed", "new_token", "request", "result_fields"]
+__all__ = [
+    "SNIPPET_RUNNER_PROGRAM",
+    "exceeded_limit",
+    "extract_reply",
+    "framed",
+    "new_token",
+    "request",
+    "result_fields",
+]
 
-PROGRAM: Final = pack({MAIN: RUN_SNIPPETS})
+SNIPPET_RUNNER_PROGRAM: Final = pack({MAIN: RUN_SNIPPETS})
 
-MAX_REPLY: Final = 3 * MAX_VALUE
+MAX_REPLY_BYTES: Final = 3 * MAX_VALUE
 """The maximum size of a reply in bytes: the value, displayed items and file names, but not file contents."""
 
 _LENGTH_HEX_DIGITS: Final = 8
@@ -59,7 +67,7 @@ def exceeded_limit(reply: Mapping[str, Any] | None, output: bytearray, token: st
     `output` must be the process's complete output.
     """
     if reply is None:
-        return Limit("reply", None, MAX_REPLY) if token.encode() in output else None
+        return Limit("reply", None, MAX_REPLY_BYTES) if token.encode() in output else None
     return Limit("value", reply["too_large"], MAX_VALUE) if "too_large" in reply else None
 
 
@@ -93,7 +101,7 @@ def extract_reply(output: bytearray, token: str, since: int = 0) -> dict[str, An
     content = head + _LENGTH_HEX_DIGITS
     try:
         size = int(output[head:content], 16)
-        if not 0 <= size <= MAX_REPLY:
+        if not 0 <= size <= MAX_REPLY_BYTES:
             return None
         end = content + size
         if len(output) < max(content, end):

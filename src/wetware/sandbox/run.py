@@ -23,7 +23,7 @@ from wetware.capnp.runtime import Server
 from wetware.errors import LimitError, LocalError
 from wetware.process.reasons import Exited, Limit
 from wetware.sandbox.replies import (
-    PROGRAM,
+    SNIPPET_RUNNER_PROGRAM,
     exceeded_limit,
     extract_reply,
     framed,
@@ -38,7 +38,7 @@ from wetware.sandbox.tracing import traced_run
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
 from wetware.spawn.host_objects import as_capability
 from wetware.wasm.limits import Limits
-from wetware.wasm.python.compression import is_mentioned, with_compression
+from wetware.wasm.python.compression import mentions_compression, with_compression
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -222,8 +222,10 @@ def _add_compression(source: str, options: dict[str, Any]) -> None:
     """Add the native modules that implement `bz2` and `lzma`, if the snippet seems to need them."""
     packages, files = options.get("packages") or (), options.get("files")
     names = " ".join(map(str, files)) if isinstance(files, dict) else ""
-    # A single string or path is an error, which `program_with` reports.
-    if (is_mentioned(source) or is_mentioned(names)) and not isinstance(packages, str | PurePath):
+    # A single string or path is an error, which `program_with_packages` reports.
+    if (mentions_compression(source) or mentions_compression(names)) and not isinstance(
+        packages, str | PurePath
+    ):
         options["packages"] = with_compression(packages)
 
 
@@ -240,10 +242,10 @@ async def program_of(node: Spawner, options: dict[str, Any]) -> bytes | Path:
     """Remove `packages` and `imports` from `options`, and return a snippet runner that includes them."""
     packages, imports = options.pop("packages", ()), options.pop("imports", ())
     if not packages and not imports:
-        return PROGRAM
-    from wetware.sandbox.packages import program_with
+        return SNIPPET_RUNNER_PROGRAM
+    from wetware.sandbox.packages import program_with_packages
 
-    return await program_with(packages, imports, node=node)
+    return await program_with_packages(packages, imports, node=node)
 
 
 def initial_request(token: str, options: dict[str, Any]) -> dict[str, object]:

@@ -12,7 +12,7 @@ __all__ = ["reject_file_name"]
 
 _SUFFIXES: Final = (".py", ".pyz", ".wasm", ".wat")
 _MAX_PATH_LENGTH: Final = 4096
-_PATH: Final = r"[\w.~/\\@+-]+"
+_PATH_PATTERN: Final = r"[\w.~/\\@+-]+"
 
 
 def reject_file_name(source: str) -> None:
@@ -25,7 +25,7 @@ def reject_file_name(source: str) -> None:
         return
     exists = os.path.isfile(name)  # noqa: PTH113 - unlike `Path.is_file`, it never raises
     # Text with spaces or operators may be real source, such as `import pkg.py`, unless there is such a file.
-    if exists or re.fullmatch(_PATH, name):
+    if exists or re.fullmatch(_PATH_PATTERN, name):
         missing = "" if exists else "; note that there is no such file"
         raise LocalError(
             f"{name!r} looks like a file name, but a string is run as Python source: "

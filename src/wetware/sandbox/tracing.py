@@ -115,7 +115,7 @@ def traced_snippet(node: object, calls: TracedCalls | None) -> AbstractContextMa
     return nullcontext() if calls is None else _traced_code("snippet", node, calls, last=False)
 
 
-def _messaging(operation: str, queue: str) -> dict[str, str]:
+def _messaging_attributes(operation: str, queue: str) -> dict[str, str]:
     return {
         "messaging.system": "wetware",
         "messaging.operation.name": operation,
@@ -133,7 +133,7 @@ def traced_send(queue: str, count: int) -> Iterator[str]:
     from opentelemetry.trace import SpanKind
     from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator
 
-    attributes = {**_messaging("send", queue), "messaging.batch.message_count": count}
+    attributes = {**_messaging_attributes("send", queue), "messaging.batch.message_count": count}
     with current_span(tracer, f"send {queue}", kind=SpanKind.PRODUCER, attributes=attributes) as span:
         carrier: dict[str, str] = {}
         if span.is_recording():
@@ -162,6 +162,6 @@ def traced_task(queue: str, traceparent: str, attributes: Mapping[str, Any]) -> 
         context=Context(),  # or all work would be a child of the span in which the node was started
         kind=SpanKind.CONSUMER,
         links=[Link(sender)] if sender.is_valid else [],
-        attributes={**_messaging("process", queue), **attributes},
+        attributes={**_messaging_attributes("process", queue), **attributes},
     ) as span:
         yield TracedSpan(span)

@@ -40,8 +40,8 @@ __all__ = ["DirectoriesInUse", "VolumeServer", "local_volume_of", "local_volumes
 MAX_DIRECTORIES: Final = 16
 """The maximum number of directories per process."""
 MAX_DEPTH: Final = 16
-MAX_NAME: Final = 255
-_NAME: Final = re.compile(r"[A-Za-z0-9_.-]{1,64}")
+MAX_NAME_BYTES: Final = 255
+_VOLUME_NAME_PATTERN: Final = re.compile(r"[A-Za-z0-9_.-]{1,64}")
 
 
 class VolumeServer(Volume_Server):
@@ -69,7 +69,7 @@ class VolumeServer(Volume_Server):
     async def directory(self, *, name: str, context: Any) -> Any:
         if not name or name in (".", "..") or "/" in name or "\0" in name:
             raise LocalError(f"invalid directory name {name[:60]!r} in a volume")
-        if len(os.fsencode(name)) > MAX_NAME or len(self._subpath) >= MAX_DEPTH:
+        if len(os.fsencode(name)) > MAX_NAME_BYTES or len(self._subpath) >= MAX_DEPTH:
             raise LimitError("the directory name is too long, or the path is nested too deeply", limit="path")
         return {"volume": self.narrowed((*self._subpath, name), writable=self._writable)}
 
@@ -199,7 +199,7 @@ def reserve_volume(name: str, path: Path | str, away_from: Iterable[Path] = ()) 
     """
     from wetware.base.locks import CAN_LOCK, lock
 
-    if not _NAME.fullmatch(name):
+    if not _VOLUME_NAME_PATTERN.fullmatch(name):
         raise LocalError(f"invalid volume name {name[:60]!r}: use 1 to 64 letters, digits, '_', '-' or '.'")
     root = Path(os.path.realpath(path))
     if not root.is_dir():

@@ -32,7 +32,7 @@ from wetware.serving.core.request_head import (
     read_head,
 )
 from wetware.serving.core.response import ResponseEncoder, error_response
-from wetware.serving.request import FOREVER, HttpRequest
+from wetware.serving.request import NO_DEADLINE, HttpRequest
 from wetware.serving.websocket import WebSocket, wants_websocket
 from wetware.serving.wire.records import CLIENT_HALF_CLOSED
 
@@ -44,8 +44,8 @@ __all__ = ["DISCARD_TIMEOUT_SECONDS", "HEADER_TIMEOUT_SECONDS", "HttpConnection"
 HEADER_TIMEOUT_SECONDS: Final = 10.0
 DISCARD_TIMEOUT_SECONDS: Final = 3.0
 """How long a client may be silent while the rest of its request is being discarded."""
-_LINGER_RESET: Final = struct.pack("ii", 1, 0)
-_REQUEST_LINE: Final = re.compile(rb"[!#$%&'*+.^_`|~0-9A-Za-z-]+ [^ ]+ HTTP/1\.[0-9]\r?\n")
+_RESET_ON_CLOSE_OPTION: Final = struct.pack("ii", 1, 0)
+_REQUEST_LINE_PATTERN: Final = re.compile(rb"[!#$%&'*+.^_`|~0-9A-Za-z-]+ [^ ]+ HTTP/1\.[0-9]\r?\n")
 
 
 class HttpConnection:
@@ -87,7 +87,7 @@ class HttpConnection:
 
     def __init__(self, site: Site) -> None:
         self.site = site
-        self.deadline = FOREVER
+        self.deadline = NO_DEADLINE
         self.slow = False
         self.transport: Any = None
         self._parser = httptools.HttpRequestParser(self)
@@ -103,7 +103,7 @@ class HttpConnection:
         self._refusal: RefusedError | None = None  # the rejection to send after the queued requests
         self._paused = False
         self._half_closed = False  # whether the client has half-closed the connection
-        self._discard_until = FOREVER  # while input is being discarded, the time at which that ends
+        self._discard_until = NO_DEADLINE  # while input is being discarded, the time at which that ends
         self._written = 0  # total bytes written to the transport
         self._sent_at_deadline = 0  # bytes actually sent when the client's read deadline was set
         self._socket: WebSocket | None = None
@@ -117,7 +117,7 @@ class HttpConnection:
         self.site.connected(self)
 
     def connection_lost(self, _error: Exception | None) -> None:
-        self.deadline = FOREVER
+        self.deadline = NO_DEADLINE
         self.site.disconnected(self)
         if self._socket is not None:
             self._socket.disconnected()
@@ -153,15 +153,15 @@ class HttpConnection:
         elif self._active_request is not None:
             self._active_request.acknowledge()
             self.set_read_deadline()
-        elif self._discard_until == FOREVER and not self.transport.is_closing():
+        elif self._discard_until == NO_DEADLINE and not self.transport.is_closing():
             self._start_next()
 
     def data_received(self, data: bytes) -> None:
         if self._socket is not None:
             self._socket.received(data)
             return
-        if self._discard_until != FOREVER or self._refusal is not None:
-            if self._discard_until != FOREVER:
+        if self._discard_until != NO_DEADLINE or self._refusal is not None:
+            if self._discard_until != NO_DEADLINE:
                 self.deadline = min(self.site.now + DISCARD_TIMEOUT_SECONDS, self._discard_until)
             return
         if self._incoming_request is None:
@@ -315,7 +315,7 @@ class HttpConnection:
         if self._socket is not None:
             self._socket.set_read_deadline()
         elif active is not None and (active.complete or active.expects_continue or self._paused):
-            self.deadline = FOREVER
+            self.deadline = NO_DEADLINE
         else:
             self.deadline = self.site.now + self.site.settings.idle
 
@@ -406,7 +406,7 @@ class HttpConnection:
             if active.answer.started:
                 if active.answer.until_close:  # without a reset, the truncated response would look complete
                     self.transport.get_extra_info("socket").setsockopt(
-                        socket.SOL_SOCKET, socket.SO_LINGER, _LINGER_RESET
+                        socket.SOL_SOCKET, socket.SO_LINGER, _RESET_ON_CLOSE_OPTION
                     )
                 self.transport.abort()
                 return
@@ -423,7 +423,7 @@ class HttpConnection:
             unsent and self._written - unsent > self._sent_at_deadline
         ):  # the client is reading, although slowly
             self._set_write_deadline()
-        elif unsent or self._discard_until != FOREVER or self.transport.is_closing():
+        elif unsent or self._discard_until != NO_DEADLINE or self.transport.is_closing():
             self.transport.abort()
         elif self._socket is not None:
             self._socket.expire()
@@ -468,7 +468,7 @@ def _refusal(error: Exception, data: bytes) -> RefusedError:
         if not isinstance(cause, RefusedError):
             raise error
         return cause
-    if isinstance(error, httptools.HttpParserInvalidMethodError) and _REQUEST_LINE.match(data):
+    if isinstance(error, httptools.HttpParserInvalidMethodError) and _REQUEST_LINE_PATTERN.match(data):
         return RefusedError(501, "unknown HTTP method")
     return RefusedError(400, "malformed HTTP request")
 

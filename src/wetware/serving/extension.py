@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import LocalError
 from wetware.host.extension import Extension
-from wetware.spawn.spec import SERVE
+from wetware.spawn.spec import SERVE_GRANT
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -25,14 +25,14 @@ if TYPE_CHECKING:
 
 __all__ = ["ServingExtension"]
 
-DRAIN_SECONDS: Final = 5.0
+DRAIN_TIMEOUT_SECONDS: Final = 5.0
 """How long web applications have to finish the requests in progress when the node stops."""
 
 
 class ServingExtension(Extension):
     """Runs web applications, and grants the addresses at which they may listen."""
 
-    grants = frozenset({SERVE})
+    grants = frozenset({SERVE_GRANT})
 
     def __init__(self, guests: Guests) -> None:
         self._guests = guests
@@ -46,7 +46,7 @@ class ServingExtension(Extension):
         return Sites(self._guests.executor)
 
     @property
-    def _in_use(self) -> bool:
+    def _has_created_sites(self) -> bool:
         return "sites" in self.__dict__
 
     async def open(self, cluster: ClusterContext) -> None:
@@ -57,12 +57,12 @@ class ServingExtension(Extension):
             from wetware.serving.capability import Addresses
 
             granted = Addresses.of(cluster.serve, lambda: self._guests.loader)
-            self._addresses = AccountNetwork(None, None, **{SERVE: granted})
+            self._addresses = AccountNetwork(None, None, **{SERVE_GRANT: granted})
 
     def capabilities(self, account: PeerId, grant: Grant, *, introduced: bool) -> Mapping[str, Server]:
-        if self._addresses is None or SERVE not in grant:
+        if self._addresses is None or SERVE_GRANT not in grant:
             return {}
-        return {SERVE: self._addresses.factories()[SERVE](account)}
+        return {SERVE_GRANT: self._addresses.factories()[SERVE_GRANT](account)}
 
     def revoke(self, account: PeerId, reason: str) -> None:
         if self._addresses is not None:
@@ -70,12 +70,12 @@ class ServingExtension(Extension):
 
     def start_process(self, plan: SpawnPlan) -> Process | None:
         capabilities: Any = plan.get("capabilities") or {}
-        if SERVE not in capabilities:
+        if SERVE_GRANT not in capabilities:
             return None
         from wetware.serving.capability import local_site_of
 
         site = local_site_of(
-            capabilities.pop(SERVE)
+            capabilities.pop(SERVE_GRANT)
         )  # in place, so that the program's session does not hold it
         address = site.claim()
         dirs: Any = plan.get("dirs", ())  # a request over RPC has them as `Directory` objects
@@ -98,9 +98,9 @@ class ServingExtension(Extension):
         ]
 
     async def drain(self) -> None:
-        if self._in_use:
-            await self.sites.drain(DRAIN_SECONDS)
+        if self._has_created_sites:
+            await self.sites.drain(DRAIN_TIMEOUT_SECONDS)
 
     async def stop(self) -> None:
-        if self._in_use:
+        if self._has_created_sites:
             await self.sites.close()

@@ -7,15 +7,15 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from wetware.serving.core.response import InvalidResponseError
 from wetware.serving.wire.records import (
+    APPLICATION_FAILED,
     BODY_CHUNK,
     CLIENT_DISCONNECTED,
-    FAILED,
     LAST_BODY_CHUNK,
-    LENGTH,
+    LENGTH_FORMAT,
     REQUEST,
     RESPONSE,
+    RESPONSE_HEADER,
     RESPONSE_START,
-    STATUS,
     WINDOW_BYTES,
     WINDOW_UPDATE,
 )
@@ -25,12 +25,12 @@ if TYPE_CHECKING:
     from wetware.serving.core.response import ResponseEncoder
     from wetware.serving.worker import Worker
 
-__all__ = ["FOREVER", "HttpRequest", "PendingRequest"]
+__all__ = ["NO_DEADLINE", "HttpRequest", "PendingRequest"]
 
-FOREVER: Final = float("inf")
+NO_DEADLINE: Final = float("inf")
 MAX_DISCARDED_BYTES: Final = 64 * 1024
 """The maximum unread body size that is discarded so that the connection can be reused."""
-_CONTINUE: Final = b"HTTP/1.1 100 Continue\r\n\r\n"
+_CONTINUE_RESPONSE: Final = b"HTTP/1.1 100 Continue\r\n\r\n"
 
 
 class PendingRequest(Protocol):
@@ -104,7 +104,7 @@ class HttpRequest:
         self.expects_continue = expects_continue
         self.worker: Worker | None = None
         self.number = 0
-        self.deadline = FOREVER
+        self.deadline = NO_DEADLINE
         self.body = b""
         self.received = 0
         self.complete = False
@@ -122,7 +122,7 @@ class HttpRequest:
         connection, answer = self.connection, self.answer
         try:
             if kind == RESPONSE or kind == RESPONSE_START:  # noqa: PLR1714, SIM109 - faster than `in`
-                status, size = STATUS.unpack_from(content)
+                status, size = RESPONSE_HEADER.unpack_from(content)
                 lines, body = content[4 : 4 + size], content[4 + size :]
                 if answer.started:
                     raise InvalidResponseError("the application started its response twice")
@@ -134,7 +134,7 @@ class HttpRequest:
                 if whole:
                     connection.on_response_done(self)
                     return True
-                self.deadline = FOREVER
+                self.deadline = NO_DEADLINE
                 self._count_response_bytes(len(body))
             elif kind == BODY_CHUNK or kind == LAST_BODY_CHUNK:  # noqa: PLR1714, SIM109 - as above
                 if not answer.started:
@@ -146,14 +146,14 @@ class HttpRequest:
                     return True
                 self._count_response_bytes(len(content))
             elif kind == WINDOW_UPDATE:
-                self._unacknowledged -= LENGTH.unpack(content)[0]
+                self._unacknowledged -= LENGTH_FORMAT.unpack(content)[0]
                 if self.expects_continue and not answer.started:
                     self.expects_continue = False
                     self.deadline = connection.site.now + connection.site.settings.answer
-                    connection.write(_CONTINUE)
+                    connection.write(_CONTINUE_RESPONSE)
                     connection.set_read_deadline()
                 connection.update_flow_control()
-            elif kind == FAILED:
+            elif kind == APPLICATION_FAILED:
                 self.lost(500, "the application failed")
                 return True
         except (InvalidResponseError, struct.error) as error:

@@ -45,8 +45,8 @@ TICK_SECONDS: Final = 1.0
 LINGER_SECONDS: Final = 1.0
 INITIAL_BACKOFF_SECONDS: Final = 0.1
 MAX_BACKOFF_SECONDS: Final = 30.0
-BACKLOG: Final = 1024
-START_SECONDS: Final = 120.0
+LISTEN_BACKLOG: Final = 1024
+START_TIMEOUT_SECONDS: Final = 120.0
 """How long a process may take to start its application."""
 
 
@@ -147,7 +147,7 @@ class Site:
         loop = asyncio.get_running_loop()
         for sock in self._sockets:
             server = await loop.create_server(
-                self._connection, sock=sock, backlog=BACKLOG, **self._tls_options()
+                self._connection, sock=sock, backlog=LISTEN_BACKLOG, **self._tls_options()
             )
             self._servers.append(server)
 
@@ -177,7 +177,7 @@ class Site:
         for connection in list(self.connections):
             connection.tick(now)
         for worker in list(self.workers):
-            timeout = self.settings.answer if worker.ready else START_SECONDS
+            timeout = self.settings.answer if worker.ready else START_TIMEOUT_SECONDS
             if worker.busy and now - worker.busy_since > timeout:
                 log.warning(
                     "a process of %s has not read requests for %g s; replacing it", self.address, timeout

@@ -20,19 +20,19 @@ from wsproto.events import BytesMessage, CloseConnection, Ping, TextMessage
 from wsproto.utilities import ProtocolError, generate_accept_token
 
 from wetware.serving.core.response import InvalidResponseError, validate_header_lines
-from wetware.serving.request import FOREVER
+from wetware.serving.request import NO_DEADLINE
 from wetware.serving.wire.records import (
-    ACCEPT,
     BINARY_FRAGMENT,
     BODY_CHUNK,
-    CLOSE,
-    LENGTH,
+    LENGTH_FORMAT,
     MESSAGE_OVERHEAD_BYTES,
-    STATUS,
-    TEXT,
+    RESPONSE_HEADER,
     TEXT_FRAGMENT,
+    WEBSOCKET_ACCEPT,
+    WEBSOCKET_CLOSE,
     WEBSOCKET_MESSAGE,
     WEBSOCKET_OPEN,
+    WEBSOCKET_TEXT,
     WINDOW_BYTES,
     WINDOW_UPDATE,
 )
@@ -45,10 +45,10 @@ __all__ = ["WebSocket", "wants_websocket"]
 
 MAX_MESSAGE_LENGTH: Final = 16 << 20
 """The maximum length of a message: bytes, or characters for text."""
-PING_SECONDS: Final = 20.0
-CLOSING_SECONDS: Final = 5.0
+PING_INTERVAL_SECONDS: Final = 20.0
+CLOSE_TIMEOUT_SECONDS: Final = 5.0
 """How long the client may take to respond to Close."""
-_GOING_AWAY: Final = 1012
+_CLOSE_SERVICE_RESTART: Final = 1012
 _CLOSE_ABNORMAL: Final = 1006
 _CLOSE_TOO_LONG: Final = 1009
 _CLOSE_INTERNAL_ERROR: Final = 1011
@@ -59,7 +59,7 @@ _HANDSHAKE_HEADERS: Final = re.compile(
 )
 """The handshake headers that the node sets itself."""
 _MESSAGE_KINDS: Final = {
-    TEXT: (True, True),
+    WEBSOCKET_TEXT: (True, True),
     TEXT_FRAGMENT: (True, False),
     BODY_CHUNK: (False, True),
     BINARY_FRAGMENT: (False, False),
@@ -118,7 +118,7 @@ class WebSocket:
         self.open = False
         self.worker: Worker | None = None
         self.number = 0
-        self.deadline = FOREVER
+        self.deadline = NO_DEADLINE
 
     def begin(self, rest: bytes) -> None:
         """Validate the client's handshake, and dispatch it to the application.
@@ -130,7 +130,7 @@ class WebSocket:
         keys = [value for name, value in headers if name == b"sec-websocket-key"]
         if _header_tokens(headers, b"sec-websocket-version") != [b"13"]:
             connection.refuse(426, "unsupported WebSocket version: use version 13")
-        elif len(keys) != 1 or not _is_key(keys[0]):
+        elif len(keys) != 1 or not _is_websocket_key(keys[0]):
             connection.refuse(400, "a WebSocket request needs one Sec-WebSocket-Key of 16 bytes")
         else:
             self._key = keys[0]
@@ -165,13 +165,13 @@ class WebSocket:
                         raise InvalidResponseError("the application exceeded its flow control window")
                     if self._credit_due >= WINDOW_BYTES // 4 and not self._connection.slow:
                         self.acknowledge()
-            elif kind == ACCEPT and self._early_data is not None:
+            elif kind == WEBSOCKET_ACCEPT and self._early_data is not None:
                 self._accept(content)
-            elif kind == CLOSE:
-                self._close(LENGTH.unpack_from(content)[0], content[4:].decode())
+            elif kind == WEBSOCKET_CLOSE:
+                self._close(LENGTH_FORMAT.unpack_from(content)[0], content[4:].decode())
                 return True
             elif kind == WINDOW_UPDATE:
-                self._unacknowledged -= LENGTH.unpack(content)[0]
+                self._unacknowledged -= LENGTH_FORMAT.unpack(content)[0]
                 self.update_flow_control()
         except (InvalidResponseError, ProtocolError, ValueError, struct.error):
             if self.worker is not None:
@@ -180,7 +180,7 @@ class WebSocket:
         return False
 
     def _accept(self, content: bytes) -> None:
-        chosen, size = STATUS.unpack_from(content)
+        chosen, size = RESPONSE_HEADER.unpack_from(content)
         lines = _HANDSHAKE_HEADERS.sub(b"", validate_header_lines(content[4 : 4 + size]))
         subprotocol = content[4 + size : 4 + size + chosen]
         if (
@@ -194,7 +194,7 @@ class WebSocket:
         )
         early, self._early_data = self._early_data, None
         self.open = True
-        self.deadline = FOREVER
+        self.deadline = NO_DEADLINE
         self._connection.set_read_deadline()
         if early:
             self.received(early)
@@ -310,18 +310,18 @@ class WebSocket:
     def close_for_shutdown(self) -> None:
         """Close or reject the WebSocket, because the site is shutting down."""
         if self._early_data is None:
-            self._close_with(_GOING_AWAY)
+            self._close_with(_CLOSE_SERVICE_RESTART)
         else:
-            self._notify_closed(_GOING_AWAY)
+            self._notify_closed(_CLOSE_SERVICE_RESTART)
             self._connection.refuse(503, "the application is shutting down")
 
     def set_read_deadline(self) -> None:
         """Set the deadline for the client's next bytes."""
         if self._early_data is None:
-            seconds = PING_SECONDS if self.open else CLOSING_SECONDS
+            seconds = PING_INTERVAL_SECONDS if self.open else CLOSE_TIMEOUT_SECONDS
             self._connection.deadline = self._connection.site.now + seconds
         else:
-            self._connection.deadline = FOREVER
+            self._connection.deadline = NO_DEADLINE
 
     def expire(self) -> None:
         """Handle an expired deadline: ping a silent client, or abort if it ignored the last ping."""
@@ -335,7 +335,7 @@ class WebSocket:
             self.set_read_deadline()
 
 
-def _is_key(text: bytes) -> bool:
+def _is_websocket_key(text: bytes) -> bool:
     """Return whether `text` is the base64 encoding of 16 bytes."""
     try:
         return len(text) == 24 and len(binascii.a2b_base64(text)) == 16

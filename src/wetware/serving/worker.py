@@ -6,7 +6,13 @@ from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.serving.core.dispatcher import WorkerSlot
-from wetware.serving.wire.records import CLIENT_DISCONNECTED, HEADER, READY, STOP, encode_record
+from wetware.serving.wire.records import (
+    APPLICATION_READY,
+    CLIENT_DISCONNECTED,
+    RECORD_HEADER,
+    STOP_SERVING,
+    encode_record,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -105,13 +111,13 @@ class Worker(WorkerSlot):
 
     def stop(self) -> None:
         """Ask the process to exit once it has finished all its requests."""
-        self.send_record(STOP)
+        self.send_record(STOP_SERVING)
 
     # --- from the process
     def _on_data(self, content: bytes) -> None:
         if self._buffer:
             content = self._buffer + content
-        at, end, unpack = 0, len(content), HEADER.unpack_from
+        at, end, unpack = 0, len(content), RECORD_HEADER.unpack_from
         while end - at >= 9:
             size, kind, number = unpack(content, at)
             if size > MAX_RECORD_BYTES:  # without a bound, one record could fill the node's memory
@@ -127,7 +133,7 @@ class Worker(WorkerSlot):
                     self.requests.pop(number, None)
                     self.open -= 1
                     self._site.on_response_done(self)
-            elif kind == READY and not self.ready:
+            elif kind == APPLICATION_READY and not self.ready:
                 self.ready = True
                 self._site.started(self)
         self._buffer = content[at:]

@@ -36,7 +36,7 @@ def approval_notifier_for(capabilities: Iterable[object]) -> dict[str, Asking_Se
 
 
 class _ApprovalWaitNotifier(Asking_Server):
-    """Reports whether any of several stopwatches is running."""
+    """Reports whether a call is waiting for approval, which is the case while one of `watches` runs."""
 
     def __init__(self, watches: list[Stopwatch]) -> None:
         self._watches = watches

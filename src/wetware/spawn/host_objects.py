@@ -98,8 +98,8 @@ def exported(
         methods = {name: methods[name] for name in only}
     if not methods:
         raise LocalError(
-            f"a value of type {type(target).__name__} has no method that could be called; "
-            "pass plain data in the `values` of a run, or as arguments"
+            f"cannot grant a value of type {type(target).__name__} as a capability, because it has no method "
+            "that could be called; to give a program plain data, use the `values` of a run, or arguments"
         )
     return _ExportedObject(methods, UsageLimiter(max_calls, "calls"))
 

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 __all__ = ["UPGRADE_HINT", "reject_old_node"]
 
 UPGRADE_HINT: Final = "upgrade it, or connect to a newer node with --peer; `ww ls` shows the versions"
-_SINCE_REVISION_1: Final = frozenset({"store", "jobs", "secrets", "questions"})
+_CAPABILITIES_SINCE_REVISION_1: Final = frozenset({"store", "jobs", "secrets", "questions"})
 
 
 def reject_old_node(session: Session, name: str) -> None:
@@ -21,5 +21,5 @@ def reject_old_node(session: Session, name: str) -> None:
     # The sessions of guests never have a revision, however new their node is.
     if sys.platform == "wasi" or not session.local.peer:
         return
-    if name in _SINCE_REVISION_1 and not session.local.revision:
+    if name in _CAPABILITIES_SINCE_REVISION_1 and not session.local.revision:
         raise LocalError(f"node {session.local.peer} is too old to provide {name!r}: {UPGRADE_HINT}")

@@ -101,12 +101,15 @@ def reason_of(wire: WireReason, node: str) -> ExitReason:
         case "limit":
             limit = wire.limit
             return Limit(
-                _sanitized(limit.which_), limit.used or None, limit.allowed or None, _sanitized(limit.then)
+                _sanitize_text(limit.which_),
+                limit.used or None,
+                limit.allowed or None,
+                _sanitize_text(limit.then),
             )
         case "trapped":
-            return Trapped(_sanitized(wire.trapped))
+            return Trapped(_sanitize_text(wire.trapped))
         case "node_lost":
-            return NodeLost(_sanitized(wire.node_lost))
+            return NodeLost(_sanitize_text(wire.node_lost))
         case "killed":
             return Killed(wire.killed or None)
     return Killed()
@@ -114,11 +117,11 @@ def reason_of(wire: WireReason, node: str) -> ExitReason:
 
 def _qualified_name(received: str, node: str) -> str:
     """Qualify a process name as `pid@peer id`, which is valid on every node."""
-    text = _sanitized(received)
+    text = _sanitize_text(received)
     return f"{text}@{node}" if node and "@" not in text else text
 
 
-def _sanitized(received: str) -> str:
+def _sanitize_text(received: str) -> str:
     """Truncate a peer's text to `MAX_TEXT_LENGTH`, and replace unprintable characters."""
     text = received[:MAX_TEXT_LENGTH]
     return text if text.isprintable() else "".join(c if c.isprintable() else " " for c in text)
@@ -126,7 +129,7 @@ def _sanitized(received: str) -> str:
 
 def info_of(wire: WireInfo) -> ProcessInfo:
     """Decode a `ProcessInfo` from another node's message."""
-    node = _sanitized(wire.node)
+    node = _sanitize_text(wire.node)
     return ProcessInfo(
         pid=wire.pid,
         ppid=wire.ppid,

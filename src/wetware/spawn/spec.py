@@ -21,11 +21,11 @@ if TYPE_CHECKING:
     from wetware.wasm.limits import Limits
     from wetware.wasm.wasi.setup import Directory
 
-__all__ = ["SERVE", "VOLUME_PREFIX", "SpawnSpec", "capability_of", "is_isolated"]
+__all__ = ["SERVE_GRANT", "VOLUME_PREFIX", "SpawnSpec", "capability_of", "is_isolated"]
 
 VOLUME_PREFIX: Final = "volume:"
 """The prefix of a volume's name among the capabilities of a session."""
-SERVE: Final = "serve"
+SERVE_GRANT: Final = "serve"
 """The name of the grant that allows listening on addresses. Sessions and policies both use it."""
 
 

@@ -19,7 +19,12 @@ import contextlib
 import ctypes
 from typing import TYPE_CHECKING, Any, Protocol
 
-from wetware.wasm.loading.output_buffering import ALLOWED_OFFSET, BUFFER_BYTES, CONTENT_OFFSET, STREAM_OFFSET
+from wetware.wasm.loading.output_buffering import (
+    ALLOWED_BYTES_OFFSET,
+    BUFFER_BYTES,
+    CONTENT_OFFSET,
+    STREAM_OFFSET,
+)
 
 if TYPE_CHECKING:
     import threading
@@ -83,7 +88,7 @@ class BufferedGuestOutput:
     def allow(self, descriptor: int, output: Output) -> None:
         """Allow the guest to buffer further writes to a stream. Call this after the host accepts a write."""
         if hasattr(output, "add") and self.lost is None and self._is_below_limit():
-            self._header[ALLOWED_OFFSET // 4] = 1 << descriptor
+            self._header[ALLOWED_BYTES_OFFSET // 4] = 1 << descriptor
             if self._watch is not None:
                 self._watch.start_watching(self)
 
@@ -94,7 +99,7 @@ class BufferedGuestOutput:
 
     def disable_buffering(self) -> None:
         """Stop buffering until the host accepts another write."""
-        self._header[ALLOWED_OFFSET // 4] = 0
+        self._header[ALLOWED_BYTES_OFFSET // 4] = 0
 
     def flush(self) -> None:
         """Write the buffered output, and empty the buffer. The process must be in a host call."""

@@ -33,7 +33,7 @@ __all__ = ["VERSION"]
 SUPPORTED_MAJOR: Final = 51
 
 
-def _locate() -> tuple[Path, str]:
+def _find_wasmtime_library() -> tuple[Path, str]:
     spec = importlib.util.find_spec("wasmtime")
     if spec is None or spec.origin is None:
         raise LocalError("the wasmtime package is not installed; install wetware with its dependencies")
@@ -52,7 +52,7 @@ def _locate() -> tuple[Path, str]:
     raise LocalError("the installed wasmtime package has no version metadata; reinstall it from its wheel")
 
 
-_path, VERSION = _locate()
+_path, VERSION = _find_wasmtime_library()
 if int(VERSION.split(".")[0]) != SUPPORTED_MAJOR:
     raise LocalError(
         f"wasmtime {VERSION} is installed, this wetware needs {SUPPORTED_MAJOR}.x; reinstall wetware"
@@ -318,16 +318,16 @@ COMPONENT_QUICK_CALLBACK = ctypes.CFUNCTYPE(_ptr, _ptr, _ptr, _ptr, _ptr, _ptr, 
 RESOURCE_DESTRUCTOR = ctypes.CFUNCTYPE(_ptr, _ptr, _ptr, ctypes.c_uint32)
 # wasmtime_error_t *new_memory(void *env, const wasmtime_memory_request_t *request,
 #                              wasmtime_linear_memory_t *memory)
-NEW_MEMORY = ctypes.CFUNCTYPE(_ptr, _ptr, _ptr, _ptr)
+NEW_MEMORY_CALLBACK = ctypes.CFUNCTYPE(_ptr, _ptr, _ptr, _ptr)
 # uint8_t *get_memory(void *env, size_t *byte_size, size_t *byte_capacity), its address
-GET_MEMORY = ctypes.CFUNCTYPE(_ptr, _ptr, _ptr, _ptr)
+GET_MEMORY_CALLBACK = ctypes.CFUNCTYPE(_ptr, _ptr, _ptr, _ptr)
 # wasmtime_error_t *grow_memory(void *env, size_t new_size), 0 on success
-GROW_MEMORY = ctypes.CFUNCTYPE(_ptr, _ptr, _ptr)
+GROW_MEMORY_CALLBACK = ctypes.CFUNCTYPE(_ptr, _ptr, _ptr)
 # wasmtime_error_t *new_stack(void *env, size_t size, bool zeroed, wasmtime_stack_memory_t *stack)
-NEW_STACK = ctypes.CFUNCTYPE(_ptr, _ptr, _ptr, ctypes.c_bool, _ptr)
+NEW_STACK_CALLBACK = ctypes.CFUNCTYPE(_ptr, _ptr, _ptr, ctypes.c_bool, _ptr)
 # uint8_t *get_stack_memory(void *env, size_t *size), its upper end
-GET_STACK = ctypes.CFUNCTYPE(_ptr, _ptr, _ptr)
-FINALIZER = ctypes.CFUNCTYPE(None, _ptr)
+GET_STACK_CALLBACK = ctypes.CFUNCTYPE(_ptr, _ptr, _ptr)
+FINALIZER_CALLBACK = ctypes.CFUNCTYPE(None, _ptr)
 COMPONENT_FUNC_SIZE: Final = 32
 COMPONENT_VAL_SIZE: Final = 32  # wasmtime_component_val_t: kind (u8) at 0, the union at 8
 COMPONENT_ENTRY_SIZE: Final = 48  # a record field: a name (16 bytes) and a value

@@ -18,15 +18,15 @@ if TYPE_CHECKING:
 
 __all__ = ["DIRTY_PAGE_SCANNER", "MAX_RESIDENT_BYTES", "DirtyPageScanner", "OwnedFile", "regions"]
 
-PAGE: Final = mmap.PAGESIZE
+PAGE_BYTES: Final = mmap.PAGESIZE
 MAX_RESIDENT_BYTES: Final = 4 << 20
 """The maximum size of the private pages that a pooled memory keeps."""
 
 _MAX_REGIONS: Final = 2048
 _PAGEMAP_SCAN: Final = 0xC060_6610
 _FILE, _PRESENT, _SWAPPED = 1 << 2, 1 << 3, 1 << 4
-_SCAN: Final = struct.Struct("12Q")
-_REGION: Final = struct.Struct("3Q")
+_SCAN_ARGUMENT_LAYOUT: Final = struct.Struct("12Q")
+_REGION_LAYOUT: Final = struct.Struct("3Q")
 
 
 class OwnedFile:
@@ -42,14 +42,14 @@ class OwnedFile:
 
 def regions(found: bytes) -> Iterator[tuple[int, int]]:
     """Yield the (start, end) of each page range that `DirtyPageScanner.find` returned."""
-    return ((begin, end) for begin, end, _ in _REGION.iter_unpack(found))
+    return ((begin, end) for begin, end, _ in _REGION_LAYOUT.iter_unpack(found))
 
 
 class DirtyPageScanner:
     """Finds the dirty pages of a private mapping."""
 
     def __init__(self) -> None:
-        self._regions_buffer = ctypes.create_string_buffer(_MAX_REGIONS * _REGION.size)
+        self._regions_buffer = ctypes.create_string_buffer(_MAX_REGIONS * _REGION_LAYOUT.size)
         self._lock = threading.Lock()
         self._map: OwnedFile | None = None
         self._pid = 0
@@ -73,16 +73,26 @@ class DirtyPageScanner:
         with self._lock:
             try:
                 wanted = bytearray(
-                    _SCAN.pack(
-                        *(_SCAN.size, 0, start, end, 0, ctypes.addressof(self._regions_buffer), _MAX_REGIONS),
+                    _SCAN_ARGUMENT_LAYOUT.pack(
+                        *(
+                            _SCAN_ARGUMENT_LAYOUT.size,
+                            0,
+                            start,
+                            end,
+                            0,
+                            ctypes.addressof(self._regions_buffer),
+                            _MAX_REGIONS,
+                        ),
                         # pages that are not file-backed, and are present or swapped
-                        *(MAX_RESIDENT_BYTES // PAGE, _FILE, _FILE, _PRESENT | _SWAPPED, 0),
+                        *(MAX_RESIDENT_BYTES // PAGE_BYTES, _FILE, _FILE, _PRESENT | _SWAPPED, 0),
                     )
                 )
                 count = fcntl.ioctl(self._open().descriptor, _PAGEMAP_SCAN, wanted)
             except OSError:
                 return None
-            return ctypes.string_at(self._regions_buffer, count * _REGION.size), _SCAN.unpack(wanted)[4]
+            return ctypes.string_at(
+                self._regions_buffer, count * _REGION_LAYOUT.size
+            ), _SCAN_ARGUMENT_LAYOUT.unpack(wanted)[4]
 
     def all(self, start: int, end: int) -> Iterator[tuple[int, int]]:
         """Yield the (start, end) of each dirty range, or the whole range if scanning is unsupported."""
@@ -98,12 +108,12 @@ class DirtyPageScanner:
         """Return how many bytes of a memory mapping differ from the mapped file, or 0 if unknown."""
         try:
             with self._lock:
-                entries = os.pread(self._open().descriptor, size // PAGE * 8, start // PAGE * 8)
+                entries = os.pread(self._open().descriptor, size // PAGE_BYTES * 8, start // PAGE_BYTES * 8)
         except OSError:
             return 0
         # In an entry's highest byte, 0x80 is "present", 0x20 "file-backed", and 1 "exclusively mapped".
         kinds = entries[7::8]
-        return (kinds.count(0x80) + kinds.count(0x81)) * PAGE
+        return (kinds.count(0x80) + kinds.count(0x81)) * PAGE_BYTES
 
 
 DIRTY_PAGE_SCANNER: Final = DirtyPageScanner()

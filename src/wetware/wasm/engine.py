@@ -12,7 +12,7 @@ Invariants:
    `vm.max_map_count` is the first limit on the number of live processes. The cost is a bounds check per
    access; `RATIONALE.md` has both figures. In the other configurations, guard pages confine a program to its
    memory (`memories.py`).
-3. A fiber's stack holds the guest's stack (`MAX_WASM_STACK`) plus at least 1 MiB for a Python callback.
+3. A fiber's stack holds the guest's stack (`MAX_WASM_STACK_BYTES`) plus at least 1 MiB for a Python callback.
 4. Traps are detected by explicit checks in the compiled code, not by signals. Signal handlers are
    process-wide, so if the host later installed its own (`faulthandler`, a crash reporter), a guest's division
    by zero would crash the node.
@@ -51,9 +51,9 @@ __all__ = [
 KIB: Final = 1024
 MIB: Final = 1024 * KIB
 
-MAX_WASM_STACK: Final = 512 * KIB
-FIBER_STACK: Final = 2 * MIB
-PYTHON_STACK: Final = 64 * MIB
+MAX_WASM_STACK_BYTES: Final = 512 * KIB
+FIBER_STACK_BYTES: Final = 2 * MIB
+PYTHON_STACK_BYTES: Final = 64 * MIB
 """The native stack size of a Python interpreter, large enough to reach CPython's own recursion limit first.
 
 CPython measures recursion on its C stack in linear memory (`python/c_stack.py`). A recursion within C may
@@ -61,7 +61,7 @@ take as little as 16 bytes per call there, but 465 bytes of the native stack: 29
 stack. Only recursions through Python code reach further segments, and they need much less. The resident part
 of the native stack counts against the memory limit (`stacks.py`).
 """
-INTERPRETER: Final = "pulley64"
+PORTABLE_TARGET: Final = "pulley64"
 """The portable bytecode target, which runs on any 64-bit machine."""
 PROCESSOR_FEATURES: Final = {
     # x86-64-v3: nearly every processor of the last ten years
@@ -84,8 +84,13 @@ def configuration(*, worker: bool = False, command: bool = False) -> str:
     """Return the settings that native code depends on, as text for cache keys."""
     if worker or command:
         epochs = int(not worker)
-        return f"epochs={epochs} signals=1 gc=0 threads=0 concurrency=0 stack={MAX_WASM_STACK} memory=default"
-    return f"epochs=1 signals=0 gc=0 threads=0 concurrency=0 stack={MAX_WASM_STACK} reservation=0 guard=0"
+        return (
+            f"epochs={epochs} signals=1 gc=0 threads=0 concurrency=0 "
+            f"stack={MAX_WASM_STACK_BYTES} memory=default"
+        )
+    return (
+        f"epochs=1 signals=0 gc=0 threads=0 concurrency=0 stack={MAX_WASM_STACK_BYTES} reservation=0 guard=0"
+    )
 
 
 def target() -> str:
@@ -182,9 +187,9 @@ class Engine:
         self.memories: Any = memories or Memories()
         self._companions: tuple[Engine, ...] = ()
         self._deferred_stores: deque[tuple[int, object]] = deque()
-        self.target = INTERPRETER if interpreted else target()
+        self.target = PORTABLE_TARGET if interpreted else target()
         if interpreted:
-            capi.check(capi.config_target(config, INTERPRETER.encode()))
+            capi.check(capi.config_target(config, PORTABLE_TARGET.encode()))
         if portable:
             machine = os.uname().machine
             capi.check(capi.config_target(config, f"{machine}-unknown-linux-gnu".encode()))
@@ -197,8 +202,8 @@ class Engine:
             capi.config_memory_reservation(config, 0)
             capi.config_memory_guard_size(config, 0)
         python = memories is not None
-        stack_bytes = PYTHON_STACK + MIB if python else FIBER_STACK
-        capi.config_max_wasm_stack(config, PYTHON_STACK if python else MAX_WASM_STACK)
+        stack_bytes = PYTHON_STACK_BYTES + MIB if python else FIBER_STACK_BYTES
+        capi.config_max_wasm_stack(config, PYTHON_STACK_BYTES if python else MAX_WASM_STACK_BYTES)
         capi.config_async_stack_size(config, stack_bytes)
         self._stacks = Stacks(stack_bytes)
         capi.config_stack_creator(config, self._stacks.address)
@@ -384,7 +389,7 @@ def compiler_message(text: str) -> str:
         return "the compiler gave no reason"
     first, last = lines[0], lines[-1].split(": ", 1)
     cause = last[1] if len(last) == 2 and last[0].isdigit() else lines[-1]
-    for marker, advice in _FEATURES:
+    for marker, advice in _DISABLED_FEATURE_ADVICE:
         if marker in cause:
             return f"{advice} ({cause})"
     return first if len(lines) == 1 else f"{first}: {cause}"
@@ -396,7 +401,7 @@ _GC_ADVICE: Final = (
     "for WASI, without WasmGC"
 )
 # The engine's messages about features that are disabled for guests (see `Engine`), with advice for each.
-_FEATURES: Final = (
+_DISABLED_FEATURE_ADVICE: Final = (
     ("threads must be enabled", _THREADS_ADVICE),
     ("threads support is not enabled", _THREADS_ADVICE),
     ("without the gc feature", _GC_ADVICE),

@@ -29,7 +29,14 @@ from wetware.wasm import capi
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
 
-__all__ = ["CURRENT_FIBERS", "Fault", "HostFunction", "read_memory", "reraising_attempt", "write_memory"]
+__all__ = [
+    "CURRENT_FIBERS",
+    "Fault",
+    "HostFunction",
+    "read_memory",
+    "reraising_implementation",
+    "write_memory",
+]
 
 CURRENT_FIBERS: Final[dict[int, Caller]] = {}
 """The fiber that each thread is polling, by thread id.
@@ -43,14 +50,14 @@ PENDING: Final = ctypes.cast(ctypes.CDLL(None).strlen, ctypes.c_void_p).value or
 Attempt = Callable[..., int | None]
 EAGAIN: Final = 6
 
-_KINDS: Final = {"i": ("I", "20x"), "l": ("Q", "16x")}
+_FORMAT_BY_VALUE_KIND: Final = {"i": ("I", "20x"), "l": ("Q", "16x")}
 
 
 class Fault(Exception):  # noqa: N818 - control flow, internal to this package
     """The guest passed an address outside its memory."""
 
 
-def reraising_attempt(fault: BaseException) -> Callable[..., int | None]:
+def reraising_implementation(fault: BaseException) -> Callable[..., int | None]:
     """Return a host call implementation that re-raises `fault`, an exception caught in a callback.
 
     The callback cannot raise the exception itself, because exceptions must not unwind through the engine.
@@ -106,7 +113,9 @@ class HostFunction:
         self.returns = returns
         self.attempt = attempt
         # each wasmtime_val_t is 32 bytes: kind, padding, the payload at 8
-        self._layout = struct.Struct("<" + "".join(f"8x{_KINDS[p][0]}{_KINDS[p][1]}" for p in parameters))
+        self._layout = struct.Struct(
+            "<" + "".join(f"8x{_FORMAT_BY_VALUE_KIND[p][0]}{_FORMAT_BY_VALUE_KIND[p][1]}" for p in parameters)
+        )
         self._size = self._layout.size
         self._callback = capi.ASYNC_CALLBACK(self._make_callback(inline=inline))
 
@@ -156,7 +165,7 @@ class HostFunction:
                     if errno is not None and errno != EAGAIN:
                         caller.complete_call(errno)
             except BaseException as error:  # noqa: BLE001 - the attempt raises it again, off this stack
-                current[ident()].attempt = reraising_attempt(error)
+                current[ident()].attempt = reraising_implementation(error)
 
         return callback
 

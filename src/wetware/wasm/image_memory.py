@@ -28,9 +28,9 @@ import os
 from collections import deque
 from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 
-from wetware.wasm.dirty_pages import DIRTY_PAGE_SCANNER, PAGE, DirtyPageScanner, regions
-from wetware.wasm.memories import READ_WRITE, Memories, Memory, OutOfAddressSpaceError, protect, unmap
-from wetware.wasm.memory_image import MemoryImage, Part, differences, merge_parts, reserve
+from wetware.wasm.dirty_pages import DIRTY_PAGE_SCANNER, PAGE_BYTES, DirtyPageScanner, regions
+from wetware.wasm.memories import PROT_READ_WRITE, Memories, Memory, OutOfAddressSpaceError, protect, unmap
+from wetware.wasm.memory_image import MemoryImage, MemoryRange, differing_ranges, merge_parts, reserve
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -43,7 +43,7 @@ __all__ = ["ESTIMATED_DIRTY_BYTES", "ImageMemories", "MemoryCopy", "MemoryImage"
 ESTIMATED_DIRTY_BYTES: Final = 4 << 20
 """The number of image bytes that a process typically modifies. With an event loop, 3 MB were measured."""
 MAX_POOLED_MEMORIES: Final = 12
-EVICTION_THRESHOLD: Final = 8
+EVICTION_THRESHOLD_MEMORIES: Final = 8
 MAX_AUXILIARY_BYTES: Final = 1 << 20
 ADDRESS_SPACE_BYTES: Final = 1 << 32
 """The size of an interpreter's 32-bit address space."""
@@ -62,7 +62,7 @@ _memcmp: Final = _libc.memcmp
 _memcmp.argtypes = (_size, _size, _size)
 _memset: Final = _libc.memset
 _memset.restype, _memset.argtypes = None, (_size, ctypes.c_int, _size)
-_ZEROS_SIZE: Final = 64 * PAGE
+_ZEROS_SIZE: Final = 64 * PAGE_BYTES
 _zero_buffer: Final = ctypes.create_string_buffer(_ZEROS_SIZE)
 _ZEROS: Final = ctypes.addressof(_zero_buffer)
 
@@ -88,15 +88,15 @@ class _LatestSnapshot:
         self.image = image
 
 
-def _changed_pages(parts: Iterable[Part], image: MemoryImage) -> Iterator[Part]:
+def _changed_pages(parts: Iterable[MemoryRange], image: MemoryImage) -> Iterator[MemoryRange]:
     """Yield the pages in `parts` that differ from `image`. Pages beyond the image are compared with zeros."""
     for begin, size, address in parts:
         inside = max(0, min(size, image.size - begin))
-        for at, count in differences(address, image.address + begin, inside):
-            yield Part(begin + at, count, address + at)
+        for at, count in differing_ranges(address, image.address + begin, inside):
+            yield MemoryRange(begin + at, count, address + at)
         for some in range(inside, size, _ZEROS_SIZE):
-            for at, count in differences(address + some, _ZEROS, min(_ZEROS_SIZE, size - some)):
-                yield Part(begin + some + at, count, address + some + at)
+            for at, count in differing_ranges(address + some, _ZEROS, min(_ZEROS_SIZE, size - some)):
+                yield MemoryRange(begin + some + at, count, address + some + at)
 
 
 class MemoryCopy:
@@ -113,7 +113,7 @@ class MemoryCopy:
         written = list(merge_parts(memory.dirty_pages(DIRTY_PAGE_SCANNER)))
         # Use huge pages if available: a fault per small page would take longer than the copy itself.
         self._content = mmap.mmap(
-            -1, max(sum(part.size for part in written), PAGE), mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS
+            -1, max(sum(part.size for part in written), PAGE_BYTES), mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS
         )
         with contextlib.suppress(OSError):
             self._content.madvise(mmap.MADV_HUGEPAGE)
@@ -170,7 +170,7 @@ class _Memory:
             raise OutOfAddressSpaceError(errno.ENOMEM, os.strerror(errno.ENOMEM))
         if size > self.accessible:
             wanted = min(self.room, -(-size // GROWTH_STEP_BYTES) * GROWTH_STEP_BYTES)
-            protect(self.address + self.accessible, wanted - self.accessible, READ_WRITE)
+            protect(self.address + self.accessible, wanted - self.accessible, PROT_READ_WRITE)
             self.accessible = wanted
         self.size = size
 
@@ -204,11 +204,11 @@ class _Memory:
             image.put_changes(start, reached - start)
         return True
 
-    def dirty_pages(self, pages: DirtyPageScanner) -> Iterator[Part]:
+    def dirty_pages(self, pages: DirtyPageScanner) -> Iterator[MemoryRange]:
         """Yield the pages that the process has dirtied."""
         start = self.address
         for begin, end in pages.all(start, start + self.size):
-            yield Part(begin - start, end - begin, begin)
+            yield MemoryRange(begin - start, end - begin, begin)
 
     def _reset_operations(self, written: bytes) -> tuple[_CopyBatch, list[tuple[int, int]]]:
         """Return the copy operations that restore the image, and the dirty ranges beyond the image's end.
@@ -423,7 +423,7 @@ class ImageMemories(Memories):
     def _drop_oldest(self) -> None:
         """Free the oldest pooled memory if the pool is nearly full."""
         with self._lock:
-            many = self._free and len(self._free) + len(self._used) >= EVICTION_THRESHOLD
+            many = self._free and len(self._free) + len(self._used) >= EVICTION_THRESHOLD_MEMORIES
             oldest = self._free.pop(0) if many else None
         if oldest is not None:
             oldest.unmap()

@@ -22,37 +22,39 @@ if TYPE_CHECKING:
 
 __all__ = ["ReplacedError", "check_installation", "guard_imports"]
 
-_FILE: Final = Path(wetware.__file__)
+_PACKAGE_INIT_PATH: Final = Path(wetware.__file__)
 
 
 class ReplacedError(BrokenError):
     """The wetware installation was replaced or removed while this process was running."""
 
 
-def _identity() -> tuple[int, int] | None:
+def _installation_identity() -> tuple[int, int] | None:
     try:
-        found = _FILE.stat()
+        found = _PACKAGE_INIT_PATH.stat()
     except OSError:
         return None
     return found.st_ino, found.st_mtime_ns
 
 
-_IDENTITY_AT_START: Final = _identity()
+_IDENTITY_AT_START: Final = _installation_identity()
 _logged: Final[list[bool]] = []
 
 
 def check_installation() -> None:
     """Raise `ReplacedError` if the installed files have changed since startup."""
-    if _identity() == _IDENTITY_AT_START:
+    if _installation_identity() == _IDENTITY_AT_START:
         return
-    message = f"wetware was upgraded or removed in {_FILE.parent} while it ran; start this node again"
+    message = (
+        f"wetware was upgraded or removed in {_PACKAGE_INIT_PATH.parent} while it ran; start this node again"
+    )
     if not _logged:
         _logged.append(True)
         logging.getLogger("wetware").error("%s", message)
     raise ReplacedError(message)
 
 
-class _Guard(MetaPathFinder):
+class _ImportGuard(MetaPathFinder):
     """An import hook that prevents modules from different versions from being mixed."""
 
     def find_spec(
@@ -64,4 +66,4 @@ class _Guard(MetaPathFinder):
 
 def guard_imports() -> None:
     """Check the installation on every later wetware import. Use this only in dedicated node processes."""
-    sys.meta_path.insert(0, _Guard())
+    sys.meta_path.insert(0, _ImportGuard())

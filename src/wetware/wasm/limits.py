@@ -93,7 +93,7 @@ class Limits:
     def of(cls, limits: Limits | Mapping[str, Any] | None) -> Limits:
         """Convert a spawn's `limits` argument: `Limits`, a mapping, or None for the defaults."""
         if limits is None:
-            return DEFAULT
+            return DEFAULT_LIMITS
         if isinstance(limits, Limits):
             return limits
         names = cls.__dataclass_fields__.keys()
@@ -102,7 +102,7 @@ class Limits:
         return cls(**limits)
 
     def __post_init__(self) -> None:
-        for names, parse in ((_SIZES, parse_size), (_DURATIONS, parse_duration)):
+        for names, parse in ((_SIZE_FIELDS, parse_size), (_DURATION_FIELDS, parse_duration)):
             for name in names:
                 value = getattr(self, name)
                 if isinstance(value, str):
@@ -110,12 +110,12 @@ class Limits:
                         object.__setattr__(self, name, parse(value))
                     except ValueError as error:
                         raise LocalError(f"the limit {name}: {error}") from None
-        for name in (*_COUNTS, *_OPTIONAL_COUNTS):
+        for name in (*_INTEGER_FIELDS, *_OPTIONAL_INTEGER_FIELDS):
             value = getattr(self, name)
-            optional = name in _OPTIONAL_COUNTS
+            optional = name in _OPTIONAL_INTEGER_FIELDS
             if (value is not None or not optional) and (not isinstance(value, int) or value < 0):
                 raise LocalError(f"the limit {name} is {value!r}; it must be a whole number, 0 or more")
-        for name in _DURATIONS:
+        for name in _DURATION_FIELDS:
             value = getattr(self, name)
             if value is not None and not (isinstance(value, int | float) and value >= 0):
                 raise LocalError(f"the limit {name} is {value!r}; it must be 0 or more, or None for no limit")
@@ -135,9 +135,9 @@ class Limits:
         return replace(self, total_processes=None, total_memory=None, total_cpu=None)
 
 
-_SIZES: Final = ("memory", "output", "total_memory")
-_DURATIONS: Final = ("deadline", "cpu", "total_cpu")
-_COUNTS: Final = ("memory", "children", "descriptors")
-_OPTIONAL_COUNTS: Final = ("output", "total_processes", "total_memory")
+_SIZE_FIELDS: Final = ("memory", "output", "total_memory")
+_DURATION_FIELDS: Final = ("deadline", "cpu", "total_cpu")
+_INTEGER_FIELDS: Final = ("memory", "children", "descriptors")
+_OPTIONAL_INTEGER_FIELDS: Final = ("output", "total_processes", "total_memory")
 
-DEFAULT: Final = Limits()
+DEFAULT_LIMITS: Final = Limits()

@@ -19,7 +19,7 @@ from wetware.wasm import capi
 from wetware.wasm.engine import Engine, Module, wat_to_wasm
 from wetware.wasm.hostcall import HostFunction
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi.descriptor_router import FILES, LISTING_DATA, ROUTED, modules
+from wetware.wasm.wasi.descriptor_router import FILE_FUNCTIONS, LISTING_ADDRESS, ROUTED, modules
 from wetware.wasm.wasi.functions import copy_entries_to_guest, host_functions
 from wetware.wasm.wasi.listing import Listing, Listings
 
@@ -81,18 +81,18 @@ class Linkage:
         capi.check(capi.linker_instantiate_pre(self.shared, module.address, ctypes.addressof(out)))
         return out.value
 
-    def files_base(self) -> int:
+    def files_linker(self) -> int:
         """Return a linker that uses wasmtime's WASI functions for paths, and wetware's own otherwise."""
         with self._lock:
             if not self._files_base:
                 linker = self._linker()
                 for name, function in self._functions.items():
-                    if name not in FILES:
+                    if name not in FILE_FUNCTIONS:
                         function.define(linker)
                 self._files_base = linker
             return self._files_base
 
-    def router_base(self) -> int:
+    def router_linker(self) -> int:
         """Return a linker that has wasmtime's WASI functions, plus wetware's versions in the module `ww`."""
         with self._lock:
             if not self._router_base:
@@ -185,8 +185,8 @@ class Routing:
             min(fiber.limits.descriptors, MAX_DESCRIPTORS),
             late=fiber.deferred_channel is not None,
         )
-        self._guest_linker = capi.linker_clone(linkage.files_base())
-        self._router_linker = capi.linker_clone(linkage.router_base())
+        self._guest_linker = capi.linker_clone(linkage.files_linker())
+        self._router_linker = capi.linker_clone(linkage.router_linker())
         self._router = ctypes.create_string_buffer(capi.INSTANCE_SIZE)
         self.router_address = ctypes.addressof(self._router)
         self._listing_memory = ctypes.create_string_buffer(capi.EXTERN_SIZE)
@@ -204,7 +204,7 @@ class Routing:
             linker, module, instance = self._guest_linker, self._modules.trampolines, router
         elif phase == 1:
             for name in sorted(self._names):
-                self._bind(context, self._guest_linker, router, abi.MODULE, name, name)
+                self._bind(context, self._guest_linker, router, abi.MODULE_NAME, name, name)
             self._bind(context, self._router_linker, router, "trampolines", "t", "t")
             if "fd_readdir" in self._names:
                 self._bind(context, self._router_linker, router, "trampolines", "list", "list")
@@ -228,9 +228,12 @@ class Routing:
     def on_directory_read(self, context: int, cookie: int) -> Listing:
         """Return the directory entries that the trampolines' `list` function has just read."""
         memory = ctypes.addressof(self._listing_memory) + 8
-        base, room = capi.memory_data(context, memory), capi.memory_data_size(context, memory) - LISTING_DATA
+        base, room = (
+            capi.memory_data(context, memory),
+            capi.memory_data_size(context, memory) - LISTING_ADDRESS,
+        )
         used = int.from_bytes(ctypes.string_at(base, 4), "little")
-        return Listing(cookie, ctypes.string_at(base + LISTING_DATA, used), complete=used < room)
+        return Listing(cookie, ctypes.string_at(base + LISTING_ADDRESS, used), complete=used < room)
 
     def close(self) -> None:
         """Free the process's linkers and release its modules. The store must already be deleted."""

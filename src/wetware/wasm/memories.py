@@ -32,7 +32,7 @@ from threading import get_ident
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.wasm import capi
-from wetware.wasm.dirty_pages import DIRTY_PAGE_SCANNER, PAGE, DirtyPageScanner, regions
+from wetware.wasm.dirty_pages import DIRTY_PAGE_SCANNER, PAGE_BYTES, DirtyPageScanner, regions
 from wetware.wasm.hostcall import CURRENT_FIBERS
 
 if TYPE_CHECKING:
@@ -51,7 +51,7 @@ __all__ = [
 
 MAX_POOLED_MEMORIES: Final = 16
 """The maximum number of memories pooled for reuse."""
-FULL_CLEAR_BYTES: Final = 64 << 10
+MAX_FULL_CLEAR_BYTES: Final = 64 << 10
 """The size up to which zeroing a whole memory is faster than finding its dirty pages."""
 HEADROOM_BYTES: Final = 16 << 20
 """The address space that is reserved after a memory, so that the memory can grow in place."""
@@ -75,8 +75,8 @@ _madvise.argtypes = (_size, _size, ctypes.c_int)
 _mprotect: Final = _libc.mprotect
 _mprotect.argtypes = (_size, _size, ctypes.c_int)
 
-READ_WRITE: Final = mmap.PROT_READ | mmap.PROT_WRITE
-ANONYMOUS: Final = mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS | getattr(mmap, "MAP_NORESERVE", 0x4000)
+PROT_READ_WRITE: Final = mmap.PROT_READ | mmap.PROT_WRITE
+ANONYMOUS_MAP_FLAGS: Final = mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS | getattr(mmap, "MAP_NORESERVE", 0x4000)
 PROT_NONE: Final = 0
 _MREMAP_FLAGS: Final = 3
 """MREMAP_MAYMOVE and MREMAP_FIXED."""
@@ -118,14 +118,14 @@ def has_address_space() -> bool:
     The address space can be too small under `ulimit -v`, or on aarch64 kernels that limit it to 512 GiB.
     """
     try:
-        unmap(map_pages(0, _PROBE_BYTES, PROT_NONE, ANONYMOUS), _PROBE_BYTES)
+        unmap(map_pages(0, _PROBE_BYTES, PROT_NONE, ANONYMOUS_MAP_FLAGS), _PROBE_BYTES)
     except OSError:
         return False
     return True
 
 
 def _round_to_pages(size: int) -> int:
-    return -(-size // PAGE) * PAGE
+    return -(-size // PAGE_BYTES) * PAGE_BYTES
 
 
 class Memory:
@@ -148,16 +148,16 @@ class Memory:
     def __init__(self, size: int, reserved: int, guard: int) -> None:
         self.owner: Guest | None = None
         self._reserved = reserved
-        self._guard = max(_round_to_pages(guard), PAGE)
+        self._guard = max(_round_to_pages(guard), PAGE_BYTES)
         self.size = self.first_size = size
         self._accessible = _round_to_pages(size)
         self.room = max(reserved, _round_to_pages(size) + HEADROOM_BYTES)
         # Reserve the whole range as inaccessible, or code without bounds checks could reach host memory
         # there.
-        self.address = map_pages(0, self.room + self._guard, PROT_NONE, ANONYMOUS)
+        self.address = map_pages(0, self.room + self._guard, PROT_NONE, ANONYMOUS_MAP_FLAGS)
         if size:
             try:
-                protect(self.address, self._accessible, READ_WRITE)
+                protect(self.address, self._accessible, PROT_READ_WRITE)
             except OSError:
                 self.unmap()
                 raise
@@ -168,7 +168,7 @@ class Memory:
             self._move(size)
         begin, end = self._accessible, _round_to_pages(size)
         if end > begin:
-            protect(self.address + begin, end - begin, READ_WRITE)
+            protect(self.address + begin, end - begin, PROT_READ_WRITE)
             self._accessible = end
         self.size = size
 
@@ -177,7 +177,7 @@ class Memory:
         if size > 1 << 46:  # larger than the address space
             raise OutOfAddressSpaceError(errno.ENOMEM, os.strerror(errno.ENOMEM))
         room = max(self._reserved, _round_to_pages(size) + max(HEADROOM_BYTES, size // 2))
-        address = map_pages(0, room + self._guard, PROT_NONE, ANONYMOUS)
+        address = map_pages(0, room + self._guard, PROT_NONE, ANONYMOUS_MAP_FLAGS)
         used = self._accessible
         if used and _mremap(self.address, used, used, _MREMAP_FLAGS, address) != address:
             error = _error_from_errno()
@@ -198,7 +198,7 @@ class Memory:
             protect(*grown, PROT_NONE)
             self._accessible = end = first
         self.size = self.first_size
-        if end <= FULL_CLEAR_BYTES:
+        if end <= MAX_FULL_CLEAR_BYTES:
             ctypes.memset(self.address, 0, end)
             return True
         found = pages.find(self.address, self.address + end)
@@ -227,10 +227,10 @@ class Memories:
         self._numbers = itertools.count(1)
         # Keep the callbacks alive, or the engine would call freed code.
         self._callbacks = (
-            capi.NEW_MEMORY(self._new),
-            capi.GET_MEMORY(self._get),
-            capi.GROW_MEMORY(self._grow),
-            capi.FINALIZER(self._end),
+            capi.NEW_MEMORY_CALLBACK(self._new),
+            capi.GET_MEMORY_CALLBACK(self._get),
+            capi.GROW_MEMORY_CALLBACK(self._grow),
+            capi.FINALIZER_CALLBACK(self._end),
         )
         new, *rest = (ctypes.cast(callback, ctypes.c_void_p).value or 0 for callback in self._callbacks)
         self._functions = struct.pack("3Q", *rest)

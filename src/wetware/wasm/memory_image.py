@@ -18,21 +18,29 @@ import os
 from collections import Counter
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.wasm.dirty_pages import PAGE, OwnedFile
+from wetware.wasm.dirty_pages import PAGE_BYTES, OwnedFile
 from wetware.wasm.linux import memfd_create
-from wetware.wasm.memories import ANONYMOUS, READ_WRITE, map_pages, protect, unmap
+from wetware.wasm.memories import ANONYMOUS_MAP_FLAGS, PROT_READ_WRITE, map_pages, protect, unmap
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Iterator
 
-__all__ = ["MAX_MAPPED_RUNS", "MemoryImage", "Part", "Run", "differences", "merge_parts", "overlay_runs"]
+__all__ = [
+    "MAX_MAPPED_RUNS",
+    "MemoryImage",
+    "MemoryRange",
+    "PageRun",
+    "differing_ranges",
+    "merge_parts",
+    "overlay_runs",
+]
 
 MAX_MAPPED_RUNS: Final = 8
 MAX_OVERLAY_FILES: Final = 32
 """The maximum number of overlay files."""
-MIN_MAPPED_BYTES: Final = 64 * PAGE
+MIN_MAPPED_BYTES: Final = 64 * PAGE_BYTES
 """The minimum size of a run for which mapping is faster than copying."""
-MAX_GAP_BYTES: Final = 4 * PAGE
+MAX_GAP_BYTES: Final = 4 * PAGE_BYTES
 """Changed pages that are at most this far apart are merged into one run."""
 _IOV_MAX: Final = 1024
 """The maximum number of buffers in one `pwritev` call."""
@@ -41,7 +49,7 @@ _MAP_FIXED: Final = 0x10
 _HUGE_PAGE_BYTES: Final = 2 << 20
 _MISALIGNMENT_BYTES: Final = 64 << 10
 
-_BLOCK_BYTES: Final = 8 * PAGE
+_BLOCK_BYTES: Final = 8 * PAGE_BYTES
 """The block size for the first, coarse comparison."""
 
 _size = ctypes.c_size_t
@@ -52,7 +60,7 @@ _memcmp: Final = _libc.memcmp
 _memcmp.argtypes = (_size, _size, _size)
 
 
-class Run(NamedTuple):
+class PageRun(NamedTuple):
     """A range of pages that is contiguous both in a memory and in a file.
 
     Attributes:
@@ -72,12 +80,12 @@ class Run(NamedTuple):
         """The memory offset after the last byte."""
         return self.begin + self.size
 
-    def part(self, begin: int, end: int) -> Run:
+    def part(self, begin: int, end: int) -> PageRun:
         """Return the part of this page range between two memory offsets."""
-        return Run(begin, end - begin, self.file, self.offset + begin - self.begin)
+        return PageRun(begin, end - begin, self.file, self.offset + begin - self.begin)
 
 
-class Part(NamedTuple):
+class MemoryRange(NamedTuple):
     """A contiguous range of a memory's pages, with the host address of their current content.
 
     Attributes:
@@ -91,7 +99,7 @@ class Part(NamedTuple):
     address: int
 
 
-def overlay_runs(below: Iterable[Run], above: list[Run]) -> list[Run]:
+def overlay_runs(below: Iterable[PageRun], above: list[PageRun]) -> list[PageRun]:
     """Return the page ranges that are visible when the ranges `above` overlay the ranges `below`.
 
     Both lists must be sorted by offset.
@@ -119,7 +127,7 @@ def reserve(size: int) -> int:
     With huge pages, reading one byte would make 2 MiB resident, and the scan for dirty pages would have to
     cover all of those 2 MiB.
     """
-    start = map_pages(0, size + _HUGE_PAGE_BYTES, 0, ANONYMOUS)
+    start = map_pages(0, size + _HUGE_PAGE_BYTES, 0, ANONYMOUS_MAP_FLAGS)
     address = start + (_MISALIGNMENT_BYTES - start) % _HUGE_PAGE_BYTES
     for begin, end in ((start, address), (address + size, start + size + _HUGE_PAGE_BYTES)):
         if begin < end:
@@ -144,7 +152,7 @@ class MemoryImage:
     """
 
     def __init__(
-        self, path: str | os.PathLike[str] | OwnedFile, runs: list[Run] | None = None, size: int = 0
+        self, path: str | os.PathLike[str] | OwnedFile, runs: list[PageRun] | None = None, size: int = 0
     ) -> None:
         self.file = path if isinstance(path, OwnedFile) else OwnedFile(path)
         self._base = os.fstat(self.file.descriptor).st_size
@@ -176,7 +184,7 @@ class MemoryImage:
         """Return the descriptor of the base file."""
         return self.file.descriptor
 
-    def derive(self, size: int, changed: Iterable[Part]) -> MemoryImage:
+    def derive(self, size: int, changed: Iterable[MemoryRange]) -> MemoryImage:
         """Return a new image that consists of this image with the `changed` pages laid over it.
 
         Args:
@@ -185,15 +193,15 @@ class MemoryImage:
         """
         return MemoryImage(self.file, overlay_runs(self._compacted_runs(), _store_in_new_file(changed)), size)
 
-    def parts(self, files: Collection[OwnedFile] | None = None) -> list[Part]:
+    def parts(self, files: Collection[OwnedFile] | None = None) -> list[MemoryRange]:
         """Return the overlay pages: all of them, or those in the given files."""
         return [
-            Part(run.begin, run.size, self.address + run.begin)
+            MemoryRange(run.begin, run.size, self.address + run.begin)
             for run in self.runs
             if files is None or run.file in files
         ]
 
-    def _compacted_runs(self) -> list[Run]:
+    def _compacted_runs(self) -> list[PageRun]:
         """Return the overlay's page ranges, after merging small files to stay within `MAX_OVERLAY_FILES`."""
         sizes: Counter[OwnedFile] = Counter()
         for run in self.runs:
@@ -206,11 +214,11 @@ class MemoryImage:
     def _map_files(self, address: int) -> None:
         """Map the image's files copy-on-write at an address, except the ranges that `put_changes` copies."""
         flags = mmap.MAP_PRIVATE | _MAP_FIXED
-        map_pages(address, self._base, READ_WRITE, flags, self.file.descriptor)
+        map_pages(address, self._base, PROT_READ_WRITE, flags, self.file.descriptor)
         if self.size > self._base:
-            protect(address + self._base, self.size - self._base, READ_WRITE)
+            protect(address + self._base, self.size - self._base, PROT_READ_WRITE)
         for run in self._mapped_runs:
-            map_pages(address + run.begin, run.size, READ_WRITE, flags, run.file.descriptor, run.offset)
+            map_pages(address + run.begin, run.size, PROT_READ_WRITE, flags, run.file.descriptor, run.offset)
 
     def map_at(self, address: int) -> None:
         """Map the image copy-on-write at an address."""
@@ -227,32 +235,32 @@ class MemoryImage:
                 _memmove(address + run.begin, self.address + run.begin, run.size)
 
 
-def differences(one: int, other: int, size: int) -> Iterator[tuple[int, int]]:
+def differing_ranges(one: int, other: int, size: int) -> Iterator[tuple[int, int]]:
     """Yield the (offset, size) of the page ranges that differ between two host addresses.
 
     If the first and last page of a block both differ, the whole block is yielded: comparing each page would
     take longer than copying it.
     """
-    last = _BLOCK_BYTES - PAGE
+    last = _BLOCK_BYTES - PAGE_BYTES
     for block in range(0, size, _BLOCK_BYTES):
         count = min(_BLOCK_BYTES, size - block)
         if not _memcmp(one + block, other + block, count):
             continue
         if (
             count == _BLOCK_BYTES
-            and _memcmp(one + block, other + block, PAGE)
-            and _memcmp(one + block + last, other + block + last, PAGE)
+            and _memcmp(one + block, other + block, PAGE_BYTES)
+            and _memcmp(one + block + last, other + block + last, PAGE_BYTES)
         ):
             yield block, count
             continue
-        for page in range(block, block + count, PAGE):
-            if _memcmp(one + page, other + page, PAGE):
-                yield page, PAGE
+        for page in range(block, block + count, PAGE_BYTES):
+            if _memcmp(one + page, other + page, PAGE_BYTES):
+                yield page, PAGE_BYTES
 
 
-def merge_parts(parts: Iterable[Part]) -> Iterator[Part]:
+def merge_parts(parts: Iterable[MemoryRange]) -> Iterator[MemoryRange]:
     """Merge page ranges that are close together into one range, which includes the gaps between them."""
-    last: Part | None = None
+    last: MemoryRange | None = None
     for part in parts:
         if last is not None:
             size = part.begin + part.size - last.begin
@@ -268,15 +276,15 @@ def merge_parts(parts: Iterable[Part]) -> Iterator[Part]:
         yield last
 
 
-def _store_in_new_file(parts: Iterable[Part]) -> list[Run]:
-    """Write page ranges to a new in-memory file, and return their locations as `Run` objects."""
+def _store_in_new_file(parts: Iterable[MemoryRange]) -> list[PageRun]:
+    """Write page ranges to a new in-memory file, and return their locations as `PageRun` objects."""
     file = OwnedFile(memfd_create("ww-memory"))
     found = list(merge_parts(parts))
     runs, offset = [], 0
     for first in range(0, len(found), _IOV_MAX):
         block, start = found[first : first + _IOV_MAX], offset
         for part in block:
-            runs.append(Run(part.begin, part.size, file, offset))
+            runs.append(PageRun(part.begin, part.size, file, offset))
             offset += part.size
         _write_all(file.descriptor, [(part.address, part.size) for part in block], start)
     return runs

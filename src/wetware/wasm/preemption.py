@@ -30,8 +30,8 @@ MAX_IDLE_TICKS: Final = 20
 MAX_WAIT_SECONDS: Final = 3600.0
 """The longest that the thread waits before checking its timers again."""
 
-_WAKE: Final = 0
-_EXPIRE: Final = 1
+_WAKE_TIMER: Final = 0
+_EXPIRY_TIMER: Final = 1
 
 
 class TimerState(Protocol):
@@ -110,12 +110,12 @@ class Clock(Generic[_FiberT]):
                 if fiber.armed[0] <= deadline:
                     return
                 self._stale_count += 1
-            self._push(deadline, _WAKE, fiber)
+            self._push(deadline, _WAKE_TIMER, fiber)
 
     def expire_at(self, fiber: _FiberT, deadline: int) -> None:
         """End a fiber at a `time.monotonic_ns` time."""
         with self._condition:
-            self._push(deadline, _EXPIRE, fiber)
+            self._push(deadline, _EXPIRY_TIMER, fiber)
 
     def forget(self, fiber: _FiberT) -> None:
         """Mark the timers of an ended fiber as stale."""
@@ -131,7 +131,7 @@ class Clock(Generic[_FiberT]):
         if self._stale_count > 64 + len(self._heap) // 2:
             self._sweep()
         entry = deadline, next(self._numbers)
-        if kind == _WAKE:
+        if kind == _WAKE_TIMER:
             fiber.armed = entry
         else:
             fiber.expires = entry
@@ -140,12 +140,12 @@ class Clock(Generic[_FiberT]):
             self._condition.notify()
 
     @staticmethod
-    def _live(entry: _Entry[_FiberT]) -> bool:
+    def _is_current_entry(entry: _Entry[_FiberT]) -> bool:
         deadline, number, kind, fiber = entry
-        return (deadline, number) == (fiber.armed if kind == _WAKE else fiber.expires)
+        return (deadline, number) == (fiber.armed if kind == _WAKE_TIMER else fiber.expires)
 
     def _sweep(self) -> None:
-        self._heap = [entry for entry in self._heap if self._live(entry)]
+        self._heap = [entry for entry in self._heap if self._is_current_entry(entry)]
         heapq.heapify(self._heap)
         self._stale_count = 0
 
@@ -155,13 +155,13 @@ class Clock(Generic[_FiberT]):
         while self._heap and self._heap[0][0] <= now:
             entry = heapq.heappop(self._heap)
             _, _, kind, fiber = entry
-            if not self._live(entry):
+            if not self._is_current_entry(entry):
                 self._stale_count = max(0, self._stale_count - 1)
-            elif kind == _EXPIRE:
+            elif kind == _EXPIRY_TIMER:
                 fiber.expires = None
                 due.append((kind, fiber))
             elif fiber.wanted > now:  # the fiber has since started a later sleep
-                self._push(fiber.wanted, _WAKE, fiber)
+                self._push(fiber.wanted, _WAKE_TIMER, fiber)
             else:
                 fiber.armed = None
                 due.append((kind, fiber))

@@ -23,10 +23,10 @@ from wetware.wasm import capi
 from wetware.wasm.linkage import Linkage, Routing
 from wetware.wasm.loading.bytecode import BytecodeCache, NotCachedError
 from wetware.wasm.loading.output_buffering import BUFFER_MEMORY_EXPORT
-from wetware.wasm.loading.preparation import START
+from wetware.wasm.loading.preparation import START_EXPORT
 from wetware.wasm.memory_maps import MAPS_PER_MEMORY, MEMORY_MAP_BUDGET, memory_map_count
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi.descriptor_router import FILES, REFUSED_DESCRIPTORS
+from wetware.wasm.wasi.descriptor_router import FILE_FUNCTIONS, REFUSED_DESCRIPTORS
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller, Guest
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from wetware.wasm.streams.waker import Waker
     from wetware.wasm.wasi2.file_tree import FileTree
 
-__all__ = ["BudgetFunction", "CoreProgram", "ModuleSource", "Needs", "Program"]
+__all__ = ["BudgetFunction", "CoreProgram", "ModuleNeeds", "ModuleSource", "Program"]
 
 BudgetFunction = Callable[[int], "MemoryBudget"]
 """A function that computes the budget for a memory limit in bytes, or raises `LimitError`."""
@@ -65,7 +65,7 @@ class ModuleSource(Protocol):
 
 
 @record(frozen=True, slots=True)
-class Needs:
+class ModuleNeeds:
     """The properties of a core module that determine how it is run.
 
     Attributes:
@@ -325,7 +325,7 @@ class CoreProgram(Program):
         module: Module,
         cid: Cid,
         size: int,
-        needs: Needs,
+        needs: ModuleNeeds,
         budget_of: BudgetFunction,
     ) -> None:
         super().__init__(engine, bytecode, cid, size, budget_of)
@@ -333,8 +333,8 @@ class CoreProgram(Program):
         self.can_talk = not needs.wasi.isdisjoint(_CHANNEL_FUNCTIONS)
         self.accepts = "sock_accept" in needs.wasi
         self.gathers = "fd_write" in needs.wasi
-        self.uses_native_wasi = bool(needs.wasi & abi.NATIVE)
-        self._calls = (START.encode(), b"_start") if needs.defers_start else (b"_start",)
+        self.uses_native_wasi = bool(needs.wasi & abi.NATIVE_FUNCTIONS)
+        self._calls = (START_EXPORT.encode(), b"_start") if needs.defers_start else (b"_start",)
         self._linkage = linkage
         self._module = module
         self._pre = linkage.pre_instantiate(module)
@@ -345,7 +345,7 @@ class CoreProgram(Program):
             self._module.close()
 
     def uses_router(self, fiber: Guest) -> bool:
-        return fiber.has_files and self.needs.exports_memory and bool(self.needs.wasi & FILES)
+        return fiber.has_files and self.needs.exports_memory and bool(self.needs.wasi & FILE_FUNCTIONS)
 
     def memory_map_count_of(self, fiber: Guest) -> int:
         reads = self.uses_router(fiber) and "fd_readdir" in self.needs.wasi

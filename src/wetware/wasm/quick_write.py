@@ -25,10 +25,10 @@ if TYPE_CHECKING:
 __all__ = ["QuickWrite"]
 
 _MAX_FAST_WRITE_BYTES: Final = 4096
-_FLAG: Final = ctypes.create_string_buffer(b"\1")
-_DONE: Final = struct.pack("<QQQ", PENDING, ctypes.addressof(_FLAG), 0)
+_DONE_FLAG: Final = ctypes.create_string_buffer(b"\1")
+_DONE_CONTINUATION: Final = struct.pack("<QQQ", PENDING, ctypes.addressof(_DONE_FLAG), 0)
 """A continuation that is already done (invariant 4 of `hostcall.py`)."""
-_SUCCESS: Final = struct.pack("<B7xi", capi.KIND_I32, abi.SUCCESS)
+_SUCCESS_RESULT: Final = struct.pack("<B7xi", capi.KIND_I32, abi.SUCCESS)
 
 
 class QuickWrite(HostFunction):
@@ -44,7 +44,12 @@ class QuickWrite(HostFunction):
     def __init__(self, *, inline: bool, moves: bool) -> None:
         self._moves = moves
         super().__init__(
-            abi.MODULE, "fd_write", abi.SIGNATURES["fd_write"], returns=True, attempt=fd_write, inline=inline
+            abi.MODULE_NAME,
+            "fd_write",
+            abi.SIGNATURES["fd_write"],
+            returns=True,
+            attempt=fd_write,
+            inline=inline,
         )
 
     def _make_callback(self, *, inline: bool) -> Callable[[int, int, int, int, int, int, int, int], None]:
@@ -91,8 +96,8 @@ class QuickWrite(HostFunction):
                         taken = put(caller, output, string_at(base + pointer, length))
                         if taken is not None:
                             memmove(base + written, taken.to_bytes(4, "little"), 4)
-                            memmove(results, _SUCCESS, 12)
-                            memmove(continuation, _DONE, 24)
+                            memmove(results, _SUCCESS_RESULT, 12)
+                            memmove(continuation, _DONE_CONTINUATION, 24)
                             if gathered is None:
                                 caller.count_short_write()
                             else:

@@ -9,8 +9,8 @@ Invariants:
 2. A pooled stack is not cleared, because no guest can read a native stack. At most `RETAINED_BYTES` of a
    large stack stay resident in the pool.
 3. The engine calls on whichever thread polls or deletes a fiber. No exception may escape a callback.
-4. A stack larger than `FREE_BYTES` belongs to the process that was being polled when it was allocated
-   (`StackUsage`). A process has one for each of its wasmtime stores.
+4. A stack larger than `UNCHARGED_STACK_BYTES` belongs to the process that was being polled when it was
+   allocated (`StackUsage`). A process has one for each of its wasmtime stores.
 5. Native code touches every page that it passes (stack probes), so a stack's resident pages are contiguous.
 """
 
@@ -26,18 +26,26 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.process.reasons import Limit
 from wetware.wasm import capi
-from wetware.wasm.dirty_pages import PAGE
+from wetware.wasm.dirty_pages import PAGE_BYTES
 from wetware.wasm.hostcall import CURRENT_FIBERS
-from wetware.wasm.memories import ANONYMOUS, PROT_NONE, READ_WRITE, map_pages, protect, unmap, wasmtime_error
+from wetware.wasm.memories import (
+    ANONYMOUS_MAP_FLAGS,
+    PROT_NONE,
+    PROT_READ_WRITE,
+    map_pages,
+    protect,
+    unmap,
+    wasmtime_error,
+)
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
 
-__all__ = ["FREE_BYTES", "MAX_POOLED_STACKS", "StackUsage", "Stacks"]
+__all__ = ["MAX_POOLED_STACKS", "UNCHARGED_STACK_BYTES", "StackUsage", "Stacks"]
 
 MAX_POOLED_STACKS: Final = 16
 """The maximum number of stacks pooled for reuse."""
-FREE_BYTES: Final = 2 << 20
+UNCHARGED_STACK_BYTES: Final = 2 << 20
 """The amount of native stack that a process may use without being charged."""
 RETAINED_BYTES: Final = 256 << 10
 """The part of an empty stack that stays resident, so that ordinary calls cause no page faults."""
@@ -56,7 +64,7 @@ _madvise: Final = _libc.madvise
 _madvise.argtypes = (_size, _size, ctypes.c_int)
 _mincore: Final = _libc.mincore
 _mincore.argtypes = (_size, _size, ctypes.c_char_p)
-_Residency = ctypes.c_char * (_WINDOW_BYTES // PAGE)
+_Residency = ctypes.c_char * (_WINDOW_BYTES // PAGE_BYTES)
 
 
 class _Stack:
@@ -73,10 +81,10 @@ class _Stack:
         while window := min(_WINDOW_BYTES, self.size - self.depth):
             if _mincore(self.top - self.depth - window, window, pages):
                 break
-            untouched = pages.raw.find(1, 0, window // PAGE)
+            untouched = pages.raw.find(1, 0, window // PAGE_BYTES)
             if untouched < 0:
                 break
-            self.depth += window - untouched * PAGE
+            self.depth += window - untouched * PAGE_BYTES
         return self.depth
 
     def trim(self) -> None:
@@ -120,7 +128,7 @@ class StackUsage:
         """
         stacks = tuple(self._stacks)
         self.due_ns = process.cpu_ns + max(MEASURE_INTERVAL_NS, len(stacks) * MEASURE_INTERVAL_PER_STACK_NS)
-        more = max(0, sum([stack.measure() for stack in stacks]) - FREE_BYTES) - self._charged
+        more = max(0, sum([stack.measure() for stack in stacks]) - UNCHARGED_STACK_BYTES) - self._charged
         if more and process.charge_memory(more):
             self._charged += more
         elif (excess := process.memory_bytes + more - process.max_memory) > 0:
@@ -150,14 +158,14 @@ class Stacks:
 
     def __init__(self, size: int) -> None:
         self._size = size
-        self._is_large = size > FREE_BYTES
+        self._is_large = size > UNCHARGED_STACK_BYTES
         self._pool: deque[int] = deque()  # top addresses, by which the engine identifies stacks
         self._counted: dict[int, tuple[_Stack, StackUsage | None]] = {}  # by top address
         # Keep the callbacks alive, or the engine would call freed code.
         self._callbacks = (
-            capi.NEW_STACK(self._new),
-            capi.GET_STACK(self._get),
-            capi.FINALIZER(self._end),
+            capi.NEW_STACK_CALLBACK(self._new),
+            capi.GET_STACK_CALLBACK(self._get),
+            capi.FINALIZER_CALLBACK(self._end),
         )
         new, *rest = (ctypes.cast(callback, ctypes.c_void_p).value or 0 for callback in self._callbacks)
         self._functions = struct.pack("2Q", *rest)
@@ -173,13 +181,13 @@ class Stacks:
     __del__ = free_pooled
 
     def _unmap(self, top: int) -> None:
-        unmap(top - self._size - PAGE, self._size + PAGE)
+        unmap(top - self._size - PAGE_BYTES, self._size + PAGE_BYTES)
 
     def _map(self) -> int:
-        flags = ANONYMOUS | _MAP_GROWSDOWN if self._is_large else ANONYMOUS
-        bottom = map_pages(0, PAGE + self._size, PROT_NONE, flags) + PAGE
+        flags = ANONYMOUS_MAP_FLAGS | _MAP_GROWSDOWN if self._is_large else ANONYMOUS_MAP_FLAGS
+        bottom = map_pages(0, PAGE_BYTES + self._size, PROT_NONE, flags) + PAGE_BYTES
         try:
-            protect(bottom, self._size, READ_WRITE)
+            protect(bottom, self._size, PROT_READ_WRITE)
         except OSError:
             self._unmap(bottom + self._size)
             raise

@@ -28,7 +28,7 @@ __all__ = ["Thresholds", "measured_hops", "median_hop"]
 MIN_HOP_NS: Final = 6_000
 """The duration of a hop on a typical machine of 2024."""
 MAX_HOP_NS: Final = 100_000
-SAMPLES: Final = 9
+SAMPLE_COUNT: Final = 9
 MAX_MEASUREMENT_NS: Final = 3_000_000
 """The time after which no more samples are taken."""
 
@@ -90,7 +90,7 @@ def measured_hops(now: Callable[[], int] = time.monotonic_ns) -> list[int]:
     other.start()
     samples: list[int] = []
     try:
-        while len(samples) < SAMPLES and 2 * sum(samples) < MAX_MEASUREMENT_NS:
+        while len(samples) < SAMPLE_COUNT and 2 * sum(samples) < MAX_MEASUREMENT_NS:
             begun = now()
             there.put(True)
             back.get()

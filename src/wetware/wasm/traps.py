@@ -14,7 +14,7 @@ UNCAUGHT_EXCEPTION: Final = "uncaught exception"
 """The start of the message for a WebAssembly exception that nothing caught."""
 
 # wasmtime_trap_code_t -> message
-_TRAPS: Final = {
+_TRAP_MESSAGES: Final = {
     0: "call stack exhausted",
     1: "out-of-bounds memory access",
     2: "misaligned atomic access",
@@ -43,7 +43,7 @@ _TRAP_CODES: Final = {
     "wasm `unreachable` instruction executed": 9,
 }
 
-_NATIVE_MODULE: Final = re.compile(r" - /([\w./-]{1,200}\.so)!")
+_NATIVE_MODULE_PATTERN: Final = re.compile(r" - /([\w./-]{1,200}\.so)!")
 """Matches the innermost native Python module in the engine's backtrace (`linking/shared_library.py`)."""
 
 
@@ -54,14 +54,14 @@ def trap_reason(trap: int, error: int) -> Trapped:
     """
     if trap:
         code, text = capi.take_trap(trap)
-        if code is not None and code in _TRAPS:
-            return Trapped(_TRAPS[code])
+        if code is not None and code in _TRAP_MESSAGES:
+            return Trapped(_TRAP_MESSAGES[code])
     else:
         text = capi.take_error(error)
     last = text.strip().splitlines()[-1].strip() if text.strip() else "unknown trap"
     description = last.partition("wasm trap: ")[2]
-    found = _TRAPS[_TRAP_CODES[description]] if description in _TRAP_CODES else last
+    found = _TRAP_MESSAGES[_TRAP_CODES[description]] if description in _TRAP_CODES else last
     if description.startswith(UNCAUGHT_EXCEPTION):
         found = UNCAUGHT_EXCEPTION
-    module = _NATIVE_MODULE.search(text)
+    module = _NATIVE_MODULE_PATTERN.search(text)
     return Trapped(found if module is None else f"{found}, in the native module {module[1]}")

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 __all__ = ["remove_all", "store_answer"]
 
-MAX_WAITS_AHEAD: Final = 10_000
+MAX_EARLY_ANSWER_DISTANCE: Final = 10_000
 """The maximum distance between a function's last known wait number and that of an early answer."""
 
 
@@ -77,7 +77,10 @@ def _is_future_wait(function: Function, number: int) -> bool:
         return False  # an older node saved it, and did not record which waits are over
     # While a turn runs, the record may lack waits below those that it lists.
     passed = function.waits if function.runtime else function.last_wait
-    return str(number) not in function.closed and passed < number <= function.last_wait + MAX_WAITS_AHEAD
+    return (
+        str(number) not in function.closed
+        and passed < number <= function.last_wait + MAX_EARLY_ANSWER_DISTANCE
+    )
 
 
 async def remove_all(store: Store, prefix: str) -> None:

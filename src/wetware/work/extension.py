@@ -130,7 +130,7 @@ class WorkExtension(Extension):
         store = self._kv.store
         self.secrets.use_ring(self._cluster.keys())
         sealing = asyncio.create_task(self.secrets.follow_rotations(lambda: store.exists), name="secrets")
-        working = asyncio.create_task(self._work(), name="work")
+        working = asyncio.create_task(self._run_worker(), name="work")
         try:
             yield
         finally:
@@ -143,7 +143,7 @@ class WorkExtension(Extension):
                 sealing.cancel()
                 await asyncio.wait([sealing])
 
-    async def _work(self) -> None:
+    async def _run_worker(self) -> None:
         store = self._kv.store
         while not store.exists:  # noqa: ASYNC110 - there is no event for it, and a read would create a store
             await asyncio.sleep(STORE_POLL_INTERVAL_SECONDS)

@@ -186,7 +186,10 @@ class Functions:
         """
         if isinstance(function, str) and function.isidentifier():
             if spec:
-                raise LocalError(f"{function!r} is a registered function: pass {min(spec)!r} to `register`")
+                raise LocalError(
+                    f"{min(spec)!r} cannot be set when starting the registered function {function!r}: "
+                    "pass it to `register`"
+                )
             return await self.start_registered(function, *arguments, name=name)
         return await self._start(
             replace(_build_definition(function, spec, "start"), arguments=list(arguments)), name

@@ -14,7 +14,7 @@ from typing import Any, Final
 from wetware.base.snippet_request import MAX_FILE_BYTES
 from wetware.base.units import parse_duration
 from wetware.errors import LimitError, LocalError
-from wetware.sandbox.function_source import ITEM, source_with_call
+from wetware.sandbox.function_source import ITEM_VARIABLE, source_with_call
 from wetware.sandbox.run import as_bytes
 from wetware.sandbox.source_text import reject_file_name
 from wetware.wasm.python.bundle import BundleError, check_name
@@ -132,7 +132,7 @@ async def source_of(program: object, stored: Mapping[str, Any]) -> tuple[str | b
     if inspect.isfunction(program):
         source = source_with_call(
             program,
-            ITEM,
+            ITEM_VARIABLE,
             [
                 *(stored.get("values") or ()),
                 *(stored.get("capabilities") or ()),

@@ -47,8 +47,8 @@ def _encode_reason(reason: ExitReason) -> bytes:
     return bytes(frame(WireReason.new(**reason_fields(reason))))
 
 
-_SUCCESS: Final = Exited(0)
-_ENCODED_SUCCESS: Final = _encode_reason(_SUCCESS)
+_SUCCESS_REASON: Final = Exited(0)
+_ENCODED_SUCCESS: Final = _encode_reason(_SUCCESS_REASON)
 
 
 def _is_small(value: Any, *others: object) -> bool:
@@ -90,7 +90,7 @@ def pack(
     return plain_data.encode(
         {
             "form": _FORMAT_WITH_BLOBS if blobs else _FORMAT_WITH_DISPLAY if display else RECORD_FORMAT,
-            "reason": _ENCODED_SUCCESS if reason == _SUCCESS else _encode_reason(reason),
+            "reason": _ENCODED_SUCCESS if reason == _SUCCESS_REASON else _encode_reason(reason),
             "item": None if isinstance(item, BlobCid) else item,
             **blobs,
             "begun": begun,
@@ -178,5 +178,7 @@ def unpack(content: bytes) -> dict[str, Any]:
     if large_item := found.pop("large_item", ""):
         found["item"] = BlobCid.parse(large_item)
     encoded = found["reason"]
-    found["reason"] = _SUCCESS if encoded == _ENCODED_SUCCESS else reason_of(WireReason.read(encoded), "")
+    found["reason"] = (
+        _SUCCESS_REASON if encoded == _ENCODED_SUCCESS else reason_of(WireReason.read(encoded), "")
+    )
     return found

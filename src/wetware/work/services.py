@@ -160,7 +160,7 @@ class ServiceState:
 
     def __str__(self) -> str:
         """Return a one-line summary."""
-        if _is_held(self):
+        if _is_replica_blocked(self):
             return f"waiting: {self.waiting[0]}"
         failing = [c for c in self.copies if c.state != "ready" and c.ends and c.version == self.version]
         if failing:
@@ -306,7 +306,9 @@ class Service:
                 f"{REPLICA_PREFIX}{number}": Replica(version=wished.version).content()
                 for number in range(wished.copies, replicas)
             }
-            gone = [f"{REPLICA_PREFIX}{slot}" for slot in _slots(found) if replica_of(slot) >= replicas]
+            gone = [
+                f"{REPLICA_PREFIX}{slot}" for slot in _replicas_by_slot(found) if replica_of(slot) >= replicas
+            ]
             return replace(wished, copies=replicas), new, gone
 
         await self._change(change)
@@ -331,7 +333,7 @@ class Service:
         wished = DesiredState.read(found[SERVICE_KEY][0])
         copies = [
             _replica_state(replica_of(slot), Replica.read(value), version)
-            for slot, (value, version) in _slots(found).items()
+            for slot, (value, version) in _replicas_by_slot(found).items()
         ]
         copies.sort(key=lambda copy: (copy.number, copy.version))
         version = found.get(f"{VERSION_PREFIX}{wished.version}")
@@ -368,7 +370,7 @@ class Service:
                     if state.settled:
                         return state
                     deadline = held.when() or asyncio.get_running_loop().time() + REFUSAL_TIMEOUT_SECONDS
-                    held.reschedule(deadline if _is_held(state) else None)
+                    held.reschedule(deadline if _is_replica_blocked(state) else None)
         except TimeoutError:
             if not held.expired():
                 raise
@@ -482,7 +484,7 @@ def _check_replicas(replicas: int) -> None:
         raise LocalError(f"invalid number of replicas {replicas!r}: use an integer from 0 to {MAX_REPLICAS}")
 
 
-def _slots(found: _Records) -> dict[int, tuple[bytes, int]]:
+def _replicas_by_slot(found: _Records) -> dict[int, tuple[bytes, int]]:
     """Return the service's replica records, keyed by slot number."""
     slots = {
         key.removeprefix(REPLICA_PREFIX): record
@@ -502,7 +504,7 @@ def _replica_state(number: int, copy: Replica, version: int) -> CopyState:
     )
 
 
-def _is_held(state: ServiceState) -> bool:
+def _is_replica_blocked(state: ServiceState) -> bool:
     """Return whether a replica is unassigned and a node has reported a reason for not starting it."""
     return bool(state.waiting) and any(copy.state in ("waiting", "failing") for copy in state.copies)
 

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 __all__ = ["compile_schemas", "find_compiler", "standard_imports"]
 
 # seconds; far longer than any real schema needs
-TIMEOUT = 60
+COMPILE_TIMEOUT_SECONDS = 60
 
 
 def find_compiler() -> str:
@@ -66,10 +66,12 @@ def compile_schemas(paths: Sequence[Path], imports: Sequence[Path] = ()) -> byte
     command += [str(path) for path in paths]
     try:
         done = subprocess.run(  # noqa: S603 - a fixed program, its arguments are not a shell's
-            command, capture_output=True, timeout=TIMEOUT, check=False
+            command, capture_output=True, timeout=COMPILE_TIMEOUT_SECONDS, check=False
         )
     except subprocess.TimeoutExpired:
-        raise CompilerError(f"the Cap'n Proto compiler took more than {TIMEOUT} seconds") from None
+        raise CompilerError(
+            f"the Cap'n Proto compiler took more than {COMPILE_TIMEOUT_SECONDS} seconds"
+        ) from None
     except OSError as error:
         raise CompilerError(f"the Cap'n Proto compiler could not be run: {error}") from None
     if done.returncode:

@@ -22,8 +22,8 @@ from wetware.errors import (
 )
 
 __all__ = [
-    "KINDS",
-    "MAX_REASON",
+    "EXCEPTION_KINDS",
+    "MAX_REASON_LENGTH",
     "CallCancelledError",
     "CallError",
     "DisconnectedError",
@@ -37,10 +37,10 @@ __all__ = [
     "encode_for_peer",
 ]
 
-KINDS: Final = ("failed", "overloaded", "disconnected", "unimplemented")
+EXCEPTION_KINDS: Final = ("failed", "overloaded", "disconnected", "unimplemented")
 """The kinds of exception, in the order of their numbers on the wire."""
 
-MAX_REASON: Final = 1000
+MAX_REASON_LENGTH: Final = 1000
 """The maximum length of a reason, in characters."""
 
 
@@ -48,7 +48,7 @@ class CallError(RemoteError):
     """A call was answered with an exception.
 
     Attributes:
-        kind: one of `KINDS`.
+        kind: one of `EXCEPTION_KINDS`.
         reason: the callee's error message.
     """
 
@@ -103,13 +103,13 @@ class PeerAbortedError(DisconnectedError):
     """The peer aborted the connection and gave a reason."""
 
 
-_BY_KIND: Final = (FailedError, OverloadedError, DisconnectedError, UnimplementedError)
+_ERROR_CLASS_BY_KIND: Final = (FailedError, OverloadedError, DisconnectedError, UnimplementedError)
 
 
 def call_error(kind: int, reason: str) -> CallError:
     """Return the error for a received exception. An unknown kind counts as `failed`."""
-    cls = _BY_KIND[kind] if kind < len(_BY_KIND) else FailedError
-    return cls(reason[:MAX_REASON])
+    cls = _ERROR_CLASS_BY_KIND[kind] if kind < len(_ERROR_CLASS_BY_KIND) else FailedError
+    return cls(reason[:MAX_REASON_LENGTH])
 
 
 def encode_for_peer(error: BaseException) -> tuple[int, str]:
@@ -119,23 +119,23 @@ def encode_for_peer(error: BaseException) -> tuple[int, str]:
     type (`tests/capnp/test_rpc_calls.py`).
     """
     if isinstance(error, CallError):
-        return KINDS.index(error.kind), _clean(error.reason)
+        return EXCEPTION_KINDS.index(error.kind), _sanitize_reason(error.reason)
     if isinstance(error, NotImplementedError):
         return 3, "not implemented"
     if not isinstance(error, WetwareError):
-        return 0, f"the callee failed with {_clean(type(error).__name__)}"
+        return 0, f"the callee failed with {_sanitize_reason(type(error).__name__)}"
     kind = 0
     if isinstance(error, LimitError):
         kind = 1
     elif isinstance(error, BrokenError | ClosedError) and not isinstance(error, LocalError):
         kind = 2
-    return kind, _clean(str(error))
+    return kind, _sanitize_reason(str(error))
 
 
-def _clean(text: str) -> str:
+def _sanitize_reason(text: str) -> str:
     """Return `text` as one line of limited length that every peer can decode.
 
     The result contains no lone surrogates and no NUL characters.
     """
-    text = text[:MAX_REASON].replace("\0", "?")
+    text = text[:MAX_REASON_LENGTH].replace("\0", "?")
     return text.encode("utf-8", "backslashreplace").decode()

@@ -3,7 +3,7 @@
 1. The first failure of a kind is logged with its traceback. Later ones are counted, and the count is logged
    at each power of ten.
 2. A kind is an exception's type and the line that raised it, neither of which the peer controls. Beyond
-   `MAX_KINDS`, the oldest kind is forgotten.
+   `MAX_FAILURE_KINDS`, the oldest kind is forgotten.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 __all__ = ["FailureLog"]
 
-MAX_KINDS: Final = 1000
+MAX_FAILURE_KINDS: Final = 1000
 
 
 class FailureLog:
@@ -42,7 +42,7 @@ class FailureLog:
         place = (None, 0) if frame is None else (frame.tb_frame.f_code, frame.tb_lineno)
         counts, kind = self._counts, (what, type(error), *place)
         count = counts.get(kind, 0) + 1
-        if count == 1 and len(counts) >= MAX_KINDS:
+        if count == 1 and len(counts) >= MAX_FAILURE_KINDS:
             del counts[next(iter(counts))]
         counts[kind] = count
         if count == 1:

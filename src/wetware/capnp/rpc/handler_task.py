@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 __all__ = ["HandlerTask", "settle_with_error", "settle_with_result"]
 
-_EMPTY: Final = MessageBuilder()
+_EMPTY_RESULTS: Final = MessageBuilder()
 """Empty results; never written to."""
 
 
@@ -62,23 +62,23 @@ class HandlerTask:
         self.started = False
         self.streaming: StreamingOrder | None = None  # set if other calls wait for this one
         self.task = asyncio.Task(self._run(), loop=loop, context=self.context)
-        self.task.add_done_callback(self._ended)
+        self.task.add_done_callback(self._on_task_done)
         # the spare task may still be pending when the loop closes
         self.task._log_destroy_pending = False  # type: ignore[attr-defined]  # noqa: SLF001 - as asyncio does
 
-    def _ended(self, _task: asyncio.Task[None]) -> None:
+    def _on_task_done(self, _task: asyncio.Task[None]) -> None:
         """Cancel the handler if its task was cancelled before it started running."""
         if self.started or self.handler is None or self.call is None:
             return
         try:
             self.handler.throw(asyncio.CancelledError())
         except BaseException as failure:  # noqa: BLE001 - rule 3
-            self._failed(
+            self._fail_call(
                 self.call, asyncio.CancelledError() if isinstance(failure, StopIteration) else failure
             )
         else:
             self.handler.close()
-            self._failed(self.call, asyncio.CancelledError())
+            self._fail_call(self.call, asyncio.CancelledError())
 
     async def _run(self) -> None:
         self.started = True
@@ -97,7 +97,7 @@ class HandlerTask:
         except GeneratorExit:  # the loop was closed while the handler ran
             raise
         except BaseException as failure:  # noqa: BLE001 - rule 3
-            self._failed(call, failure)
+            self._fail_call(call, failure)
         else:
             settle_with_result(call, result)
             if self.streaming is not None:
@@ -105,7 +105,7 @@ class HandlerTask:
         finally:
             error = None  # as in `_resume`
 
-    def _failed(self, call: LocalCall, failure: BaseException) -> None:
+    def _fail_call(self, call: LocalCall, failure: BaseException) -> None:
         """Fail the call. If it is a streaming call that was not cancelled, later calls fail too."""
         cancelled = call.done
         settle_with_error(call, failure, self._failures)
@@ -155,7 +155,7 @@ def settle_with_result(call: LocalCall, result: Any) -> None:
     """Complete a call whose handler has returned."""
     if result is None:
         if not call.is_linked:
-            call.finish(_EMPTY, None)
+            call.finish(_EMPTY_RESULTS, None)
     elif result is hooks.LATER:
         if call.cancel_requested:
             call.cancel_if_unused()

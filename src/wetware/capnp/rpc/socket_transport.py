@@ -89,7 +89,7 @@ class SocketTransport:
                 early = early[size:]
                 self._buffer_updated(size)
         except Exception as error:  # noqa: BLE001 - rule 1
-            self._failed(error)
+            self._on_protocol_failure(error)
         self.resume_reading()
 
     def get_protocol(self) -> Any:
@@ -110,7 +110,7 @@ class SocketTransport:
         """Resume reading from the socket."""
         if not (self._reading or self._closing) and self._initial_bytes is None:
             self._reading = True
-            self._loop.add_reader(self._descriptor, self._readable)
+            self._loop.add_reader(self._descriptor, self._on_readable)
 
     def set_write_buffer_limits(self, high: int | None = None, low: int | None = None) -> None:
         """Set the high-water and low-water marks for write flow control."""
@@ -131,7 +131,7 @@ class SocketTransport:
         return self._closing
 
     # --- reading
-    def _readable(self) -> None:
+    def _on_readable(self) -> None:
         if not self._reading:
             return
         try:
@@ -142,7 +142,7 @@ class SocketTransport:
             self._end(error)
             return
         except Exception as error:  # noqa: BLE001 - the protocol's: rule 1
-            self._failed(error)
+            self._on_protocol_failure(error)
             return
         try:
             if size:
@@ -152,7 +152,7 @@ class SocketTransport:
             else:
                 self.close()
         except Exception as error:  # noqa: BLE001 - rule 1
-            self._failed(error)
+            self._on_protocol_failure(error)
 
     # --- writing
     def write(self, data: Any) -> None:
@@ -170,7 +170,7 @@ class SocketTransport:
                 return
             if sent == len(data):
                 return
-            self._loop.add_writer(self._descriptor, self._writable)
+            self._loop.add_writer(self._descriptor, self._on_writable)
         rest = memoryview(bytes(memoryview(data)[sent:]))
         if not rest:
             return
@@ -180,7 +180,7 @@ class SocketTransport:
             self._full = True
             self._notify_protocol(self._protocol.pause_writing)
 
-    def _writable(self) -> None:
+    def _on_writable(self) -> None:
         waiting = self._waiting
         try:
             while waiting:
@@ -210,7 +210,7 @@ class SocketTransport:
         try:
             what()
         except Exception as error:  # noqa: BLE001 - rule 1
-            self._failed(error)
+            self._on_protocol_failure(error)
 
     # --- closing
     def write_eof(self) -> None:
@@ -236,7 +236,7 @@ class SocketTransport:
         """End the connection now."""
         self._end(None)
 
-    def _failed(self, error: Exception) -> None:
+    def _on_protocol_failure(self, error: Exception) -> None:
         self._loop.call_exception_handler(
             {
                 "message": "unexpected error in a connection's protocol handler",

@@ -74,11 +74,11 @@ class StreamingOrder:
         """Start the queued calls, or fail them with `error`."""
         self.error = error
         if self._waiting:
-            self._host.agenda.post(StreamingOrder._start_waiting, self)
+            self._host.agenda.post(StreamingOrder._start_queued_calls, self)
         else:
             self._busy = False
 
-    def _start_waiting(self) -> None:
+    def _start_queued_calls(self) -> None:
         self._busy = False
         while self._waiting and not self._busy:
             self._host.start(self._waiting.popleft())

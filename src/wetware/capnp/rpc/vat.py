@@ -135,11 +135,11 @@ class Connection:
         """Close gracefully: wait briefly for open handoffs, then send all pending output."""
         self.link.runner.agenda.run()
         handoff = self.link.peer.connection.handoff
-        if handoff is not None and handoff.is_giving:
+        if handoff is not None and handoff.has_outgoing_handoffs:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(HANDOFF_LINGER_SECONDS):
                     # Check again after each wake-up: a promise that has resolved starts its handoff next.
-                    while handoff.is_giving:
+                    while handoff.has_outgoing_handoffs:
                         drained = asyncio.Event()
                         handoff.on_drained.append(drained.set)
                         await drained.wait()

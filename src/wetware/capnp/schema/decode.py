@@ -43,7 +43,7 @@ __all__ = ["decode_node", "decode_request"]
 
 # ruff: noqa: SLF001 - slots of the wire layer
 
-STRUCTS: StructListType[StructReader, StructBuilder] = StructListType(StructReader, StructBuilder)
+STRUCT_LIST_TYPE: StructListType[StructReader, StructBuilder] = StructListType(StructReader, StructBuilder)
 Docs = tuple[str, tuple[str, ...]]
 NO_DOCS: Docs = ("", ())
 
@@ -81,7 +81,7 @@ SCALARS = {
 VALUE_KINDS = (*SIMPLE_KINDS, "list", "enum", "struct", "interface", "any_pointer")
 
 
-def number(r: StructReader, offset: int, form: str = "<I") -> int:
+def read_number(r: StructReader, offset: int, form: str = "<I") -> int:
     """Read the number at byte `offset` of the data section."""
     at = r._o + offset
     return cast("int", unpack_from(form, r._s, at)[0]) if at + Struct(form).size <= r._p else 0
@@ -89,12 +89,12 @@ def number(r: StructReader, offset: int, form: str = "<I") -> int:
 
 def u16(r: StructReader, offset: int) -> int:
     """Read an unsigned 16-bit integer."""
-    return number(r, offset, "<H")
+    return read_number(r, offset, "<H")
 
 
 def u64(r: StructReader, offset: int) -> int:
     """Read an unsigned 64-bit integer."""
-    return number(r, offset, "<Q")
+    return read_number(r, offset, "<Q")
 
 
 def bit(r: StructReader, place: int) -> bool:
@@ -103,9 +103,9 @@ def bit(r: StructReader, place: int) -> bool:
     return at < r._p and bool(r._s[at] >> (place & 7) & 1)
 
 
-def structs(r: StructReader, pointer: int) -> ListReader[StructReader]:
+def read_structs(r: StructReader, pointer: int) -> ListReader[StructReader]:
     """Read the list of structs at a pointer index."""
-    return STRUCTS.read(r, pointer * 8)
+    return STRUCT_LIST_TYPE.read(r, pointer * 8)
 
 
 def text(r: StructReader, pointer: int) -> str:
@@ -147,9 +147,9 @@ def decode_type(r: StructReader) -> Type:
 def decode_brand(r: StructReader) -> Brand:
     """Decode a `Brand`."""
     scopes = []
-    for scope in structs(r, 0):
+    for scope in read_structs(r, 0):
         if u16(scope, 8) == 0:
-            bindings = structs(scope, 0)
+            bindings = read_structs(scope, 0)
             scopes.append(
                 (u64(scope, 0), tuple(decode_type(struct(b, 0)) if u16(b, 0) else None for b in bindings))
             )
@@ -166,7 +166,7 @@ def decode_value(r: StructReader) -> Value:
         return Value(kind, bit(r, 16))
     if tag in SCALARS:
         form, offset = SCALARS[tag]
-        return Value(kind, number(r, offset, form))
+        return Value(kind, read_number(r, offset, form))
     if tag == 12:
         return Value(kind, text(r, 0) if r._has(0) else None)
     if tag == 13:
@@ -194,7 +194,7 @@ def decode_field(r: StructReader, doc: str) -> Field:
         name,
         order,
         discriminant,
-        offset=number(r, 4),
+        offset=read_number(r, 4),
         type=decode_type(struct(r, 2)),
         default=decode_value(struct(r, 3)),
         explicit_default=bit(r, 128),
@@ -211,7 +211,7 @@ def decode_method(r: StructReader, doc: str) -> Method:
         results_id=u64(r, 16),
         params_brand=decode_brand(struct(r, 2)),
         results_brand=decode_brand(struct(r, 3)),
-        parameters=tuple(text(p, 0) for p in structs(r, 4)),
+        parameters=tuple(text(p, 0) for p in read_structs(r, 4)),
         doc=doc,
     )
 
@@ -235,11 +235,11 @@ def decode_node(r: StructReader, docs: Docs = NO_DOCS) -> Node:
     common = {
         "id": u64(r, 0),
         "display_name": display_name,
-        "name": display_name[number(r, 8) :],
+        "name": display_name[read_number(r, 8) :],
         "scope_id": u64(r, 16),
-        "parameters": tuple(text(p, 0) for p in structs(r, 5)),
+        "parameters": tuple(text(p, 0) for p in read_structs(r, 5)),
         "is_generic": bit(r, 288),
-        "nested": tuple((text(n, 0), u64(n, 0)) for n in structs(r, 1)),
+        "nested": tuple((text(n, 0), u64(n, 0)) for n in read_structs(r, 1)),
         "doc": doc,
     }
     match u16(r, 12):
@@ -252,21 +252,23 @@ def decode_node(r: StructReader, docs: Docs = NO_DOCS) -> Node:
                 pointers=u16(r, 24),
                 is_group=bit(r, 224),
                 tag_count=u16(r, 30),
-                tag_offset=number(r, 32),
-                fields=tuple(decode_field(f, member(i)) for i, f in enumerate(structs(r, 3))),
+                tag_offset=read_number(r, 32),
+                fields=tuple(decode_field(f, member(i)) for i, f in enumerate(read_structs(r, 3))),
             )
         case 2:
             return EnumNode(
                 **common,  # type: ignore[arg-type]  # as above
                 enumerants=tuple(
-                    Enumerant(text(e, 0), u16(e, 0), member(i)) for i, e in enumerate(structs(r, 3))
+                    Enumerant(text(e, 0), u16(e, 0), member(i)) for i, e in enumerate(read_structs(r, 3))
                 ),
             )
         case 3:
             return InterfaceNode(
                 **common,  # type: ignore[arg-type]  # as above
-                methods=tuple(decode_method(m, member(i)) for i, m in enumerate(structs(r, 3))),
-                superclasses=tuple(Superclass(u64(s, 0), decode_brand(struct(s, 0))) for s in structs(r, 4)),
+                methods=tuple(decode_method(m, member(i)) for i, m in enumerate(read_structs(r, 3))),
+                superclasses=tuple(
+                    Superclass(u64(s, 0), decode_brand(struct(s, 0))) for s in read_structs(r, 4)
+                ),
             )
         case 4:
             return ConstNode(
@@ -294,15 +296,15 @@ def decode_request(
     """
     r = read_message(data, limits=limits).root(StructReader)
     docs: dict[int, Docs] = {
-        u64(info, 0): (text(info, 0).strip(), tuple(text(m, 0).strip() for m in structs(info, 1)))
-        for info in structs(r, 3)
+        u64(info, 0): (text(info, 0).strip(), tuple(text(m, 0).strip() for m in read_structs(info, 1)))
+        for info in read_structs(r, 3)
     }
     nodes = {}
-    for element in structs(r, 0):
+    for element in read_structs(r, 0):
         node = decode_node(element, docs.get(u64(element, 0), NO_DOCS))
         nodes[node.id] = node
     files = tuple(
-        RequestedFile(u64(f, 0), text(f, 0), tuple((u64(i, 0), text(i, 0)) for i in structs(f, 1)))
-        for f in structs(r, 1)
+        RequestedFile(u64(f, 0), text(f, 0), tuple((u64(i, 0), text(i, 0)) for i in read_structs(f, 1)))
+        for f in read_structs(r, 1)
     )
     return nodes, files

@@ -9,9 +9,9 @@ from wetware.capnp.wire.message_reader import MessageReader
 from wetware.capnp.wire.pointers import capability_index
 from wetware.capnp.wire.segments import (
     DEFAULT_LIMITS,
-    MAX_SEGMENT,
-    SMALL_MESSAGE,
-    WORD,
+    MAX_SEGMENT_BYTES,
+    SMALL_MESSAGE_BYTES,
+    WORD_BYTES,
     LimitReached,
     unpack_pointer,
     unpack_struct,
@@ -47,10 +47,10 @@ class Arena:
 
     def __init__(
         self,
-        first: bytes = bytes(2 * WORD),
+        first: bytes = bytes(2 * WORD_BYTES),
         *,
         segment_bytes: int | None = None,
-        message_bytes: int = MAX_SEGMENT,
+        message_bytes: int = MAX_SEGMENT_BYTES,
     ) -> None:
         self.segment = bytearray(first)
         self.more: list[bytearray] | None = None
@@ -82,9 +82,9 @@ class Arena:
             segment = self.segments[-1]
             start = len(segment)
             if start + size > self.room:
-                segment = bytearray(WORD)
+                segment = bytearray(WORD_BYTES)
                 self.more = [*(self.more or ()), segment]
-                start = WORD
+                start = WORD_BYTES
         segment += bytes(size)
         return segment, start
 
@@ -106,13 +106,13 @@ class Arena:
         """
         segment = self.segment
         caps = self.caps and self.caps.copy()
-        if self.more is None and len(segment) <= SMALL_MESSAGE:
-            return MessageReader([bytes(segment[WORD:])], caps, limits)
-        return MessageReader([memoryview(s)[WORD:].toreadonly() for s in self.segments], caps, limits)
+        if self.more is None and len(segment) <= SMALL_MESSAGE_BYTES:
+            return MessageReader([bytes(segment[WORD_BYTES:])], caps, limits)
+        return MessageReader([memoryview(s)[WORD_BYTES:].toreadonly() for s in self.segments], caps, limits)
 
     def segments_for_sending(self) -> list[Segment]:
         """Return views of the segments. The builder cannot grow while the views are in use."""
-        return [memoryview(s)[WORD:] for s in self.segments]
+        return [memoryview(s)[WORD_BYTES:] for s in self.segments]
 
     def reader(self) -> MessageReader:
         """Return a reader for this message."""
@@ -124,9 +124,9 @@ class Arena:
             # fast path: a field of a root struct that directly follows its pointer
             low: int
             high: int
-            low, data, pointers = unpack_struct(self.segment, WORD)
+            low, data, pointers = unpack_struct(self.segment, WORD_BYTES)
             if low == 0 and 0 <= path[0] < pointers:
-                low, high = unpack_pointer(self.segment, 2 * WORD + ((data + path[0]) << 3))
+                low, high = unpack_pointer(self.segment, 2 * WORD_BYTES + ((data + path[0]) << 3))
                 if low == 3:
                     return high
         return capability_index(self, path)
@@ -137,4 +137,4 @@ class Arena:
 
     def size(self) -> int:
         """Return the message's size in bytes, without the frame header."""
-        return sum(map(len, self.segments)) - WORD * len(self.segments)
+        return sum(map(len, self.segments)) - WORD_BYTES * len(self.segments)

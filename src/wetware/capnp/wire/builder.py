@@ -11,7 +11,7 @@ from wetware.capnp.errors import refusal
 from wetware.capnp.wire.anypointer import AnyPointerBuilder
 from wetware.capnp.wire.arena import Arena
 from wetware.capnp.wire.pointers import allocate_and_point, clear, put_bytes, put_cap, write_pointer
-from wetware.capnp.wire.segments import WORD, pack_pointer
+from wetware.capnp.wire.segments import WORD_BYTES, pack_pointer
 from wetware.capnp.wire.struct_builder import B, StructBuilder, get_struct, new_struct
 
 if TYPE_CHECKING:
@@ -42,11 +42,11 @@ class MessageBuilder(Arena):
 
     def init_root(self, kind: type[B]) -> B:
         """Create and return a new root struct of type `kind`."""
-        return new_struct(kind, self, self.segment, WORD)
+        return new_struct(kind, self, self.segment, WORD_BYTES)
 
     def root(self, kind: type[B]) -> B:
         """Return the root struct, creating it if the root pointer is null."""
-        return get_struct(kind, self, self.segment, WORD)
+        return get_struct(kind, self, self.segment, WORD_BYTES)
 
     def set_root(self, value: StructReader) -> None:
         """Set the root of the message to a deep copy of `value`."""
@@ -54,7 +54,7 @@ class MessageBuilder(Arena):
 
     def get_root(self) -> AnyPointerBuilder:
         """Return the root pointer."""
-        return AnyPointerBuilder(self, self.segment, WORD)
+        return AnyPointerBuilder(self, self.segment, WORD_BYTES)
 
 
 def new_message(kind: type[B], fields: Mapping[str, object] | None = None) -> B:

@@ -19,11 +19,11 @@ from typing import TYPE_CHECKING
 
 from wetware.capnp.errors import DecodeError
 from wetware.capnp.wire.arena import Arena
-from wetware.capnp.wire.list_at import COMPOSITE, list_at
+from wetware.capnp.wire.list_at import COMPOSITE_SIZE_CODE, list_at
 from wetware.capnp.wire.message_reader import struct_at
 from wetware.capnp.wire.pointers import allocate_and_point, follow
 from wetware.capnp.wire.reader import StructReader
-from wetware.capnp.wire.segments import WORD, pack_pointer, unpack_pointer
+from wetware.capnp.wire.segments import WORD_BYTES, pack_pointer, unpack_pointer
 
 if TYPE_CHECKING:
     from wetware.capnp.wire.list_at import ListLocation
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
 __all__ = ["canonical"]
 
-ZERO = bytes(WORD)
+ZERO_WORD = bytes(WORD_BYTES)
 
 
 def canonical(value: StructReader) -> bytes:
@@ -43,8 +43,8 @@ def canonical(value: StructReader) -> bytes:
         MessageLimitError: it is nested too deeply or exceeds its message's limits.
     """
     out = Arena()
-    put_struct(out, WORD, value)
-    return bytes(memoryview(out.segment)[WORD:])
+    put_struct(out, WORD_BYTES, value)
+    return bytes(memoryview(out.segment)[WORD_BYTES:])
 
 
 def truncated_sizes(value: StructReader) -> tuple[int, int]:
@@ -65,7 +65,7 @@ def fill(out: Arena, s: bytearray, o: int, dw: int, pw: int, value: StructReader
     """Write a struct's sections, truncated to these sizes, followed by the targets of its pointers."""
     n = min(value._p - value._o, dw)
     s[o : o + n] = value._s[value._o : value._o + n]
-    for at in range(0, min(pw, value._e - value._p), WORD):
+    for at in range(0, min(pw, value._e - value._p), WORD_BYTES):
         put_pointer(out, o + dw + at, value._m, value._s, value._p + at, value._d)
 
 
@@ -90,11 +90,11 @@ def put_pointer(out: Arena, p: int, m: MessageReader | Arena, s: Segment, at: in
 def put_list(out: Arena, p: int, m: MessageReader | Arena, found: ListLocation, depth: int) -> None:
     """Write a list, and set the null pointer at byte `p` to point to it."""
     source, start, n, step, dw, pw, code = found
-    if code != COMPOSITE:
+    if code != COMPOSITE_SIZE_CODE:
         size = (n + 7) >> 3 if code == 1 else n * step
         s, o = allocate_and_point(out, out.segment, p, (size + 7) & ~7, 1, n << 3 | code)
         if code == 6:
-            for at in range(0, size, WORD):
+            for at in range(0, size, WORD_BYTES):
                 put_pointer(out, o + at, m, source, start + at, depth)
             return
         s[o : o + size] = source[start : start + size]
@@ -111,9 +111,9 @@ def put_list(out: Arena, p: int, m: MessageReader | Arena, found: ListLocation, 
         more, further = truncated_sizes(element(e))
         data, pointers = max(data, more), max(pointers, further)
     size = n * (data + pointers)
-    s, o = allocate_and_point(out, out.segment, p, WORD + size, 1, size & ~7 | 7)
+    s, o = allocate_and_point(out, out.segment, p, WORD_BYTES + size, 1, size & ~7 | 7)
     pack_pointer(s, o, n << 2 if n < 1 << 29 else (n << 2) - (1 << 32), data >> 3 | pointers >> 3 << 16)
-    o += WORD
+    o += WORD_BYTES
     for e in places:
         fill(out, s, o, data, pointers, element(e))
         o += data + pointers

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from wetware.capnp.errors import refusal
 from wetware.capnp.wire.arena import Arena
-from wetware.capnp.wire.list_at import COMPOSITE, ListLocation, list_at
+from wetware.capnp.wire.list_at import COMPOSITE_SIZE_CODE, ListLocation, list_at
 from wetware.capnp.wire.lists import ListReader
 from wetware.capnp.wire.message_reader import struct_at
 from wetware.capnp.wire.pointers import allocate_and_point, cap_at, clear, follow, write_pointer
@@ -157,7 +157,7 @@ def copy_list(
 ) -> None:
     """Copy a list, preserving its encoding."""
     s, o, n, step, dw, pw, code = found
-    if code == COMPOSITE:
+    if code == COMPOSITE_SIZE_CODE:
         size = n * step
         t, to = allocate_and_point(m, t, at, size + 8, 1, size & ~7 | 7)
         pack_pointer(t, to, n - (1 << 30) << 2 if n >> 29 else n << 2, dw >> 3 | pw >> 3 << 16)

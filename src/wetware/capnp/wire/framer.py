@@ -14,22 +14,22 @@ from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar
 
 from wetware.capnp.errors import DecodeError, MessageLimitError
 from wetware.capnp.wire.message_reader import MessageReader
-from wetware.capnp.wire.segments import DEFAULT_LIMITS, SMALL_MESSAGE, WORD, Limits
+from wetware.capnp.wire.segments import DEFAULT_LIMITS, SMALL_MESSAGE_BYTES, WORD_BYTES, Limits
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.capnp.wire.segments import Segment
 
-__all__ = ["HEADER", "Framer", "read_message", "read_message_from"]
+__all__ = ["HEADER_FORMAT", "Framer", "read_message", "read_message_from"]
 
-HEADER: Final = Struct("<II")
-_header: Final = HEADER.unpack_from
+HEADER_FORMAT: Final = Struct("<II")
+_header: Final = HEADER_FORMAT.unpack_from
 
 M = TypeVar("M", bound=MessageReader)
 
 # incomplete messages below this size wait in a plain buffer
-LARGE_MESSAGE: Final = 16 << 10
+LARGE_MESSAGE_BYTES: Final = 16 << 10
 # the initial buffer size for a large message, doubled as it fills
 INITIAL_BUFFER_BYTES: Final = 1 << 20
 
@@ -43,12 +43,12 @@ def read_segment_table(
         The table's size in bytes and the size of each segment in words; None if the table is not complete
         yet.
     """
-    if end - at < WORD:
+    if end - at < WORD_BYTES:
         return None
-    last, first = HEADER.unpack_from(data, at)
+    last, first = HEADER_FORMAT.unpack_from(data, at)
     if last == 0:
         sizes: tuple[int, ...] = (first,)
-        head = WORD
+        head = WORD_BYTES
     else:
         if last >= limits.segments:
             raise MessageLimitError(
@@ -92,7 +92,11 @@ def read_message(
         DecodeError: the message is truncated or followed by extra data.
         MessageLimitError: the message is larger than `limits` allow.
     """
-    view = data if data.__class__ is bytes and len(data) <= SMALL_MESSAGE else memoryview(data).toreadonly()
+    view = (
+        data
+        if data.__class__ is bytes and len(data) <= SMALL_MESSAGE_BYTES
+        else memoryview(data).toreadonly()
+    )
     found = read_segment_table(view, 0, len(view), limits)
     if found is None:
         raise DecodeError(f"truncated segment table: only {len(view)} bytes")
@@ -119,13 +123,13 @@ def read_message_from(
     Returns:
         The message, or None if the stream is already at its end.
     """
-    data = read_exactly(WORD)
+    data = read_exactly(WORD_BYTES)
     if not data:
         return None
     while (found := read_segment_table(data, 0, len(data), limits)) is None:
-        if len(data) != WORD:
+        if len(data) != WORD_BYTES:
             raise DecodeError("the stream ends in the middle of a segment table")
-        more = read_exactly((4 * HEADER.unpack_from(data)[0] + 4) & ~7)
+        more = read_exactly((4 * HEADER_FORMAT.unpack_from(data)[0] + 4) & ~7)
         if not more:
             raise DecodeError("the stream ends in the middle of a segment table")
         data += more
@@ -179,9 +183,9 @@ class Framer(Generic[M]):
         end = len(data)
         make = self._make
         largest = limits.message_bytes >> 3
-        while end - at >= WORD:
+        while end - at >= WORD_BYTES:
             last, words = _header(data, at)
-            start = at + WORD
+            start = at + WORD_BYTES
             if last == 0 and words <= largest and start + (words << 3) <= end:
                 # fast path: a complete single-segment message
                 at = start + (words << 3)
@@ -194,7 +198,7 @@ class Framer(Generic[M]):
             start = at + head
             size = sum(sizes) << 3
             if end - start < size:
-                if size <= LARGE_MESSAGE:
+                if size <= LARGE_MESSAGE_BYTES:
                     break
                 # Grow the buffer as data arrives, so a peer cannot force a large allocation just by
                 # announcing one.

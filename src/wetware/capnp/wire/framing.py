@@ -14,11 +14,11 @@ from typing import TYPE_CHECKING
 
 from wetware.capnp.wire.arena import Arena
 from wetware.capnp.wire.copying import snapshot
-from wetware.capnp.wire.framer import HEADER, Framer, read_message, read_message_from
+from wetware.capnp.wire.framer import HEADER_FORMAT, Framer, read_message, read_message_from
 from wetware.capnp.wire.message_reader import MessageReader
 from wetware.capnp.wire.pointers import follow
 from wetware.capnp.wire.reader import StructReader
-from wetware.capnp.wire.segments import WORD
+from wetware.capnp.wire.segments import WORD_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -29,7 +29,7 @@ __all__ = ["Framer", "frame", "read_message", "read_message_from", "segment_byte
 
 
 # the offset of the root in a single-segment builder
-ROOT_STRUCT_OFFSET = 2 * WORD
+ROOT_STRUCT_OFFSET = 2 * WORD_BYTES
 
 
 def frame(message: Arena | MessageReader | StructReader) -> bytearray:
@@ -48,23 +48,23 @@ def frame(message: Arena | MessageReader | StructReader) -> bytearray:
             message = snapshot(struct)._m
     if isinstance(message, Arena) and message.more is None:
         framed = bytearray(message.segment)
-        HEADER.pack_into(framed, 0, 0, (len(framed) >> 3) - 1)
+        HEADER_FORMAT.pack_into(framed, 0, 0, (len(framed) >> 3) - 1)
         return framed
     segments, skip = message.segments, message.base
-    return table(segments, skip) + b"".join([memoryview(s)[skip:] for s in segments])
+    return encode_segment_table(segments, skip) + b"".join([memoryview(s)[skip:] for s in segments])
 
 
 def is_root(struct: StructReader) -> bool:
     """Return whether a struct is the root of its message. For a group, check the enclosing struct."""
     message = struct._m
     first = message.segments[0]
-    if len(first) < message.base + WORD:
+    if len(first) < message.base + WORD_BYTES:
         return True  # an empty message, whose root is a struct of all defaults
     segment, _, _, at = follow(message, first, message.base)
     return segment is struct._s and at == struct._o
 
 
-def table(segments: Sequence[Segment], skip: int = 0) -> bytearray:
+def encode_segment_table(segments: Sequence[Segment], skip: int = 0) -> bytearray:
     """Encode the segment table. The first `skip` bytes of each segment are not counted."""
     count = len(segments)
     out = bytearray((count - 1).to_bytes(4, "little"))

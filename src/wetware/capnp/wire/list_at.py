@@ -18,11 +18,11 @@ if TYPE_CHECKING:
     from wetware.capnp.wire.message_reader import MessageReader
     from wetware.capnp.wire.segments import Segment
 
-__all__ = ["COMPOSITE", "ListLocation", "list_at"]
+__all__ = ["COMPOSITE_SIZE_CODE", "ListLocation", "list_at"]
 
 # Data and pointer bytes per element, by size code. Bits (code 1) count as zero bytes.
 DATA_BYTES_BY_SIZE_CODE: Final = (0, 0, 1, 2, 4, 8, 0)
-COMPOSITE: Final = 7
+COMPOSITE_SIZE_CODE: Final = 7
 EMPTY_ELEMENT_COST: Final = 64
 """The traversal cost in words of a zero-size element. A tiny message could claim millions of them."""
 
@@ -51,7 +51,7 @@ def list_at(m: MessageReader | Arena, s: Segment, p: int, depth: int) -> ListLoc
     n = hi >> 3
     if o < 0:
         raise DecodeError("list pointer is out of bounds")
-    if code == COMPOSITE:
+    if code == COMPOSITE_SIZE_CODE:
         words = n + 1
         if o + (words << 3) > len(s):
             raise DecodeError("list pointer is out of bounds")

@@ -1,4 +1,4 @@
-"""Writable lists, which extend the list readers of `lists` with assignment to elements.
+"""Writable lists: subclasses of the readers in `lists.py` whose elements can be assigned.
 
 Invariants:
 

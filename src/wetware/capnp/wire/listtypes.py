@@ -24,7 +24,7 @@ from wetware.capnp.wire.enums import CapnpEnum, enum_number
 from wetware.capnp.wire.list_at import list_at
 from wetware.capnp.wire.message_reader import MessageReader
 from wetware.capnp.wire.pointers import allocate_and_point
-from wetware.capnp.wire.segments import WORD, pack_pointer, unpack_pointer
+from wetware.capnp.wire.segments import WORD_BYTES, pack_pointer, unpack_pointer
 
 if TYPE_CHECKING:
     from wetware.capnp.wire.arena import Arena
@@ -41,7 +41,7 @@ T = TypeVar("T")
 B = TypeVar("B", bound="StructBuilder")
 C = TypeVar("C", bound=Client)
 E = TypeVar("E", bound=CapnpEnum)
-MAX_COUNT = (1 << 29) - 1
+MAX_LIST_LENGTH = (1 << 29) - 1
 EMPTY_POINTER = bytes(8)
 
 
@@ -115,7 +115,7 @@ class ListType(Generic[T]):
     def init_at(self, m: Arena, s: bytearray, p: int, count: int) -> ListBuilder[T]:
         """Allocate a list of `count` elements, and set the pointer at byte `p` to point to the list."""
         check_count(count)
-        size, dw, pw, step = ENCODINGS[self.wire]
+        size, dw, pw, step = ELEMENT_LAYOUTS[self.wire]
         t, o = allocate_and_point(m, s, p, (count * size + 63) >> 6 << 3, 1, count << 3 | self.wire)
         return self.list_builder(self, m, (t, o, count, step, dw, pw, self.wire), 64)
 
@@ -132,7 +132,7 @@ class ListType(Generic[T]):
 
 
 # bits of one element; bytes of data, bytes of pointers, step; by size code
-ENCODINGS = (
+ELEMENT_LAYOUTS = (
     (0, 0, 0, 0),
     (1, 0, 0, 1),
     (8, 1, 0, 1),
@@ -145,8 +145,8 @@ ENCODINGS = (
 
 def check_count(count: int) -> None:
     """Raise an error if `count` is not a length that a list pointer can represent."""
-    if not 0 <= count <= MAX_COUNT:
-        raise EncodeError(f"invalid list length {count}: must be between 0 and {MAX_COUNT}")
+    if not 0 <= count <= MAX_LIST_LENGTH:
+        raise EncodeError(f"invalid list length {count}: must be between 0 and {MAX_LIST_LENGTH}")
 
 
 def as_sized_collection(values: Any, kind: object) -> Any:
@@ -303,14 +303,14 @@ class StructListType(ListType[T], Generic[T, B]):
             super().write_at(m, s, p, values)
             return
         count = len(values)
-        size = count * step + WORD
-        if o + size > m.room or count > MAX_COUNT or size > MAX_COUNT:
+        size = count * step + WORD_BYTES
+        if o + size > m.room or count > MAX_LIST_LENGTH or size > MAX_LIST_LENGTH:
             super().write_at(m, s, p, values)
             return
         s += bytes(size)
-        pack_pointer(s, p, (o - p - 8) >> 1 | 1, (size - WORD) | 7)
+        pack_pointer(s, p, (o - p - 8) >> 1 | 1, (size - WORD_BYTES) | 7)
         pack_pointer(s, o, count << 2, dw | pw << 16)
-        o += WORD
+        o += WORD_BYTES
         # reuse one builder for all elements; no reference to it escapes
         element: Any = kind(m, s, o, o + (dw << 3), o + step, 64)
         for value in values:

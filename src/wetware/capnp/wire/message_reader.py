@@ -12,7 +12,7 @@ from wetware.capnp.errors import DecodeError
 from wetware.capnp.wire.pointers import blob_at, cap_at, capability_index, follow, text_of
 from wetware.capnp.wire.segments import (
     DEFAULT_LIMITS,
-    WORD,
+    WORD_BYTES,
     nesting_limit_error,
     traversal_limit_error,
     unpack_pointer,
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from wetware.capnp.wire.reader import StructReader
     from wetware.capnp.wire.segments import Limits, Segment
 
-__all__ = ["EMPTY", "AnyPointerReader", "MessageReader", "null_pointer", "null_struct", "struct_at"]
+__all__ = ["EMPTY_MESSAGE", "AnyPointerReader", "MessageReader", "null_pointer", "null_struct", "struct_at"]
 
 R = TypeVar("R", bound="StructReader")
 S = TypeVar("S", bound="StructReader")
@@ -37,7 +37,7 @@ C = TypeVar("C", bound="Client")
 T = TypeVar("T")
 
 Kind = Literal["null", "struct", "list", "capability"]
-KINDS: tuple[Kind, ...] = ("struct", "list", "null", "capability")
+POINTER_KINDS: tuple[Kind, ...] = ("struct", "list", "null", "capability")
 
 
 @mypyc_attr(allow_interpreted_subclasses=True, serializable=True)
@@ -83,14 +83,14 @@ class MessageReader:
         If the root pointer is null, all fields have their default values.
         """
         segment = self.segments[0]
-        if len(segment) < WORD:
+        if len(segment) < WORD_BYTES:
             return null_struct(kind)
         return struct_at(kind, self, segment, 0, self.nesting)
 
     def get_root(self) -> AnyPointerReader:
         """Return the root pointer as an untyped pointer."""
         segment = self.segments[0]
-        if len(segment) < WORD:
+        if len(segment) < WORD_BYTES:
             return null_pointer()
         return AnyPointerReader(self, segment, 0, self.nesting)
 
@@ -120,7 +120,7 @@ class MessageReader:
         seen.add(key)
 
 
-EMPTY = MessageReader([b""])
+EMPTY_MESSAGE = MessageReader([b""])
 
 _NULL_STRUCTS: dict[type[StructReader], StructReader] = {}
 
@@ -135,7 +135,7 @@ def null_struct(kind: type[S], default: bytes | None = None) -> S:
         return MessageReader([default]).root(kind)
     null = _NULL_STRUCTS.get(kind)
     if null is None:
-        null = _NULL_STRUCTS[kind] = kind(EMPTY, b"", 0, 0, 0, 64)
+        null = _NULL_STRUCTS[kind] = kind(EMPTY_MESSAGE, b"", 0, 0, 0, 64)
     return null  # type: ignore[return-value]  # the table maps each class to its own instance
 
 
@@ -202,7 +202,7 @@ class AnyPointerReader:
         """The kind of object that the pointer leads to."""
         if self.is_null:
             return "null"
-        return KINDS[follow(self._m, self._s, self._p)[1] & 3]
+        return POINTER_KINDS[follow(self._m, self._s, self._p)[1] & 3]
 
     def as_struct(self, kind: type[R]) -> R:
         """Read the target as a struct of type `kind`.
@@ -236,4 +236,4 @@ class AnyPointerReader:
 
 def null_pointer() -> AnyPointerReader:
     """Return a null pointer."""
-    return AnyPointerReader(EMPTY, bytes(8), 0, 64)
+    return AnyPointerReader(EMPTY_MESSAGE, bytes(8), 0, 64)

@@ -10,19 +10,28 @@ from wetware.capnp.errors import DecodeError, MessageLimitError
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-__all__ = ["MAX_OUTPUT_CHARACTERS", "enumerant", "join_truncated", "quoted", "to_camel_case", "value_text"]
+__all__ = [
+    "MAX_OUTPUT_CHARACTERS",
+    "enumerant",
+    "join_truncated",
+    "quote_text",
+    "to_camel_case",
+    "value_text",
+]
 
 ESCAPES = {'"': '\\"', "\\": "\\\\", "\n": "\\n", "\r": "\\r", "\t": "\\t"}
 MAX_OUTPUT_CHARACTERS = 16_384
 """The number of characters after which output is truncated."""
 
 
-def quoted(text: str) -> str:
+def quote_text(text: str) -> str:
     """Quote a string, escaping unprintable characters."""
-    return '"' + "".join(ESCAPES.get(c) or (c if c.isprintable() else escaped(c)) for c in text) + '"'
+    return (
+        '"' + "".join(ESCAPES.get(c) or (c if c.isprintable() else escape_character(c)) for c in text) + '"'
+    )
 
 
-def escaped(char: str) -> str:
+def escape_character(char: str) -> str:
     """Return a character as hexadecimal escapes of its UTF-8 bytes."""
     return "".join(f"\\x{byte:02x}" for byte in char.encode())
 
@@ -44,7 +53,7 @@ def enumerant(value: Enum) -> str:
 def value_text(value: Any) -> str:
     """Format the value of a field or a list element."""
     if isinstance(value, str):
-        return quoted(value[:MAX_OUTPUT_CHARACTERS])
+        return quote_text(value[:MAX_OUTPUT_CHARACTERS])
     if isinstance(value, bool):
         return "true" if value else "false"
     if isinstance(value, (bytes, memoryview)):

@@ -30,7 +30,7 @@ __all__ = ["PackedFramer", "Unpacker", "pack", "unpack"]
 NONZERO_TO_ONE = bytes([0]) + bytes([1]) * 255
 # gathers the lowest bits of eight bytes into the highest byte
 BIT_GATHER_MULTIPLIER = 0x0102040810204080
-MASK = (1 << 64) - 1
+UINT64_MASK = (1 << 64) - 1
 # for each tag, the positions of the non-zero bytes
 NONZERO_POSITIONS = tuple(tuple(i for i in range(8) if tag >> i & 1) for tag in range(256))
 # the output size at which `Unpacker` yields a chunk
@@ -65,7 +65,10 @@ def pack(data: bytes | bytearray | memoryview) -> bytes:
             out += data[start:at]
         elif count:
             out.append(
-                (int.from_bytes(word.translate(NONZERO_TO_ONE), "little") * BIT_GATHER_MULTIPLIER & MASK)
+                (
+                    int.from_bytes(word.translate(NONZERO_TO_ONE), "little") * BIT_GATHER_MULTIPLIER
+                    & UINT64_MASK
+                )
                 >> 56
             )
             out += kept

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.capnp.errors import DecodeError, EncodeError, refusal
 from wetware.capnp.wire.segments import (
     LARGE_OBJECT_WORDS,
-    WORD,
+    WORD_BYTES,
     nesting_limit_error,
     pack_pointer,
     traversal_limit_error,
@@ -172,7 +172,7 @@ def capability_index(
         segment = message.segments[0]
         pointer = message.base
     depth = message.nesting
-    if len(segment) < pointer + WORD:
+    if len(segment) < pointer + WORD_BYTES:
         return None
     lo: int
     hi: int
@@ -257,24 +257,24 @@ def write_pointer(m: Arena, s: bytearray, p: int, t: bytearray, o: int, low: int
     segments = m.segments
     ids = {id(segment): number for number, segment in enumerate(segments)}
     pad = len(t)
-    if pad + WORD <= m.room:
-        t += bytes(WORD)
+    if pad + WORD_BYTES <= m.room:
+        t += bytes(WORD_BYTES)
         if high == 0 and low == 0:
             pack_pointer(t, pad, -4, 0)
         else:
             pack_pointer(t, pad, (o - pad - 8) >> 1 | low, high)
         pack_far(s, p, pad, ids[id(t)], 2)
         return
-    u, pad = m.allocate(segments[-1], 2 * WORD)
+    u, pad = m.allocate(segments[-1], 2 * WORD_BYTES)
     number = len(m.segments) - 1
     pack_far(u, pad, o, ids[id(t)], 2)
-    pack_pointer(u, pad + WORD, low, high)
+    pack_pointer(u, pad + WORD_BYTES, low, high)
     pack_far(s, p, pad, number, 6)
 
 
 def pack_far(s: bytearray, p: int, at: int, segment: int, kind: int) -> None:
     """Write a far pointer (kind 2) or a double-far pointer (kind 6) that points to byte `at` of a segment."""
-    low = (at - WORD) | kind
+    low = (at - WORD_BYTES) | kind
     pack_pointer(s, p, low - (1 << 32) if low >> 31 else low, segment)
 
 

@@ -19,7 +19,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeVar
 
 from wetware.capnp.wire.framer import read_message
-from wetware.capnp.wire.message_reader import EMPTY, MessageReader, null_struct, struct_at
+from wetware.capnp.wire.message_reader import EMPTY_MESSAGE, MessageReader, null_struct, struct_at
 from wetware.capnp.wire.pointers import blob_at, cap_at, capability_index, follow, text_of
 from wetware.capnp.wire.segments import (
     DEFAULT_LIMITS,
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from wetware.capnp.wire.segments import Limits, Segment
 
 __all__ = [
-    "EMPTY",
+    "EMPTY_MESSAGE",
     "MessageReader",
     "StructReader",
     "blob_at",

@@ -13,9 +13,9 @@ from wetware.errors import LocalError
 __all__ = [
     "DEFAULT_LIMITS",
     "LARGE_OBJECT_WORDS",
-    "MAX_SEGMENT",
-    "SMALL_MESSAGE",
-    "WORD",
+    "MAX_SEGMENT_BYTES",
+    "SMALL_MESSAGE_BYTES",
+    "WORD_BYTES",
     "Limits",
     "Segment",
     "pack_pointer",
@@ -25,20 +25,20 @@ __all__ = [
 
 Segment = bytes | bytearray | memoryview
 
-POINTER: Final = Struct("<iI")
-unpack_pointer: Final = POINTER.unpack_from
-pack_pointer: Final = POINTER.pack_into
+POINTER_FORMAT: Final = Struct("<iI")
+unpack_pointer: Final = POINTER_FORMAT.unpack_from
+pack_pointer: Final = POINTER_FORMAT.pack_into
 # a struct pointer: offset and kind, words of data, pointers
 unpack_struct: Final = Struct("<iHH").unpack_from
 
-WORD: Final = 8
+WORD_BYTES: Final = 8
 # An object above this size (in words) is remembered, so that reading it again is charged a fraction.
 LARGE_OBJECT_WORDS: Final = 128
 MAX_NESTING: Final = 200
 # Below this size in bytes, a copy is faster to create and read than a view.
-SMALL_MESSAGE: Final = 4 << 10
+SMALL_MESSAGE_BYTES: Final = 4 << 10
 # The reach of a near pointer is 2^29 words forward.
-MAX_SEGMENT: Final = (1 << 32) - 64
+MAX_SEGMENT_BYTES: Final = (1 << 32) - 64
 
 
 @mypyc_attr(native_class=False)

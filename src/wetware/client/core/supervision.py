@@ -127,10 +127,10 @@ class GaveUp:
 
 Instruction = Start | Stop | Finished | GaveUp
 
-_DOWN: Final = "down"
-_STARTING: Final = "starting"
-_UP: Final = "up"
-_STOPPING: Final = "stopping"
+_STATE_DOWN: Final = "down"
+_STATE_STARTING: Final = "starting"
+_STATE_UP: Final = "up"
+_STATE_STOPPING: Final = "stopping"
 
 
 class _Child:
@@ -142,7 +142,7 @@ class _Child:
         self.at = at  # position in the start order
         self.name = name
         self.restart = restart
-        self.state = _DOWN
+        self.state = _STATE_DOWN
         self.wanted = True  # whether it should be running
         self.begun = False  # whether its first start has succeeded or failed
         self.to_stop = False  # whether to stop it once the later children have stopped
@@ -153,7 +153,7 @@ class _Child:
     @property
     def is_waiting(self) -> bool:
         """Whether the child is waiting to be started."""
-        return self.wanted and self.state == _DOWN
+        return self.wanted and self.state == _STATE_DOWN
 
 
 class Supervision:
@@ -197,7 +197,7 @@ class Supervision:
         self._give_up_reason = ""
         self._closing = self._finished = False
         # The number of children in each state, and the number that are down permanently.
-        self._count = Counter({_DOWN: len(self._children)})
+        self._count = Counter({_STATE_DOWN: len(self._children)})
         self._finished_count = 0
         # Two heaps, which may contain stale entries. `_to_stop` yields the last child first. `_to_start` is
         # ordered by restart time for `one-for-one`; otherwise by position, starting at `_not_before`.
@@ -213,7 +213,7 @@ class Supervision:
     @property
     def next_deadline(self) -> float | None:
         """The time at which to call `advance`; None if no timer is needed."""
-        if self._finished or self._count[_STOPPING] or self._next_to_stop() is not None:
+        if self._finished or self._count[_STATE_STOPPING] or self._next_to_stop() is not None:
             return None
         child = self._next_to_start()
         if child is None:
@@ -223,7 +223,7 @@ class Supervision:
     @property
     def all_running(self) -> bool:
         """Whether every child that should be running is running."""
-        return self._count[_UP] + self._finished_count == len(self._children)
+        return self._count[_STATE_UP] + self._finished_count == len(self._children)
 
     # --- what happens ---
     def begin(self, now: float) -> list[Instruction]:
@@ -237,11 +237,11 @@ class Supervision:
     def started(self, name: str, now: float) -> list[Instruction]:
         """Report that a child has started."""
         child = self._by_name[name]
-        if child.state == _STARTING:
-            self._set_state(child, _UP)
+        if child.state == _STATE_STARTING:
+            self._set_state(child, _STATE_UP)
             child.since = now
             self._mark_first_start(child)
-        elif child.state != _STOPPING:
+        elif child.state != _STATE_STOPPING:
             raise InternalError(f"child {name!r} was reported as started while it is {child.state}")
         return self._step(now)
 
@@ -255,10 +255,10 @@ class Supervision:
             why: a description of the exit reason.
         """
         child = self._by_name[name]
-        if child.state == _DOWN:
+        if child.state == _STATE_DOWN:
             raise InternalError(f"child {name!r} has ended twice")
-        asked, was_up = child.state == _STOPPING, child.state == _UP
-        self._set_state(child, _DOWN)
+        asked, was_up = child.state == _STATE_STOPPING, child.state == _STATE_UP
+        self._set_state(child, _STATE_DOWN)
         if asked or self._closing:
             pass
         elif child.restart == "temporary" or (child.restart == "transient" and normal):
@@ -297,7 +297,7 @@ class Supervision:
             return
         self._not_before = max(self._not_before, child.not_before)  # the other children share its backoff
         for other in self._children[0 if self._strategy == "one-for-all" else child.at :]:
-            if other.restart == "temporary" and other.state != _DOWN:
+            if other.restart == "temporary" and other.state != _STATE_DOWN:
                 self._disable_restart(other)
             self._stop_later(other)
 
@@ -309,19 +309,19 @@ class Supervision:
 
     def _step(self, now: float) -> list[Instruction]:
         """Return the instructions that are due now."""
-        if self._finished or self._count[_STOPPING]:
+        if self._finished or self._count[_STATE_STOPPING]:
             return []
         last = self._next_to_stop()
         if last is not None:
             last.to_stop = False
-            self._set_state(last, _STOPPING)
+            self._set_state(last, _STATE_STOPPING)
             return [Stop(last.name)]
         due = []
         while (child := self._next_to_start()) is not None:
             if (child.not_before if self._one_for_one else self._not_before) > now:
                 break
             heappop(self._to_start)
-            self._set_state(child, _STARTING)
+            self._set_state(child, _STATE_STARTING)
             due.append(child.at)
         if due:
             return [Start(self._children[at].name) for at in sorted(due)]
@@ -332,11 +332,11 @@ class Supervision:
 
     # --- the state of children ---
     def _set_state(self, child: _Child, state: str) -> None:
-        self._finished_count -= child.state == _DOWN and not child.wanted
+        self._finished_count -= child.state == _STATE_DOWN and not child.wanted
         self._count[child.state] -= 1
         child.state = state
         self._count[state] += 1
-        self._finished_count += state == _DOWN and not child.wanted
+        self._finished_count += state == _STATE_DOWN and not child.wanted
 
     def _disable_restart(self, child: _Child) -> None:
         """Prevent a child from being started again."""
@@ -355,7 +355,7 @@ class Supervision:
             heappush(self._to_start, (0.0, self._first_unstarted))
 
     def _stop_later(self, child: _Child) -> None:
-        if child.state in (_UP, _STARTING) and not child.to_stop:
+        if child.state in (_STATE_UP, _STATE_STARTING) and not child.to_stop:
             child.to_stop = True
             heappush(self._to_stop, -child.at)
 
@@ -369,7 +369,7 @@ class Supervision:
     def _next_to_start(self) -> _Child | None:
         """Return the next child to start. Only `one-for-one` starts several children concurrently."""
         heap = self._to_start
-        if not self._one_for_one and self._count[_STARTING]:
+        if not self._one_for_one and self._count[_STATE_STARTING]:
             return None
         while heap:
             time, at = heap[0]

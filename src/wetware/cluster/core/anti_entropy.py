@@ -22,21 +22,21 @@ if TYPE_CHECKING:
     from wetware.cluster.core.messages import Digest
     from wetware.cluster.keys.identity import PeerId
 
-__all__ = ["BUCKETS", "MAX_MEMBERS_PER_MESSAGE", "MemberBuckets", "are_valid_buckets", "bucket_of"]
+__all__ = ["BUCKET_COUNT", "MAX_MEMBERS_PER_MESSAGE", "MemberBuckets", "are_valid_buckets", "bucket_of"]
 
-BUCKETS: Final = 64
+BUCKET_COUNT: Final = 64
 MAX_MEMBERS_PER_MESSAGE: Final = 512
 """The maximum number of members listed in one message."""
 
 
 def bucket_of(peer: PeerId) -> int:
     """Return the bucket that a peer belongs to."""
-    return peer.binary[-1] % BUCKETS
+    return peer.binary[-1] % BUCKET_COUNT
 
 
 def are_valid_buckets(buckets: Sequence[int]) -> bool:
     """Return whether all bucket numbers are valid and distinct."""
-    return all(bucket < BUCKETS for bucket in buckets) and len(set(buckets)) == len(buckets)
+    return all(bucket < BUCKET_COUNT for bucket in buckets) and len(set(buckets)) == len(buckets)
 
 
 class MemberBuckets:
@@ -45,8 +45,8 @@ class MemberBuckets:
     __slots__ = ("_hashes", "_members")
 
     def __init__(self) -> None:
-        self._hashes = [0] * BUCKETS
-        self._members: list[dict[PeerId, int]] = [{} for _ in range(BUCKETS)]
+        self._hashes = [0] * BUCKET_COUNT
+        self._members: list[dict[PeerId, int]] = [{} for _ in range(BUCKET_COUNT)]
 
     def put(self, peer: PeerId, epoch: int) -> None:
         """Add a member, or update its epoch."""
@@ -76,7 +76,7 @@ class MemberBuckets:
 
         Return None if all buckets match.
         """
-        if len(digest.buckets) != BUCKETS:
+        if len(digest.buckets) != BUCKET_COUNT:
             return None
         differing = self.differing_buckets(digest.buckets)
         random.shuffle(differing)

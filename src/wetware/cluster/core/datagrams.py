@@ -40,16 +40,23 @@ from wetware.cluster.keys.identity import PeerId
 if TYPE_CHECKING:
     from wetware.cluster.keys.cluster_key import KeyRing
 
-__all__ = ["HEADER_BYTES", "MAX_DATAGRAM", "SESSION_BYTES", "Datagrams", "ReceivedDatagram", "TokenBucket"]
+__all__ = [
+    "HEADER_BYTES",
+    "MAX_DATAGRAM_BYTES",
+    "SESSION_BYTES",
+    "Datagrams",
+    "ReceivedDatagram",
+    "TokenBucket",
+]
 
 _HEADER: Final = Struct(">32sQQQ")
 HEADER_BYTES: Final = SEAL_OVERHEAD_BYTES + _HEADER.size
 """The per-datagram overhead in bytes."""
 SESSION_BYTES: Final = 8
-MAX_DATAGRAM: Final = 65_000
-_WINDOW: Final = 1024
+MAX_DATAGRAM_BYTES: Final = 65_000
+_REPLAY_WINDOW_SIZE: Final = 1024
 """The size of the replay window, which allows for reordered datagrams."""
-_MAX_WINDOWS: Final = 16_384
+_MAX_REPLAY_WINDOWS: Final = 16_384
 
 
 class TokenBucket:
@@ -87,10 +94,12 @@ class ReplayWindow:
         """Mark a counter as received. Return False if it is a duplicate or older than the window."""
         ahead = counter - self._highest
         if ahead > 0:
-            self._received_bits = (self._received_bits << min(ahead, _WINDOW) | 1) & (1 << _WINDOW) - 1
+            self._received_bits = (self._received_bits << min(ahead, _REPLAY_WINDOW_SIZE) | 1) & (
+                1 << _REPLAY_WINDOW_SIZE
+            ) - 1
             self._highest = counter
             return True
-        if -ahead >= _WINDOW or self._received_bits >> -ahead & 1:
+        if -ahead >= _REPLAY_WINDOW_SIZE or self._received_bits >> -ahead & 1:
             return False
         self._received_bits |= 1 << -ahead
         return True
@@ -178,7 +187,7 @@ class Datagrams:
 
     def receive(self, datagram: bytes) -> ReceivedDatagram | None:
         """Decrypt a datagram. Return None if it is from another cluster, is a replay, or needs no action."""
-        if not HEADER_BYTES <= len(datagram) <= MAX_DATAGRAM:
+        if not HEADER_BYTES <= len(datagram) <= MAX_DATAGRAM_BYTES:
             self.foreign += 1
             return None
         try:
@@ -199,7 +208,7 @@ class Datagrams:
             return ReceivedDatagram(sender, reply=True, session=session) if message or not mine else None
         self._sessions[sender] = session
         self._sessions.move_to_end(sender)
-        if len(self._sessions) > _MAX_WINDOWS:
+        if len(self._sessions) > _MAX_REPLAY_WINDOWS:
             self._sessions.popitem(last=False)
         return ReceivedDatagram(sender, message, is_greeting_reply=not message)
 
@@ -207,7 +216,7 @@ class Datagrams:
         window = self._windows.get((sender, session))
         if window is None:
             window = self._windows[sender, session] = ReplayWindow()
-            if len(self._windows) > _MAX_WINDOWS:
+            if len(self._windows) > _MAX_REPLAY_WINDOWS:
                 self._windows.popitem(last=False)
         else:
             self._windows.move_to_end((sender, session))

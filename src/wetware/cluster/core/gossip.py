@@ -45,7 +45,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.cluster.core.anti_entropy import are_valid_buckets
 from wetware.cluster.core.dissemination import Dissemination
 from wetware.cluster.core.indirect_probes import IndirectProbes
-from wetware.cluster.core.local_health import MAX_LAG, Clock, LocalHealth
+from wetware.cluster.core.local_health import MAX_LAG_LEVEL, Clock, LocalHealth
 from wetware.cluster.core.member_list import MemberList
 from wetware.cluster.core.messages import (
     BucketMembers,
@@ -156,7 +156,7 @@ class Gossip:
 
     @property
     def lag(self) -> int:
-        """How overloaded this node reports itself to be, from 0 (not at all) to `MAX_LAG`."""
+        """How overloaded this node reports itself to be, from 0 (not at all) to `MAX_LAG_LEVEL`."""
         return self._local_health.lag
 
     def is_news(self, beat: Heartbeat, *, spread: bool = False) -> bool:
@@ -210,7 +210,7 @@ class Gossip:
         settings = self.settings
         before = self.lag
         self._local_health.record_tick(machine - self._last_advance)
-        self._clock.lag = MAX_LAG if behind else self.lag
+        self._clock.lag = MAX_LAG_LEVEL if behind else self.lag
         self._last_advance = machine
         if self.lag != before:
             # The time to live depends on the lag. Publish a longer one immediately, or other nodes would
@@ -368,9 +368,9 @@ class Gossip:
             case Probe():
                 self._handle_probe(sender, message, now)
             case Digest():
-                self._compare(sender, message)
+                self._handle_digest(sender, message)
             case BucketMembers():
-                self._exchange(sender, message, now)
+                self._handle_bucket_members(sender, message, now)
         return self._take_instructions()
 
     def _handle_heartbeat(
@@ -491,12 +491,12 @@ class Gossip:
             if self._indirect_probes.wait(probe.peer, sender, until):
                 self._send(probe.peer, probe)
 
-    def _compare(self, sender: PeerId, digest: Digest) -> None:
+    def _handle_digest(self, sender: PeerId, digest: Digest) -> None:
         known = self._buckets.compare(digest, self._random)
         if known is not None:
             self._send(sender, known)
 
-    def _exchange(self, sender: PeerId, known: BucketMembers, now: float) -> None:
+    def _handle_bucket_members(self, sender: PeerId, known: BucketMembers, now: float) -> None:
         if not are_valid_buckets(known.buckets):
             return
         mine, theirs = self._buckets.members(known.buckets), dict(known.members)

@@ -10,7 +10,7 @@ Invariants:
 2. The content must be bounded and printable, because every node stores host names and `meta` entries and
    shows them on terminals (test_invalid_or_oversized_fields_are_rejected).
 3. A time to live of 0 means the Go middleware's default of 10 s. Other values are clamped to between
-   `MIN_TTL` and `MAX_TTL`, and the lag to `MAX_LAG`, so that no node stays in a table forever.
+   `MIN_TTL_MS` and `MAX_TTL_MS`, and the lag to `MAX_LAG_LEVEL`, so that no node stays in a table forever.
 4. Each heartbeat is built from scratch, so its size does not grow over time
    (test_heartbeat_size_does_not_grow_with_the_sequence_number).
 
@@ -25,9 +25,9 @@ from typing import TYPE_CHECKING, Final
 from wetware.capnp.wire.framing import frame
 from wetware.capnp.wire.packing import pack, unpack
 from wetware.capnp.wire.segments import Limits
-from wetware.cluster.core.local_health import MAX_LAG
+from wetware.cluster.core.local_health import MAX_LAG_LEVEL
 from wetware.cluster.keys.envelope import (
-    MAX_PAYLOAD,
+    MAX_PAYLOAD_BYTES,
     EnvelopeError,
     EnvelopePurpose,
     OpenedEnvelope,
@@ -44,10 +44,10 @@ if TYPE_CHECKING:
     from wetware.cluster.keys.identity import NodeKey, PeerId
 
 __all__ = [
-    "DEFAULT_TTL",
-    "MAX_META",
-    "MAX_TTL",
-    "MIN_TTL",
+    "DEFAULT_TTL_MS",
+    "MAX_META_ENTRIES",
+    "MAX_TTL_MS",
+    "MIN_TTL_MS",
     "Heartbeat",
     "HeartbeatError",
     "UnverifiedHeartbeat",
@@ -55,18 +55,18 @@ __all__ = [
     "sign_heartbeat",
 ]
 
-DEFAULT_TTL: Final = 10_000
+DEFAULT_TTL_MS: Final = 10_000
 """The default time to live in milliseconds, as in the Go middleware."""
-MIN_TTL: Final = 100
-MAX_TTL: Final = 600_000
-MAX_META: Final = 64
+MIN_TTL_MS: Final = 100
+MAX_TTL_MS: Final = 600_000
+MAX_META_ENTRIES: Final = 64
 """The maximum number of `meta` entries."""
-MAX_TEXT: Final = 256
+MAX_TEXT_LENGTH: Final = 256
 """The maximum length of a host name or a `meta` entry."""
 
-HEARTBEAT: Final = EnvelopePurpose("ww.heartbeat", b"\xde\xeb")
-_LIMITS: Final = Limits(traversal_words=2048, nesting=4, segments=1, message_bytes=2 * MAX_PAYLOAD)
-_MAX_SEQ: Final = (1 << 64) - 1
+HEARTBEAT_PURPOSE: Final = EnvelopePurpose("ww.heartbeat", b"\xde\xeb")
+_LIMITS: Final = Limits(traversal_words=2048, nesting=4, segments=1, message_bytes=2 * MAX_PAYLOAD_BYTES)
+_MAX_UINT64: Final = (1 << 64) - 1
 
 
 class HeartbeatError(RemoteError):
@@ -92,7 +92,7 @@ class Heartbeat:
     peer: PeerId
     epoch: int
     seq: int
-    ttl: int = DEFAULT_TTL
+    ttl: int = DEFAULT_TTL_MS
     server: int = 0
     host: str = ""
     meta: tuple[str, ...] = ()
@@ -132,7 +132,7 @@ class UnverifiedHeartbeat:
             HeartbeatError: the signature is wrong.
         """
         try:
-            verify_envelope(self._opened, self._signature, HEARTBEAT)
+            verify_envelope(self._opened, self._signature, HEARTBEAT_PURPOSE)
         except EnvelopeError as error:
             raise HeartbeatError(str(error)) from None
         return self.unverified_content
@@ -143,7 +143,7 @@ def sign_heartbeat(
     *,
     epoch: int,
     seq: int,
-    ttl: int = DEFAULT_TTL,
+    ttl: int = DEFAULT_TTL_MS,
     server: int = 0,
     host: str = "",
     meta: Iterable[str] = (),
@@ -162,10 +162,10 @@ def sign_heartbeat(
     wire = Wire.new(ttl=ttl, server=server, host=host, meta=beat.meta, epoch=epoch, seq=seq, lag=lag)
     payload = pack(frame(wire))
     try:
-        signed = seal(key, HEARTBEAT, payload)
+        signed = seal(key, HEARTBEAT_PURPOSE, payload)
     except LimitError as error:
         raise LimitError(
-            f"heartbeat is too large: {len(payload)} bytes (maximum {MAX_PAYLOAD}); use less metadata",
+            f"heartbeat is too large: {len(payload)} bytes (maximum {MAX_PAYLOAD_BYTES}); use less metadata",
             limit="heartbeat",
             used=error.used,
             allowed=error.allowed,
@@ -181,19 +181,19 @@ def read_heartbeat(signed: bytes) -> UnverifiedHeartbeat:
     """
     signed = bytes(signed)
     try:
-        opened, signature = parse_envelope(signed, HEARTBEAT)
+        opened, signature = parse_envelope(signed, HEARTBEAT_PURPOSE)
         wire = Wire.read(unpack(opened.payload, limits=_LIMITS), _LIMITS)
-        if len(wire.meta) > MAX_META:
-            raise HeartbeatError(f"heartbeat has too many metadata entries (maximum {MAX_META})")
+        if len(wire.meta) > MAX_META_ENTRIES:
+            raise HeartbeatError(f"heartbeat has too many metadata entries (maximum {MAX_META_ENTRIES})")
         beat = Heartbeat(
             opened.peer,
             wire.epoch,
             wire.seq,
-            min(max(wire.ttl or DEFAULT_TTL, MIN_TTL), MAX_TTL),
+            min(max(wire.ttl or DEFAULT_TTL_MS, MIN_TTL_MS), MAX_TTL_MS),
             wire.server,
             wire.host,
             tuple(wire.meta),
-            min(wire.lag, MAX_LAG),
+            min(wire.lag, MAX_LAG_LEVEL),
             signed,
         )
     except HeartbeatError:
@@ -208,17 +208,21 @@ def read_heartbeat(signed: bytes) -> UnverifiedHeartbeat:
 
 def _validation_error(beat: Heartbeat) -> str:
     """Return why a heartbeat is invalid, or "" if it is valid."""
-    if not (0 <= beat.epoch <= _MAX_SEQ and 0 <= beat.seq <= _MAX_SEQ and 0 <= beat.server <= _MAX_SEQ):
+    if not (
+        0 <= beat.epoch <= _MAX_UINT64 and 0 <= beat.seq <= _MAX_UINT64 and 0 <= beat.server <= _MAX_UINT64
+    ):
         return "epoch, sequence number and server must be unsigned 64-bit integers"
-    if not MIN_TTL <= beat.ttl <= MAX_TTL:
-        return f"the time to live is {beat.ttl} ms, but must be between {MIN_TTL} and {MAX_TTL}"
-    if not 0 <= beat.lag <= MAX_LAG:
-        return f"the lag is {beat.lag}, but must be between 0 and {MAX_LAG}"
-    if len(beat.meta) > MAX_META:
-        return f"too many metadata entries: {len(beat.meta)} (maximum {MAX_META})"
+    if not MIN_TTL_MS <= beat.ttl <= MAX_TTL_MS:
+        return f"the time to live is {beat.ttl} ms, but must be between {MIN_TTL_MS} and {MAX_TTL_MS}"
+    if not 0 <= beat.lag <= MAX_LAG_LEVEL:
+        return f"the lag is {beat.lag}, but must be between 0 and {MAX_LAG_LEVEL}"
+    if len(beat.meta) > MAX_META_ENTRIES:
+        return f"too many metadata entries: {len(beat.meta)} (maximum {MAX_META_ENTRIES})"
     for text in (beat.host, *beat.meta):
-        if len(text) > MAX_TEXT or not text.isprintable():
-            return f"a text field is longer than {MAX_TEXT} characters or contains unprintable characters"
+        if len(text) > MAX_TEXT_LENGTH or not text.isprintable():
+            return (
+                f"a text field is longer than {MAX_TEXT_LENGTH} characters or contains unprintable characters"
+            )
     for entry in beat.meta:
         if entry.find("=") < 1:
             return f"metadata entry {entry[:40]!r} is not of the form key=value"

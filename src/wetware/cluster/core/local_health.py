@@ -10,7 +10,7 @@ Invariants:
    node is declared dead because of unread messages, and a flood slows failure detection without stopping it
    (test_failure_detector_clock_slows_down_while_the_node_lags).
 3. A single stall does not count as lag. A node that is repeatedly late publishes its lag and gets
-   proportionally longer timeouts, up to `MAX_LAG` (test_only_repeated_lateness_counts_as_lag,
+   proportionally longer timeouts, up to `MAX_LAG_LEVEL` (test_only_repeated_lateness_counts_as_lag,
    test_measured_lag_returns_to_zero_after_the_timer_has_been_punctual_for_a_full_window).
 
 The named tests are in `tests/cluster/test_local_health.py`. Source: Dadgar, Phillips, Currey: Lifeguard:
@@ -24,15 +24,15 @@ from collections import deque
 from math import ceil, inf
 from typing import Final
 
-__all__ = ["MAX_LAG", "Clock", "LocalHealth"]
+__all__ = ["MAX_LAG_LEVEL", "Clock", "LocalHealth"]
 
 MAX_CLOCK_STEP_SECONDS: Final = 0.5
 """The maximum seconds counted between two clock readings. A longer gap is treated as a stall."""
-MAX_LAG: Final = 7
+MAX_LAG_LEVEL: Final = 7
 """The maximum lag, which multiplies timeouts by eight."""
 MIN_DELAY_INTERVALS: Final = 0.25
 """The smallest delay that counts toward the lag, in heartbeat intervals."""
-INTERVALS_PER_LAG: Final = 0.75
+INTERVALS_PER_LAG_LEVEL: Final = 0.75
 """The delay that adds 1 to the lag, in heartbeat intervals."""
 WINDOW_INTERVALS: Final = 15
 """How long a delay affects the lag, in heartbeat intervals. Time lost to delays does not count."""
@@ -76,7 +76,7 @@ class LocalHealth:
         interval: seconds between two heartbeats.
 
     Attributes:
-        lag: the node's overload level, from 0 (not overloaded) to `MAX_LAG`. The node asks its peers to
+        lag: the node's overload level, from 0 (not overloaded) to `MAX_LAG_LEVEL`. The node asks its peers to
             multiply their timeouts for this node by `1 + lag`.
     """
 
@@ -115,4 +115,4 @@ class LocalHealth:
             self._recent_delays.popleft()
         # Use the second longest delay: a single one may be a debugger, a suspended machine or a clock jump.
         longest = sorted((late for _, late in self._recent_delays), reverse=True)
-        self.lag = min(ceil(longest[1] / INTERVALS_PER_LAG), MAX_LAG) if len(longest) > 1 else 0
+        self.lag = min(ceil(longest[1] / INTERVALS_PER_LAG_LEVEL), MAX_LAG_LEVEL) if len(longest) > 1 else 0

@@ -31,23 +31,29 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.wire.framing import frame
 from wetware.capnp.wire.segments import Limits
-from wetware.cluster.keys.envelope import MAX_PAYLOAD, EnvelopeError, EnvelopePurpose, open_envelope, seal
+from wetware.cluster.keys.envelope import (
+    MAX_PAYLOAD_BYTES,
+    EnvelopeError,
+    EnvelopePurpose,
+    open_envelope,
+    seal,
+)
 from wetware.errors import ClosedError, LocalError, RemoteError, WetwareError
 from wetware.schema.cluster_capnp import Challenge
 
 if TYPE_CHECKING:
     from wetware.cluster.keys.identity import NodeKey, PeerId
 
-__all__ = ["LOGIN_TIMEOUT", "NONCE_BYTES", "AccountSigner", "Channel", "Login", "LoginError"]
+__all__ = ["LOGIN_TIMEOUT_SECONDS", "NONCE_BYTES", "AccountSigner", "Channel", "Login", "LoginError"]
 
 NONCE_BYTES: Final = 16
-LOGIN_TIMEOUT: Final = 5.0
+LOGIN_TIMEOUT_SECONDS: Final = 5.0
 """The time in seconds that an account has to answer a challenge."""
 
 _KEY_HASH_BYTES: Final = 32
 # The Go middleware's signature domain, with a payload type that is unique to channel-bound challenges.
-LOGIN: Final = EnvelopePurpose("ww.auth", b"\xde\xea\x01")
-_LIMITS: Final = Limits(traversal_words=1024, nesting=4, segments=1, message_bytes=MAX_PAYLOAD)
+LOGIN_PURPOSE: Final = EnvelopePurpose("ww.auth", b"\xde\xea\x01")
+_LIMITS: Final = Limits(traversal_words=1024, nesting=4, segments=1, message_bytes=MAX_PAYLOAD_BYTES)
 
 
 class LoginError(RemoteError):
@@ -86,7 +92,9 @@ class Login:
 
     __slots__ = ("_deadline", "_used", "challenge", "channel")
 
-    def __init__(self, channel: Channel, nonce: bytes, now: float, timeout: float = LOGIN_TIMEOUT) -> None:
+    def __init__(
+        self, channel: Channel, nonce: bytes, now: float, timeout: float = LOGIN_TIMEOUT_SECONDS
+    ) -> None:
         """Start a login.
 
         Args:
@@ -133,7 +141,7 @@ class Login:
         if now >= self._deadline:
             raise LoginError("the login challenge has expired: log in again")
         try:
-            opened = open_envelope(signed, LOGIN)
+            opened = open_envelope(signed, LOGIN_PURPOSE)
         except EnvelopeError as error:
             raise LoginError(f"the login response is not a signed challenge: {error}") from None
         if opened.payload != self.challenge:
@@ -173,7 +181,7 @@ class AccountSigner:
             raise ClosedError("this signer has already been used: create a new one for each login")
         _check(bytes(challenge), self.channel)
         self._key = None
-        return seal(key, LOGIN, bytes(challenge))
+        return seal(key, LOGIN_PURPOSE, bytes(challenge))
 
     def __repr__(self) -> str:
         return f"<AccountSigner of {self.channel.local} to {self.channel.remote}>"
@@ -181,8 +189,10 @@ class AccountSigner:
 
 def _check(challenge: bytes, channel: Channel) -> None:
     """Raise `LoginError` unless the bytes are a challenge for this channel."""
-    if len(challenge) > MAX_PAYLOAD:
-        raise LoginError(f"login challenge is too large: {len(challenge)} bytes (maximum {MAX_PAYLOAD})")
+    if len(challenge) > MAX_PAYLOAD_BYTES:
+        raise LoginError(
+            f"login challenge is too large: {len(challenge)} bytes (maximum {MAX_PAYLOAD_BYTES})"
+        )
     try:
         read = Challenge.read(challenge, _LIMITS)
         nonce, server, client = bytes(read.nonce), bytes(read.server), bytes(read.client)

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from wetware.cluster.core.settings import MAX_TTL
+from wetware.cluster.core.settings import MAX_TTL_SECONDS
 
 if TYPE_CHECKING:
     from wetware.cluster.core.heartbeat import Heartbeat
@@ -66,7 +66,7 @@ class OwnHeartbeat:
         """Return a heartbeat's time to live in seconds, which grows with `lag` (this node's overload)."""
         settings = self._settings
         usual = max(settings.ttl, settings.ttl_per_node * len(self._members.ring))
-        return min(usual * (1 + lag), MAX_TTL)
+        return min(usual * (1 + lag), MAX_TTL_SECONDS)
 
     def supersede(self, beat: Heartbeat) -> bool:
         """Raise this node's boot epoch above the epoch in `beat`, a heartbeat signed with this node's key.

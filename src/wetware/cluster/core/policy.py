@@ -49,7 +49,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Mapping
 
 __all__ = ["CORE_GRANTS", "AccountLimits", "Grant", "LoginDeniedError", "Policy"]
-__all__ += ["TENANT", "TENANT_PREFIX_ROOT", "tenant_prefix"]
+__all__ += ["TENANT_GRANT", "TENANT_PREFIX_ROOT", "tenant_prefix"]
 
 CORE_GRANTS: Final = frozenset(
     {
@@ -61,7 +61,7 @@ CORE_GRANTS: Final = frozenset(
 LEASHABLE_GRANTS: Final = {"exec", "capStore", "channels", "pubsub", "http", "tcp", "blobs", "store", "jobs"}
 """The capabilities that can be granted on a leash."""
 _LEASH_RULES: Final = {"only", "max_calls", "ask", "dry_run"}
-TENANT: Final = "tenant"
+TENANT_GRANT: Final = "tenant"
 """The grant for customers, which gives access only to the account's own processes, data and jobs."""
 TENANT_PREFIX_ROOT: Final = "tenants/"
 """The prefix of all tenants' keys and capability names."""
@@ -137,7 +137,7 @@ class Grant:
     @property
     def tenant(self) -> bool:
         """Whether the grant includes the name `tenant`."""
-        return TENANT in self.names
+        return TENANT_GRANT in self.names
 
 
 def tenant_prefix(account: object) -> str:
@@ -319,14 +319,14 @@ def _limit(where: str, name: str, limit: Any) -> int | float:
 def _grant(where: str, value: Any, grants: Collection[str] | None) -> Grant:
     if value == "all":
         return Grant(everything=True)
-    if value == TENANT:
-        value = [TENANT]
+    if value == TENANT_GRANT:
+        value = [TENANT_GRANT]
     if not isinstance(value, list) or not all(isinstance(name, str) and name for name in value):
         raise LocalError(f'{where}: a grant must be "all", "tenant" or a list of names')
     if "all" in value:
         raise LocalError(f'{where}: "all" cannot be an item of a list: use grant = "all"')
     if grants is not None:
-        grants = {*grants, TENANT}
+        grants = {*grants, TENANT_GRANT}
         unknown = [name for name in value if not _is_granted(name, grants)]
         if unknown:
             raise LocalError(f"{where} has an unknown grant: {_describe_unknown(unknown, grants)}")

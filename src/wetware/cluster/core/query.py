@@ -35,8 +35,8 @@ if TYPE_CHECKING:
 
 __all__ = ["All", "Constraint", "From", "Index", "Limit", "Match", "Selector", "To", "first", "query"]
 
-_SERVER_BYTES: Final = 8
-_KINDS: Final = ("id", "server", "host", "meta")
+_SERVER_ID_BYTES: Final = 8
+_INDEX_KINDS: Final = ("id", "server", "host", "meta")
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,17 +55,19 @@ class Index:
     prefix: bool = False
 
     def __post_init__(self) -> None:
-        if self.kind not in _KINDS:
-            raise LocalError(f"unknown routing table index {self.kind!r}: use one of {', '.join(_KINDS)}")
+        if self.kind not in _INDEX_KINDS:
+            raise LocalError(
+                f"unknown routing table index {self.kind!r}: use one of {', '.join(_INDEX_KINDS)}"
+            )
         if isinstance(self.value, bytes) != (self.kind == "server"):
             raise LocalError(
                 f"the index {self.kind} does not accept a value of type {type(self.value).__name__}"
             )
         if self.kind == "server":
             size = len(self.value)
-            if size > _SERVER_BYTES or (size < _SERVER_BYTES and not self.prefix):
+            if size > _SERVER_ID_BYTES or (size < _SERVER_ID_BYTES and not self.prefix):
                 raise LocalError(
-                    f"invalid server id of {size} bytes: use {_SERVER_BYTES} bytes, or fewer for a prefix"
+                    f"invalid server id of {size} bytes: use {_SERVER_ID_BYTES} bytes, or fewer for a prefix"
                 )
 
     def matches(self, key: str | bytes) -> bool:

@@ -12,9 +12,9 @@ if TYPE_CHECKING:
     from wetware.cluster.core.messages import Obituary
     from wetware.cluster.keys.identity import PeerId
 
-__all__ = ["MAX_TTL", "GossipSigner", "Settings"]
+__all__ = ["MAX_TTL_SECONDS", "GossipSigner", "Settings"]
 
-MAX_TTL: Final = 600.0
+MAX_TTL_SECONDS: Final = 600.0
 """The maximum time to live of a heartbeat, in seconds."""
 
 

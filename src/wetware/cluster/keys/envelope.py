@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from wetware.cluster.keys.identity import NodeKey
 
 __all__ = [
-    "MAX_PAYLOAD",
+    "MAX_PAYLOAD_BYTES",
     "EnvelopeError",
     "EnvelopePurpose",
     "OpenedEnvelope",
@@ -41,11 +41,11 @@ __all__ = [
     "seal",
 ]
 
-MAX_PAYLOAD: Final = 2048
+MAX_PAYLOAD_BYTES: Final = 2048
 """The maximum payload size, which is the Go middleware's largest datagram."""
 
 _KEY, _TYPE, _PAYLOAD, _SIGNATURE = b"\x0a", b"\x12", b"\x1a", b"\x2a"
-_FIELDS: Final = ((_KEY, 36), (_TYPE, 16), (_PAYLOAD, MAX_PAYLOAD), (_SIGNATURE, 64))
+_FIELD_SIZE_LIMITS: Final = ((_KEY, 36), (_TYPE, 16), (_PAYLOAD, MAX_PAYLOAD_BYTES), (_SIGNATURE, 64))
 
 
 class EnvelopeError(RemoteError):
@@ -82,14 +82,14 @@ def seal(key: NodeKey, purpose: EnvelopePurpose, payload: bytes) -> bytes:
     """Sign a payload.
 
     Raises:
-        LimitError: the payload is longer than `MAX_PAYLOAD`.
+        LimitError: the payload is longer than `MAX_PAYLOAD_BYTES`.
     """
-    if len(payload) > MAX_PAYLOAD:
+    if len(payload) > MAX_PAYLOAD_BYTES:
         raise LimitError(
-            f"envelope payload is too large: {len(payload)} bytes (maximum {MAX_PAYLOAD})",
+            f"envelope payload is too large: {len(payload)} bytes (maximum {MAX_PAYLOAD_BYTES})",
             limit="payload",
             used=len(payload),
-            allowed=MAX_PAYLOAD,
+            allowed=MAX_PAYLOAD_BYTES,
         )
     signature = key.sign_raw(_bytes_to_sign(purpose, payload))
     return b"".join(
@@ -116,7 +116,7 @@ def parse_envelope(data: bytes, purpose: EnvelopePurpose) -> tuple[OpenedEnvelop
     data = bytes(data)
     at = 0
     values = []
-    for tag, longest in _FIELDS:
+    for tag, longest in _FIELD_SIZE_LIMITS:
         if data[at : at + 1] != tag:
             raise EnvelopeError("invalid signed envelope: a field is missing, unknown or out of order")
         length, at = _parse_length(data, at + 1)

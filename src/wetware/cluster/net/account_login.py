@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any
 
-from wetware.cluster.core.login import LOGIN_TIMEOUT, AccountSigner
+from wetware.cluster.core.login import LOGIN_TIMEOUT_SECONDS, AccountSigner
 from wetware.cluster.net.tls import channel_of
 from wetware.errors import BrokenError
 from wetware.schema.cluster_capnp import Signer_Server
@@ -41,7 +41,7 @@ async def log_in(connection: Connection, key: NodeKey) -> Session:
     """
     signer = Account(AccountSigner(key, channel_of(connection)))
     try:
-        async with asyncio.timeout(2 * LOGIN_TIMEOUT):
+        async with asyncio.timeout(2 * LOGIN_TIMEOUT_SECONDS):
             return (await connection.bootstrap(Terminal).login(account=signer)).session
     except TimeoutError:
         raise BrokenError("login timed out: the node did not respond") from None

@@ -26,8 +26,10 @@ if TYPE_CHECKING:
 
 __all__ = ["CertificateError", "authority_pem", "key_hash", "node_pem", "peer_of_certificate"]
 
-_SEED: Final = sha256(b"wetware null authority: this key is public and carries no trust").digest()
-_NAME: Final = "wetware null authority"
+_AUTHORITY_KEY_SEED: Final = sha256(
+    b"wetware null authority: this key is public and carries no trust"
+).digest()
+_AUTHORITY_NAME: Final = "wetware null authority"
 _VALID_FROM: Final = dt.datetime(2000, 1, 1, tzinfo=dt.UTC)
 _VALID_UNTIL: Final = dt.datetime(9999, 12, 31, 23, 59, 59, tzinfo=dt.UTC)  # RFC 5280: no expiry
 
@@ -40,7 +42,7 @@ def _certificate(subject: str, key: PeerId, *, authority: bool) -> Certificate:
     from cryptography import x509
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 
-    signer = NodeKey(_SEED)
+    signer = NodeKey(_AUTHORITY_KEY_SEED)
     public = Ed25519PublicKey.from_public_bytes(key.public_key)
     issuer_key = signer.private_key().public_key()
 
@@ -61,7 +63,7 @@ def _certificate(subject: str, key: PeerId, *, authority: bool) -> Certificate:
     return (
         x509.CertificateBuilder()
         .subject_name(name(subject))
-        .issuer_name(name(_NAME))
+        .issuer_name(name(_AUTHORITY_NAME))
         .public_key(public)
         .serial_number(int.from_bytes(sha256(key.public_key).digest()[:16], "big") | 1)
         .not_valid_before(_VALID_FROM)
@@ -81,7 +83,11 @@ def authority_pem() -> str:
     """Return the self-signed certificate of the placeholder certificate authority, in PEM format."""
     from cryptography.hazmat.primitives.serialization import Encoding
 
-    return _certificate(_NAME, NodeKey(_SEED).peer, authority=True).public_bytes(Encoding.PEM).decode()
+    return (
+        _certificate(_AUTHORITY_NAME, NodeKey(_AUTHORITY_KEY_SEED).peer, authority=True)
+        .public_bytes(Encoding.PEM)
+        .decode()
+    )
 
 
 def node_pem(key: NodeKey) -> bytes:

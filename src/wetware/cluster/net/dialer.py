@@ -25,9 +25,9 @@ if TYPE_CHECKING:
     from wetware.cluster.net.addresses import Address
     from wetware.cluster.net.tls import Tls
 
-__all__ = ["STEP_TIMEOUT", "UnreachableError", "WrongPeerError", "diagnose_silent_address", "dial"]
+__all__ = ["STEP_TIMEOUT_SECONDS", "UnreachableError", "WrongPeerError", "diagnose_silent_address", "dial"]
 
-STEP_TIMEOUT: Final = 5.0
+STEP_TIMEOUT_SECONDS: Final = 5.0
 """The timeout in seconds for connecting, and again for the pre-TLS handshake."""
 
 
@@ -59,7 +59,7 @@ async def dial(
     loop = asyncio.get_running_loop()
     caller = _HandshakeReader()
     try:
-        async with asyncio.timeout(STEP_TIMEOUT):
+        async with asyncio.timeout(STEP_TIMEOUT_SECONDS):
             local = connect_locally(address)
             if local is not None:
                 await loop.create_connection(lambda: caller, sock=local)
@@ -106,7 +106,7 @@ async def _handshake(
     transport = caller.transport
     assert transport is not None, "the connection stands"
     try:
-        async with asyncio.timeout(STEP_TIMEOUT):
+        async with asyncio.timeout(STEP_TIMEOUT_SECONDS):
             challenge = await caller.read(CHALLENGE_BYTES)
             mine = secrets.token_bytes(CHALLENGE_BYTES)
             transport.write(seal_hello(ring, ns, challenge, mine, me, secrets.token_bytes(NONCE_BYTES)))

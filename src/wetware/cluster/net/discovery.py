@@ -26,7 +26,7 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.base.backoff import ExponentialBackoff
 from wetware.cluster.net.addresses import Address
 from wetware.cluster.net.endpoint import own_addresses
-from wetware.cluster.net.multicast import MULTICAST, multicast_socket
+from wetware.cluster.net.multicast import MULTICAST_GROUP_V4, multicast_socket
 from wetware.cluster.net.udp import UdpSocket
 
 if TYPE_CHECKING:
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from wetware.cluster.net.multicast import Group
     from wetware.cluster.net.runtime_directory import Entry
 
-__all__ = ["MULTICAST", "Discovery", "multicast_socket"]
+__all__ = ["MULTICAST_GROUP_V4", "Discovery", "multicast_socket"]
 
 _MIN_RETRY_SECONDS: Final = 0.1
 _MAX_RETRY_SECONDS: Final = 10.0
@@ -102,7 +102,7 @@ class Discovery:
         seen = float("-inf")
         while True:
             now = loop.time()
-            if self._searches_network and now - seen >= _NETWORK_CHECK_SECONDS:
+            if self._searches_other_machines and now - seen >= _NETWORK_CHECK_SECONDS:
                 seen = now
                 if self._check_networks():
                     call = ExponentialBackoff(_MIN_RETRY_SECONDS, 30.0, self._random)
@@ -117,12 +117,12 @@ class Discovery:
             waits = [self._backoff(address).next for address in self._static]
             waits += [look.next] if self._local is not None else []
             waits += [call.next] if self._groups else []
-            waits += [seen + _NETWORK_CHECK_SECONDS] if self._searches_network else []
+            waits += [seen + _NETWORK_CHECK_SECONDS] if self._searches_other_machines else []
             due = min(waits, default=now + _MAX_RETRY_SECONDS)
             await asyncio.sleep(max(due - loop.time(), _MIN_RETRY_SECONDS / 2))
 
     @property
-    def _searches_network(self) -> bool:
+    def _searches_other_machines(self) -> bool:
         """Whether discovery searches for nodes on other machines."""
         return bool(self._groups or self._static)
 

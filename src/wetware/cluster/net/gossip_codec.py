@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.capnp.wire.framing import frame
 from wetware.capnp.wire.packing import pack, unpack
 from wetware.capnp.wire.segments import Limits
-from wetware.cluster.core.anti_entropy import BUCKETS
+from wetware.cluster.core.anti_entropy import BUCKET_COUNT
 from wetware.cluster.core.heartbeat import HeartbeatError, read_heartbeat, sign_heartbeat
 from wetware.cluster.core.messages import BucketMembers, Digest, News, Obituary, Probe
 from wetware.cluster.keys.envelope import (
@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from wetware.cluster.keys.identity import NodeKey
 
 __all__ = [
-    "MAX_MESSAGE",
+    "MAX_MESSAGE_BYTES",
     "GossipError",
     "IncomingGossip",
     "KeyGossipSigner",
@@ -52,13 +52,13 @@ __all__ = [
     "write_gossip",
 ]
 
-MAX_MESSAGE: Final = 128 << 10
+MAX_MESSAGE_BYTES: Final = 128 << 10
 """The maximum size of a message in bytes."""
-MAX_ITEMS: Final = 4096
+MAX_ITEMS_PER_MESSAGE: Final = 4096
 
-OBITUARY: Final = EnvelopePurpose("ww.obituary", b"\xde\xec")
+OBITUARY_PURPOSE: Final = EnvelopePurpose("ww.obituary", b"\xde\xec")
 _LIMITS: Final = Limits(
-    traversal_words=4 * MAX_MESSAGE // 8, nesting=6, segments=1, message_bytes=MAX_MESSAGE
+    traversal_words=4 * MAX_MESSAGE_BYTES // 8, nesting=6, segments=1, message_bytes=MAX_MESSAGE_BYTES
 )
 _OBITUARY_LIMITS: Final = Limits(traversal_words=256, nesting=4, segments=1, message_bytes=1024)
 
@@ -141,7 +141,7 @@ class KeyGossipSigner:
     def obituary(self, peer: PeerId, epoch: int, seq: int) -> Obituary:
         """Create and sign a death notice (obituary) for `peer`."""
         payload = bytes(frame(WireObituary.new(peer=peer.binary, epoch=epoch, seq=seq)))
-        return Obituary(peer, epoch, seq, self._key.peer, seal(self._key, OBITUARY, payload))
+        return Obituary(peer, epoch, seq, self._key.peer, seal(self._key, OBITUARY_PURPOSE, payload))
 
 
 def write_gossip(sender: PeerId, message: Message) -> bytes:
@@ -194,8 +194,8 @@ def read_gossip(data: bytes, core: Gossip, checked: VerifiedHeartbeatCache | Non
     Raises:
         GossipError: the bytes are not a valid message.
     """
-    if len(data) > MAX_MESSAGE:
-        raise GossipError(f"gossip message is too long: {len(data)} bytes (maximum {MAX_MESSAGE})")
+    if len(data) > MAX_MESSAGE_BYTES:
+        raise GossipError(f"gossip message is too long: {len(data)} bytes (maximum {MAX_MESSAGE_BYTES})")
     try:
         wire = Wire.read(unpack(bytes(data), limits=_LIMITS), _LIMITS)
         sender = PeerId(bytes(wire.sender))
@@ -206,12 +206,12 @@ def read_gossip(data: bytes, core: Gossip, checked: VerifiedHeartbeatCache | Non
             probe = wire.probe
             message = Probe(PeerId(bytes(probe.peer)), (probe.epoch, probe.seq), PeerId(bytes(probe.origin)))
         elif wire.which == "digest":
-            if len(wire.digest.buckets) != BUCKETS:
-                raise GossipError(f"invalid membership digest: it must have {BUCKETS} buckets")
+            if len(wire.digest.buckets) != BUCKET_COUNT:
+                raise GossipError(f"invalid membership digest: it must have {BUCKET_COUNT} buckets")
             message = Digest(tuple(wire.digest.buckets))
         elif wire.which == "known":
             known = wire.known
-            if len(known.buckets) > BUCKETS or len(known.members) > MAX_ITEMS:
+            if len(known.buckets) > BUCKET_COUNT or len(known.members) > MAX_ITEMS_PER_MESSAGE:
                 raise GossipError("the member list in the gossip message is too long")
             members = tuple((PeerId(bytes(member.peer)), member.epoch) for member in known.members)
             message = BucketMembers(tuple(known.buckets), members, known.reply)
@@ -227,7 +227,7 @@ def read_gossip(data: bytes, core: Gossip, checked: VerifiedHeartbeatCache | Non
 def _parse_news(
     sender: PeerId, news: Wire.News, core: Gossip, checked: VerifiedHeartbeatCache | None
 ) -> IncomingGossip:
-    if len(news.beats) > MAX_ITEMS or len(news.obituaries) > MAX_ITEMS:
+    if len(news.beats) > MAX_ITEMS_PER_MESSAGE or len(news.obituaries) > MAX_ITEMS_PER_MESSAGE:
         raise GossipError("gossip message has too many entries")
     beats, deaths, forged = [], [], 0
     for item in news.beats:
@@ -261,7 +261,7 @@ def read_obituary(signed: bytes, core: Gossip | None = None) -> Obituary | None:
     Raises:
         EnvelopeError: the bytes are not an obituary, or the signature is wrong.
     """
-    opened, signature = parse_envelope(signed, OBITUARY)
+    opened, signature = parse_envelope(signed, OBITUARY_PURPOSE)
     try:
         wire = WireObituary.read(opened.payload, _OBITUARY_LIMITS)
         obituary = Obituary(PeerId(bytes(wire.peer)), wire.epoch, wire.seq, opened.peer, signed)
@@ -269,5 +269,5 @@ def read_obituary(signed: bytes, core: Gossip | None = None) -> Obituary | None:
         raise EnvelopeError(f"the envelope does not contain a valid leave announcement: {error}") from None
     if core is not None and not core.is_new_obituary(obituary):
         return None
-    verify_envelope(opened, signature, OBITUARY)
+    verify_envelope(opened, signature, OBITUARY_PURPOSE)
     return obituary

@@ -2,7 +2,7 @@
 
 Invariants:
 
-1. An unauthenticated peer costs a socket and a small object, for `HELLO_TIMEOUT` at most. Beyond
+1. An unauthenticated peer costs a socket and a small object, for `HELLO_TIMEOUT_SECONDS` at most. Beyond
    `max_unauthenticated` such peers, the oldest is closed, since a legitimate peer sends its hello within
    milliseconds (test_unauthenticated_connections_cannot_lock_out_a_member).
 2. Nothing but 24 random bytes is sent before a valid hello arrives
@@ -40,9 +40,9 @@ if TYPE_CHECKING:
     from wetware.cluster.keys.cluster_key import KeyRing
     from wetware.cluster.net.tls import Tls
 
-__all__ = ["HELLO_TIMEOUT", "Listener"]
+__all__ = ["HELLO_TIMEOUT_SECONDS", "Listener"]
 
-HELLO_TIMEOUT: Final = 5.0
+HELLO_TIMEOUT_SECONDS: Final = 5.0
 """The time in seconds that a peer has to send its hello."""
 
 _ACCEPTS_PER_ITERATION: Final = 16
@@ -188,7 +188,7 @@ class _UnauthenticatedPeer(asyncio.BufferedProtocol):
         if is_local(transport) and not is_own_user(transport.get_extra_info("socket")):
             transport.abort()
             return
-        self._timer = asyncio.get_running_loop().call_later(HELLO_TIMEOUT, self.refuse)
+        self._timer = asyncio.get_running_loop().call_later(HELLO_TIMEOUT_SECONDS, self.refuse)
         transport.write(self.challenge)
         self._listener.track_connection(self)
 

@@ -23,13 +23,13 @@ from wetware.cluster.net.addresses import Address
 
 __all__ = ["connect_locally", "is_local", "is_own_user", "listen_locally"]
 
-_CREDENTIALS: Final = struct.Struct("3i")  # pid, user, group
+_CREDENTIALS_FORMAT: Final = struct.Struct("3i")  # pid, user, group
 _OVERFLOW_UID: Final = 65534
 """The kernel's overflow uid: any user outside this user namespace, as seen from a container."""
 _LOOPBACK: Final = {socket.AF_INET: "127.0.0.1", socket.AF_INET6: "::1"}
 
 
-def _name(address: Address) -> bytes:
+def _abstract_socket_name(address: Address) -> bytes:
     host = "127.0.0.1" if address.host == "localhost" else address.host
     return f"\0wetware/{Address(host, address.port)}".encode()
 
@@ -46,7 +46,7 @@ def listen_locally(beside: socket.socket) -> socket.socket | None:
         return None
     made = socket.socket(socket.AF_UNIX)
     try:
-        made.bind(_name(address))
+        made.bind(_abstract_socket_name(address))
     except OSError:  # another, possibly hostile, process has the name; clients check its user
         made.close()
         return None
@@ -63,7 +63,7 @@ def connect_locally(address: Address) -> socket.socket | None:
     made = socket.socket(socket.AF_UNIX)
     made.setblocking(False)
     try:
-        made.connect(_name(address))
+        made.connect(_abstract_socket_name(address))
         if is_own_user(made):
             return made
     except OSError:  # nothing listens there, or its backlog is full
@@ -74,8 +74,8 @@ def connect_locally(address: Address) -> socket.socket | None:
 
 def is_own_user(sock: Any) -> bool:
     """Whether the process at the other end of a Unix socket runs as this process's user."""
-    content = sock.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _CREDENTIALS.size)
-    return bool(_CREDENTIALS.unpack(content)[1] == os.geteuid() != _OVERFLOW_UID)
+    content = sock.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _CREDENTIALS_FORMAT.size)
+    return bool(_CREDENTIALS_FORMAT.unpack(content)[1] == os.geteuid() != _OVERFLOW_UID)
 
 
 def is_local(transport: Any) -> bool:

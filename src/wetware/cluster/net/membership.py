@@ -64,8 +64,8 @@ _LOW_LATENCY_SECONDS: Final = 1.0
 """How long the node stays in low-latency mode after an event. In that mode it reads datagrams on arrival."""
 _MAX_HELD_MESSAGES: Final = 16
 _HOLD_TIMEOUT_SECONDS: Final = 2.0
-_MAX_SOURCES: Final = 16_384
-_PEER_RATE: Final = (4000, 4000)
+_MAX_SOURCE_ADDRESSES: Final = 16_384
+_PEER_RATE_LIMIT: Final = (4000, 4000)
 """The rate limit for datagrams from one peer's address: per second, and burst."""
 _MAX_INTRODUCTIONS: Final = 4
 _GREETING_RETRY_SECONDS: Final = 0.3
@@ -293,7 +293,7 @@ class Membership:
     def _handle_datagram(self, heard: ReceivedDatagram, source: Any, now: float) -> None:
         """Handle a decrypted datagram that is addressed to the current incarnation of this node."""
         sender = heard.sender
-        self._remember(sender, source)
+        self._record_source_address(sender, source)
         for _, held in self._held_messages.pop(sender, ()):
             self._seal_and_send(sender, held, source)
         if heard.is_greeting_reply:
@@ -327,7 +327,7 @@ class Membership:
         for message in self.core.greeting(now):
             self._send(peer, message)
 
-    def _remember(self, peer: PeerId, source: Any) -> None:
+    def _record_source_address(self, peer: PeerId, source: Any) -> None:
         old = self._sources.get(peer)
         if old == source:
             return
@@ -335,8 +335,8 @@ class Membership:
             self._addresses.pop(old, None)
         self._sources[peer] = source
         self._sources.move_to_end(peer)
-        self._addresses[source] = (peer, TokenBucket(*_PEER_RATE))
-        if len(self._sources) > _MAX_SOURCES:
+        self._addresses[source] = (peer, TokenBucket(*_PEER_RATE_LIMIT))
+        if len(self._sources) > _MAX_SOURCE_ADDRESSES:
             self._addresses.pop(self._sources.popitem(last=False)[1], None)
 
     # --- what goes out ---

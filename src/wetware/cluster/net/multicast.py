@@ -19,11 +19,11 @@ from typing import Final
 from wetware.cluster.net.addresses import Address
 from wetware.cluster.net.udp import interfaces
 
-__all__ = ["MULTICAST", "MULTICAST_V6", "Group", "multicast_socket"]
+__all__ = ["MULTICAST_GROUP_V4", "MULTICAST_GROUP_V6", "Group", "multicast_socket"]
 
-MULTICAST: Final = Address("228.8.8.8", 8822)
+MULTICAST_GROUP_V4: Final = Address("228.8.8.8", 8822)
 """The IPv4 group, which is the same as the Go middleware's."""
-MULTICAST_V6: Final = Address("ff02::7777", 8822)
+MULTICAST_GROUP_V6: Final = Address("ff02::7777", 8822)
 """The multicast group for IPv6-only networks. Like the IPv4 group, it is limited to the local link."""
 
 
@@ -41,7 +41,7 @@ class Group:
         OSError: the system does not support such sockets.
     """
 
-    def __init__(self, address: Address = MULTICAST) -> None:
+    def __init__(self, address: Address = MULTICAST_GROUP_V4) -> None:
         self.address = address
         self._joined: set[int] = set()
         self._problem = OSError(errno.ENODEV, "no network interface supports it")

@@ -15,7 +15,7 @@ Invariants:
    leaves gracefully closes its own connections after reporting its processes' exits
    (test_process_ends_with_the_reason_shutdown_when_its_node_stops_gracefully).
 4. A caller waits no longer than its timeout, and the error lists what was tried.
-5. One key can hold at most `MAX_PER_PEER` connections to this node.
+5. One key can hold at most `MAX_CONNECTIONS_PER_PEER` connections to this node.
 
 The named tests are in `tests/cluster/test_peers.py`.
 """
@@ -46,10 +46,10 @@ if TYPE_CHECKING:
     from wetware.cluster.net.tls import Tls
     from wetware.schema.core_capnp import Session
 
-__all__ = ["DEFAULT_TIMEOUT", "MAX_PER_PEER", "Peers"]
+__all__ = ["DEFAULT_TIMEOUT_SECONDS", "MAX_CONNECTIONS_PER_PEER", "Peers"]
 
-DEFAULT_TIMEOUT: Final = 15.0
-MAX_PER_PEER: Final = 1024
+DEFAULT_TIMEOUT_SECONDS: Final = 15.0
+MAX_CONNECTIONS_PER_PEER: Final = 1024
 REDUNDANT_CONNECTION_SECONDS: Final = 5.0
 """How long a redundant connection is kept, in seconds, in case the other node uses it."""
 LEAVE_GRACE_SECONDS: Final = 2.0
@@ -104,7 +104,7 @@ class Peers:
         self.admitted: Callable[[PeerId, Connection, bool], None] = lambda *_: None
         self._unsubscribe = membership.subscribe(self._on_membership_event)
 
-    async def session(self, peer: PeerId, *, timeout: float = DEFAULT_TIMEOUT) -> Session:  # noqa: ASYNC109 - the error lists what was tried
+    async def session(self, peer: PeerId, *, timeout: float = DEFAULT_TIMEOUT_SECONDS) -> Session:  # noqa: ASYNC109 - the error lists what was tried
         """Return this node's session at another node, connecting if necessary.
 
         Args:
@@ -146,7 +146,9 @@ class Peers:
 
     async def _dial(self, peer: PeerId) -> Session:
         tried: list[str] = []
-        ways = [partial(self._log_in_on_connection, connection) for connection in self._incoming(peer)]
+        ways = [
+            partial(self._log_in_on_connection, connection) for connection in self._incoming_connection(peer)
+        ]
         ways += [
             partial(self._dial_and_log_in, peer, address) for address in self._membership.addresses(peer)
         ]
@@ -168,7 +170,7 @@ class Peers:
             raise denied[0]
         raise UnreachableError(f"cannot reach {peer}: {'; '.join(tried) or 'no known address'}")
 
-    def _incoming(self, peer: PeerId) -> list[Connection]:
+    def _incoming_connection(self, peer: PeerId) -> list[Connection]:
         """Return an existing incoming connection from a node, if any.
 
         Reusing that connection matters because the node may be unable to accept new ones.
@@ -229,7 +231,7 @@ class Peers:
         peer = secured.peer.peer
         if (
             len(self._vat.connections) >= self._vat.max_connections
-            or len(self._connections.get(peer, ())) >= MAX_PER_PEER
+            or len(self._connections.get(peer, ())) >= MAX_CONNECTIONS_PER_PEER
         ):
             secured.transport.abort()
             raise LimitError(
@@ -237,7 +239,7 @@ class Peers:
             )
         connection = self._vat.adopt(secured.transport)
         self._connections.setdefault(peer, {})[connection] = secured.peer.instance
-        connection.link.closed.add_done_callback(lambda _: self._ended(peer, connection))
+        connection.link.closed.add_done_callback(lambda _: self._on_connection_closed(peer, connection))
         self.admitted(peer, connection, bool(secured.peer.instance))
         if secured.peer.instance:  # a client has none
             self.connected(peer, secured.name, connection)
@@ -257,7 +259,7 @@ class Peers:
 
         return unsubscribe
 
-    def _ended(self, peer: PeerId, connection: Connection) -> None:
+    def _on_connection_closed(self, peer: PeerId, connection: Connection) -> None:
         connections = self._connections.get(peer)
         if connections is None or connection not in connections:
             return  # aborted by this side, and already reported

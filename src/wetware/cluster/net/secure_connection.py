@@ -15,9 +15,9 @@ if TYPE_CHECKING:
     from wetware.cluster.core.handshake import PeerIdentity
     from wetware.cluster.net.tls import Tls
 
-__all__ = ["HANDSHAKE_TIMEOUT", "TlsConnection", "start_tls"]
+__all__ = ["HANDSHAKE_TIMEOUT_SECONDS", "TlsConnection", "start_tls"]
 
-HANDSHAKE_TIMEOUT: Final = 5.0
+HANDSHAKE_TIMEOUT_SECONDS: Final = 5.0
 """The timeout for the TLS handshake, in seconds."""
 
 
@@ -47,7 +47,7 @@ async def start_tls(
     raw = from_asyncio_transport(raw)
     transport = TlsTransport(raw, tls.context(peer.peer, server=server), server=server)
     try:
-        async with asyncio.timeout(HANDSHAKE_TIMEOUT):
+        async with asyncio.timeout(HANDSHAKE_TIMEOUT_SECONDS):
             await transport.handshake()
     except OSError as error:  # ssl.SSLError and TimeoutError are such errors, too
         raw.abort()

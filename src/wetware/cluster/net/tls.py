@@ -38,10 +38,10 @@ if TYPE_CHECKING:
 
 __all__ = ["Tls", "channel_of"]
 
-_PROTOCOL: Final = "ww/1"
+_ALPN_PROTOCOL: Final = "ww/1"
 
 
-class _CheckedObject(ssl.SSLObject):
+class _PeerCheckingSSLObject(ssl.SSLObject):
     """An `SSLObject` whose handshake fails unless the remote end is the expected peer."""
 
     context: _Context
@@ -63,7 +63,7 @@ class _CheckedObject(ssl.SSLObject):
 
 
 class _Context(ssl.SSLContext):
-    sslobject_class = _CheckedObject
+    sslobject_class = _PeerCheckingSSLObject
 
     me: PeerId
     expected: PeerId
@@ -91,7 +91,7 @@ class Tls:
         context.check_hostname = False  # the peer is identified by its key
         context.verify_mode = ssl.CERT_REQUIRED
         context.load_verify_locations(cadata=authority_pem())
-        context.set_alpn_protocols([_PROTOCOL])
+        context.set_alpn_protocols([_ALPN_PROTOCOL])
         if server:
             context.num_tickets = 0
         with _as_file(self._pem) as path:
@@ -105,7 +105,7 @@ class Tls:
 def channel_of(connection: Connection) -> Channel:
     """Return a connection's `Channel`: the peer ids of both ends, and the hashes of their verified keys."""
     ssl_object = connection.extra("ssl_object")  # noqa: S610 - no Django here
-    if not isinstance(ssl_object, _CheckedObject) or ssl_object.peer is None:
+    if not isinstance(ssl_object, _PeerCheckingSSLObject) or ssl_object.peer is None:
         raise InternalError("this connection has not completed a verified TLS handshake")
     me, peer = ssl_object.context.me, ssl_object.peer
     return Channel(me, peer, key_hash(me), key_hash(peer))

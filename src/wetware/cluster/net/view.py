@@ -37,7 +37,7 @@ if TYPE_CHECKING:
         View_Selector,
     )
 
-__all__ = ["NoView", "ViewServer", "record_fields"]
+__all__ = ["DeniedViewServer", "ViewServer", "record_fields"]
 
 MAX_CONSTRAINTS: Final = 16
 
@@ -94,23 +94,23 @@ class ViewServer(View_Server):
         return {"view": ViewServer(lambda: state, reverse=self._reversed)}
 
 
-class NoView(View_Server):
+class DeniedViewServer(View_Server):
     """A placeholder for a view that was not granted. Every call fails with an explanatory error."""
 
     async def lookup(self, *, context: Any, **_query: Any) -> Any:
-        raise _not_granted()
+        raise _not_granted_error()
 
     async def iter(self, *, context: Any, **_query: Any) -> Any:
-        raise _not_granted()
+        raise _not_granted_error()
 
     async def reverse(self, *, context: Any) -> Any:
-        raise _not_granted()
+        raise _not_granted_error()
 
     async def snapshot(self, *, context: Any) -> Any:
-        raise _not_granted()
+        raise _not_granted_error()
 
 
-def _not_granted() -> FailedError:
+def _not_granted_error() -> FailedError:
     return FailedError("this program was not granted a view of the cluster; grant `view` when spawning it")
 
 

@@ -20,7 +20,7 @@ from wetware.guest import host, threads
 __all__ = ["end_program", "flush_files"]
 
 atexit.unregister(logging.shutdown)  # `end_program` calls it only if the program added handlers
-_HANDLERS: Final = len(logging._handlerList)  # type: ignore[attr-defined]  # noqa: SLF001 - there is no other way
+_INITIAL_LOG_HANDLER_COUNT: Final = len(logging._handlerList)  # type: ignore[attr-defined]  # noqa: SLF001 - there is no other way
 
 
 def end_program() -> None:
@@ -31,7 +31,7 @@ def end_program() -> None:
     """
     threads.join_all()
     atexit._run_exitfuncs()  # noqa: SLF001 - the interpreter itself does not end here
-    if len(logging._handlerList) > _HANDLERS:  # type: ignore[attr-defined]  # noqa: SLF001 - as above
+    if len(logging._handlerList) > _INITIAL_LOG_HANDLER_COUNT:  # type: ignore[attr-defined]  # noqa: SLF001 - as above
         logging.shutdown()
     threads.pause_others()  # daemon threads must not see their modules and files disappear
     if sys.modules.pop("__main__", None) is None:  # already finalized
@@ -45,7 +45,7 @@ def end_program() -> None:
         del objects
         gc.collect()
         for file in files:
-            _try_finish(file, file.close)
+            _try_flush_or_close(file, file.close)
         sys.stdout, sys.stderr = sys.__stdout__, sys.__stderr__
 
 
@@ -53,7 +53,7 @@ def flush_files() -> None:
     """Flush all open files, reporting failures on standard error."""
     if host.files() & host.FILES_OPEN:
         for file in _outermost_files(gc.get_objects()):
-            _try_finish(file, file.flush)
+            _try_flush_or_close(file, file.flush)
 
 
 def _outermost_files(objects: list[Any]) -> list[Any]:
@@ -66,12 +66,12 @@ def _outermost_files(objects: list[Any]) -> list[Any]:
     return [file for number, file in files.items() if number not in inner]
 
 
-def _try_finish(file: Any, finish: Callable[[], object]) -> None:
+def _try_flush_or_close(file: Any, finish: Callable[[], object]) -> None:
     try:
         if not file.closed:
             finish()
     except Exception as error:  # noqa: BLE001 - a custom file class may raise anything
-        unraisable = _Unraisable(error, file)
+        unraisable = _UnraisableHookArgs(error, file)
         if sys.unraisablehook is not sys.__unraisablehook__:
             sys.unraisablehook(unraisable)
         elif sys.stderr is not None:  # the default hook accepts only its own argument type
@@ -79,7 +79,7 @@ def _try_finish(file: Any, finish: Callable[[], object]) -> None:
             traceback.print_exception(error)
 
 
-class _Unraisable:
+class _UnraisableHookArgs:
     """The argument of `sys.unraisablehook`."""
 
     def __init__(self, error: BaseException, file: object) -> None:

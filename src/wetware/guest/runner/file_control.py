@@ -12,7 +12,7 @@ __all__ = ["UNLOCKED", "command", "lock", "open_special"]
 UNLOCKED: Final = 2
 """The host's number for the absence of a lock."""
 
-_MARKER: Final = "\x01" * 256
+_COMMAND_PREFIX: Final = "\x01" * 256
 _FIRST_RETRY_SECONDS: Final = 0.001
 _MAX_RETRY_SECONDS: Final = 0.05
 _open: Final = os.open
@@ -21,7 +21,7 @@ _readlink: Final = os.readlink
 
 def command(file: Any, name: str, *numbers: int, dir_fd: int | None = None) -> str:
     """Run a command on a descriptor or a path, and return the reply. Raises `OSError`."""
-    text = " ".join((f"{_MARKER}{name}", *(f"{number:x}" for number in numbers)))
+    text = " ".join((f"{_COMMAND_PREFIX}{name}", *(f"{number:x}" for number in numbers)))
     try:
         if isinstance(file, int):
             return _readlink(text, dir_fd=file)
@@ -37,7 +37,7 @@ def command(file: Any, name: str, *numbers: int, dir_fd: int | None = None) -> s
 def open_special(name: str, flags: int = os.O_RDONLY, at: int | None = None) -> int:
     """Run a command that creates a descriptor. Raises `OSError`."""
     try:
-        return _open(f"{'/' if at is None else ''}{_MARKER}{name}", flags, dir_fd=at)
+        return _open(f"{'/' if at is None else ''}{_COMMAND_PREFIX}{name}", flags, dir_fd=at)
     except OSError as error:
         failed = error.errno or errno.EIO
     raise OSError(failed, os.strerror(failed))

@@ -6,9 +6,9 @@ import contextlib
 import sys
 from typing import Any, Final
 
-__all__ = ["WARNING", "warn_of_32_bit_numpy"]
+__all__ = ["INT32_WARNING", "warn_of_32_bit_numpy"]
 
-WARNING: Final = (
+INT32_WARNING: Final = (
     "warning: this numpy's default integer is int32, so values above 2,147,483,647 overflow silently: "
     'pass dtype="int64", or install wetware[data] on the host for a numpy with 64-bit integers'
 )
@@ -24,4 +24,4 @@ def warn_of_32_bit_numpy(_module: object = None) -> None:
     # The program's own module named numpy may have none of these attributes.
     with contextlib.suppress(AttributeError, TypeError, OSError, ValueError):
         if numpy.int_ is numpy.int32:
-            sys.stderr.write(f"{WARNING}\n")
+            sys.stderr.write(f"{INT32_WARNING}\n")

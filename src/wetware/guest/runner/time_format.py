@@ -14,11 +14,11 @@ from typing import Any, Final
 __all__ = ["TimeFunction", "install"]
 
 _strftime: Final = time.strftime
-_DIRECTIVE: Final = re.compile(r"%([-_0^#]*)([0-9]{0,4})[EO]?(.?)", re.DOTALL)
+_DIRECTIVE_PATTERN: Final = re.compile(r"%([-_0^#]*)([0-9]{0,4})[EO]?(.?)", re.DOTALL)
 _PORTABLE_FORMAT_PATTERN: Final = re.compile(r"(?:[^%]|%[aAbBcdDeFHIjmMpSTuUVwWxXyYz%])*+")
 """Formats that the C library handles as glibc does."""
-_TEXTS: Final = "aAbBcDFhnpPrRtTxXzZ%"
-_NUMBERS: Final = {
+_TEXT_DIRECTIVES: Final = "aAbBcDFhnpPrRtTxXzZ%"
+_NUMERIC_DIRECTIVES: Final = {
     **dict.fromkeys("CdgHImMSUVWy", (2, "0")),
     **dict.fromkeys("ekl", (2, " ")),
     **dict.fromkeys("GuwY", (1, "0")),
@@ -26,7 +26,7 @@ _NUMBERS: Final = {
     "s": (1, " "),
 }
 """The default width and padding of each numeric directive."""
-_SUBSTITUTES: Final = {"k": "H", "l": "I", "P": "p"}
+_SUBSTITUTE_DIRECTIVES: Final = {"k": "H", "l": "I", "P": "p"}
 
 
 class TimeFunction(staticmethod):  # type: ignore[type-arg]  # it wraps any function
@@ -44,15 +44,15 @@ def _expand(moment: Any, match: re.Match[str]) -> str:
     flags, digits, letter = match.groups()
     width = int(digits or 0)
     padding = flags.replace("^", "").replace("#", "")[-1:]
-    if not letter or (letter not in _NUMBERS and letter not in _TEXTS):
+    if not letter or (letter not in _NUMERIC_DIRECTIVES and letter not in _TEXT_DIRECTIVES):
         return match[0]  # glibc copies unknown directives
-    text = _strftime(f"%{_SUBSTITUTES.get(letter, letter)}", moment)
+    text = _strftime(f"%{_SUBSTITUTE_DIRECTIVES.get(letter, letter)}", moment)
     if letter == "s":
         text = str(int(time.mktime(moment)))
     elif letter == "Z":  # libc prints only the names of its own zones
         text = getattr(moment, "tm_zone", None) or ("" if moment[8] < 0 else time.tzname[moment[8] > 0])
-    if letter in _NUMBERS:
-        digit_count, fill = _NUMBERS[letter]
+    if letter in _NUMERIC_DIRECTIVES:
+        digit_count, fill = _NUMERIC_DIRECTIVES[letter]
         text = str(int(text))
         if padding == "-":
             return text.rjust(width)
@@ -68,7 +68,7 @@ def strftime(format_: Any, /, *moment: Any) -> str:
     """Format a time tuple, by default the local time."""
     if not isinstance(format_, str) or len(moment) > 1 or _PORTABLE_FORMAT_PATTERN.fullmatch(format_):
         return _strftime(format_, *moment)
-    return _DIRECTIVE.sub(partial(_expand, moment[0] if moment else time.localtime()), format_)
+    return _DIRECTIVE_PATTERN.sub(partial(_expand, moment[0] if moment else time.localtime()), format_)
 
 
 def install() -> None:

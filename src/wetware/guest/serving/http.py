@@ -7,15 +7,15 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.guest.serving.stream import Window
 from wetware.serving.wire.records import (
+    APPLICATION_FAILED,
     BODY_CHUNK,
-    FAILED,
-    HEADER,
     LAST_BODY_CHUNK,
-    LENGTH,
+    LENGTH_FORMAT,
     MAX_CHUNK_BYTES,
+    RECORD_HEADER,
     RESPONSE,
+    RESPONSE_HEADER,
     RESPONSE_START,
-    STATUS,
     WINDOW_BYTES,
     WINDOW_UPDATE,
 )
@@ -28,7 +28,7 @@ __all__ = ["HttpExchange", "header_lines"]
 MAX_HEADER_BYTES: Final = 0xFFFF
 """The maximum total size of a response's header lines."""
 
-_DISCONNECT: Final = {"type": "http.disconnect"}
+_DISCONNECT_EVENT: Final = {"type": "http.disconnect"}
 
 
 def header_lines(headers: Any) -> bytes:
@@ -121,19 +121,19 @@ class HttpExchange:
     async def receive(self) -> dict[str, Any]:
         while True:
             if self._client_disconnected or self.ended:
-                return _DISCONNECT
+                return _DISCONNECT_EVENT
             if not self._body_delivered and (self._body or not self._more):
                 body, self._body = self._body, b""
                 if self._more:
-                    self._stream.send_record(WINDOW_UPDATE, self._number, LENGTH.pack(len(body)))
+                    self._stream.send_record(WINDOW_UPDATE, self._number, LENGTH_FORMAT.pack(len(body)))
                 else:
                     self._body_delivered = True
                 return {"type": "http.request", "body": body, "more_body": self._more}
             if self._half_closed:
-                return _DISCONNECT
+                return _DISCONNECT_EVENT
             if self._more and not self._body_requested:
                 self._body_requested = True
-                self._stream.send_record(WINDOW_UPDATE, self._number, LENGTH.pack(0))
+                self._stream.send_record(WINDOW_UPDATE, self._number, LENGTH_FORMAT.pack(0))
             if self._changed is None or self._changed.done():
                 self._changed = asyncio.get_running_loop().create_future()
             await asyncio.shield(self._changed)
@@ -149,12 +149,12 @@ class HttpExchange:
                 return
             # Fast path: most responses fit in one record.
             self._stream.out.append(
-                HEADER.pack(
+                RECORD_HEADER.pack(
                     4 + len(self._head) + len(body),
                     RESPONSE_START if more else RESPONSE,
                     self._number,
                 )
-                + STATUS.pack(self._status, len(self._head))
+                + RESPONSE_HEADER.pack(self._status, len(self._head))
                 + self._head
                 + body
             )
@@ -175,7 +175,7 @@ class HttpExchange:
             self.begun = True
             self._window = Window(WINDOW_BYTES)
             stream.send_record(
-                RESPONSE_START, number, STATUS.pack(self._status, len(self._head)) + self._head
+                RESPONSE_START, number, RESPONSE_HEADER.pack(self._status, len(self._head)) + self._head
             )
         window = self._window
         assert window is not None
@@ -205,5 +205,5 @@ class HttpExchange:
         """Report a failure to the host if the application returned without completing its response."""
         if not self.ended:
             if not self._client_disconnected:
-                self._stream.send_record(FAILED, self._number)
+                self._stream.send_record(APPLICATION_FAILED, self._number)
             self._end()

@@ -13,7 +13,7 @@ from wetware.guest.runner.report import is_out_of_memory, report
 from wetware.guest.serving.http import HttpExchange
 from wetware.guest.serving.stream import RequestStream
 from wetware.guest.serving.websocket import SocketExchange
-from wetware.serving.wire.records import READY, REQUEST, WEBSOCKET_OPEN
+from wetware.serving.wire.records import APPLICATION_READY, REQUEST, WEBSOCKET_OPEN
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Coroutine
@@ -25,8 +25,8 @@ if TYPE_CHECKING:
 
 __all__ = ["find_application", "serve"]
 
-_ASGI: Final = {"version": "3.0", "spec_version": "2.3"}
-FAILED_TO_START: Final = 3
+_ASGI_VERSIONS: Final = {"version": "3.0", "spec_version": "2.3"}
+START_FAILURE_EXIT_CODE: Final = 3
 """The exit code if the application fails to start; the same as uvicorn's."""
 
 
@@ -76,7 +76,7 @@ class _Server:
         loop.serve(stream)
         lifespan = _Lifespan(self._application, self._state)
         await lifespan.start()
-        stream.send_record(READY, 0)
+        stream.send_record(APPLICATION_READY, 0)
         await self._end
         while self._tasks:
             await asyncio.wait(self._tasks)
@@ -103,7 +103,7 @@ class _Server:
     ) -> None:
         scope = {
             "type": "http",
-            "asgi": _ASGI,
+            "asgi": _ASGI_VERSIONS,
             "http_version": version,
             "method": method,
             "scheme": scheme,
@@ -134,7 +134,7 @@ class _Server:
     ) -> None:
         scope = {
             "type": "websocket",
-            "asgi": _ASGI,
+            "asgi": _ASGI_VERSIONS,
             "http_version": version,
             "scheme": scheme,
             "path": path,
@@ -183,7 +183,7 @@ class _Lifespan:
         """Send the startup event, and exit if the application reports a failure."""
         self._task = asyncio.create_task(self._run())
         if await self._send_event("startup") == "failed":
-            sys.exit(FAILED_TO_START)
+            sys.exit(START_FAILURE_EXIT_CODE)
 
     async def stop(self) -> None:
         if (
@@ -191,7 +191,7 @@ class _Lifespan:
             and not self._task.done()
             and await self._send_event("shutdown") == "failed"
         ):
-            sys.exit(FAILED_TO_START)
+            sys.exit(START_FAILURE_EXIT_CODE)
 
     async def _send_event(self, event: str) -> str:
         self._messages.put_nowait({"type": f"lifespan.{event}"})

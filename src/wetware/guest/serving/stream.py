@@ -22,10 +22,10 @@ from wetware.serving.wire.records import (
     BODY_CHUNK,
     CLIENT_DISCONNECTED,
     CLIENT_HALF_CLOSED,
-    HEADER,
-    LENGTH,
+    LENGTH_FORMAT,
+    RECORD_HEADER,
     REQUEST,
-    STOP,
+    STOP_SERVING,
     WEBSOCKET_MESSAGE,
     WEBSOCKET_OPEN,
     WINDOW_UPDATE,
@@ -38,7 +38,7 @@ __all__ = ["Exchange", "RequestStream"]
 
 MAX_BATCH_BYTES: Final = 256 * 1024
 """The size at which a batch of records for one host call is considered full."""
-_READ: Final = HEADER.pack(0, ALL_RECORDS_READ, 0)
+_ALL_READ_RECORD: Final = RECORD_HEADER.pack(0, ALL_RECORDS_READ, 0)
 
 
 class Exchange(Protocol):
@@ -95,7 +95,7 @@ class RequestStream:
             if self._read_acknowledged:
                 return b""
             self._read_acknowledged = True
-            return _READ
+            return _ALL_READ_RECORD
         self._read_acknowledged = True
         if len(out) == 1:
             return out.popleft()
@@ -125,7 +125,7 @@ class RequestStream:
         buffer = self._buffer + content if self._buffer else content
         at, end = 0, len(buffer)
         while end - at >= 4:
-            (size,) = LENGTH.unpack_from(buffer, at)
+            (size,) = LENGTH_FORMAT.unpack_from(buffer, at)
             if end - at - 4 < size:
                 break
             record = marshal.loads(memoryview(buffer)[at + 4 : at + 4 + size])  # noqa: S302 - the host's
@@ -137,7 +137,7 @@ class RequestStream:
         kind = record[0]
         if kind == REQUEST or kind == WEBSOCKET_OPEN:  # noqa: PLR1714, SIM109 - faster than `in`
             self._begin[kind](*record[1:])
-        elif kind == STOP:
+        elif kind == STOP_SERVING:
             self._stop()
         elif (exchange := self.exchanges.get(record[1])) is not None:
             if kind == BODY_CHUNK or kind == WEBSOCKET_MESSAGE:  # noqa: PLR1714, SIM109 - as above
@@ -152,7 +152,7 @@ class RequestStream:
     # --- for exchanges
     def send_record(self, kind: int, number: int, content: bytes = b"") -> None:
         """Queue a record for the host."""
-        self.out.append(HEADER.pack(len(content), kind, number) + content)
+        self.out.append(RECORD_HEADER.pack(len(content), kind, number) + content)
 
 
 class Window:

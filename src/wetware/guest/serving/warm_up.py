@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.guest import host
 from wetware.guest.serving.server import serve
-from wetware.serving.wire.records import BODY_CHUNK, REQUEST, STOP, encode_record
+from wetware.serving.wire.records import BODY_CHUNK, REQUEST, STOP_SERVING, encode_record
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 __all__ = ["warm_up"]
 
 WARM_UP_ROUNDS: Final = 4
-REQUESTS: Final = 40
+WARM_UP_REQUEST_COUNT: Final = 40
 
 
 async def _application(scope: dict[str, Any], receive: Any, send: Any) -> None:
@@ -34,13 +34,13 @@ async def _application(scope: dict[str, Any], receive: Any, send: Any) -> None:
 def _requests() -> Iterator[bytes]:
     headers = [(b"host", b"localhost"), (b"accept", b"*/*")]
     client, server = ("127.0.0.1", 1), ("127.0.0.1", 2)
-    for number in range(REQUESTS):
+    for number in range(WARM_UP_REQUEST_COUNT):
         more = number % 8 == 0
         begun = (REQUEST, number, "GET", "/", b"/", b"", "1.1", headers, client, server, "http", b"", more)
         yield encode_record(begun)
         if more:
             yield encode_record((BODY_CHUNK, number, b"", False))
-    yield encode_record((STOP,))
+    yield encode_record((STOP_SERVING,))
 
 
 def warm_up() -> None:

@@ -9,16 +9,16 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.guest.serving.http import header_lines
 from wetware.guest.serving.stream import Window
 from wetware.serving.wire.records import (
-    ACCEPT,
     BINARY_FRAGMENT,
     BODY_CHUNK,
-    CLOSE,
-    LENGTH,
+    LENGTH_FORMAT,
     MAX_CHUNK_BYTES,
     MESSAGE_OVERHEAD_BYTES,
-    STATUS,
-    TEXT,
+    RESPONSE_HEADER,
     TEXT_FRAGMENT,
+    WEBSOCKET_ACCEPT,
+    WEBSOCKET_CLOSE,
+    WEBSOCKET_TEXT,
     WINDOW_BYTES,
     WINDOW_UPDATE,
 )
@@ -102,7 +102,7 @@ class SocketExchange:
                 if message["type"] == "websocket.receive" and not self._closed:
                     content = message["text"] if "text" in message else message["bytes"]
                     self._stream.send_record(
-                        WINDOW_UPDATE, self._number, LENGTH.pack(len(content) + MESSAGE_OVERHEAD_BYTES)
+                        WINDOW_UPDATE, self._number, LENGTH_FORMAT.pack(len(content) + MESSAGE_OVERHEAD_BYTES)
                     )
                 return message
             if self._closed:
@@ -120,7 +120,7 @@ class SocketExchange:
             self._accepted = True
             chosen = (message.get("subprotocol") or "").encode()
             self._stream.send_record(
-                ACCEPT, self._number, STATUS.pack(len(chosen), len(head)) + head + chosen
+                WEBSOCKET_ACCEPT, self._number, RESPONSE_HEADER.pack(len(chosen), len(head)) + head + chosen
             )
         elif kind == "websocket.send" and self._accepted:
             async with self._send_lock:  # keeps the fragments of a message together
@@ -131,7 +131,7 @@ class SocketExchange:
                 raise ValueError(f"a WebSocket close code must be between 1000 and 4999, not {code}")
             self._code, self._reason = code, message.get("reason") or ""
             reason = self._reason.encode()[:MAX_REASON_BYTES].decode(errors="ignore").encode()
-            self._stream.send_record(CLOSE, self._number, LENGTH.pack(code) + reason)
+            self._stream.send_record(WEBSOCKET_CLOSE, self._number, LENGTH_FORMAT.pack(code) + reason)
             self._close()
         else:
             raise RuntimeError(
@@ -142,7 +142,7 @@ class SocketExchange:
         content = message.get("bytes")
         if content is None:
             text: str = message["text"]
-            size, whole, begun = FRAGMENT_CHARACTERS, TEXT, TEXT_FRAGMENT
+            size, whole, begun = FRAGMENT_CHARACTERS, WEBSOCKET_TEXT, TEXT_FRAGMENT
             fragments = [text[at : at + size].encode() for at in range(0, len(text) or 1, size)]
         else:
             size, whole, begun = MAX_CHUNK_BYTES, BODY_CHUNK, BINARY_FRAGMENT
@@ -163,6 +163,8 @@ class SocketExchange:
         """Close the WebSocket if the application returned without doing so."""
         if not self._closed:
             self._stream.send_record(
-                CLOSE, self._number, LENGTH.pack(_INTERNAL_ERROR_CODE if self._accepted else 0)
+                WEBSOCKET_CLOSE,
+                self._number,
+                LENGTH_FORMAT.pack(_INTERNAL_ERROR_CODE if self._accepted else 0),
             )
             self._close()

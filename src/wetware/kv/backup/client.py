@@ -26,7 +26,7 @@ from wetware.capnp.client import hook_of, release
 from wetware.errors import LocalError, RemoteError, WetwareError
 from wetware.kv.backup.chunks import decode_chunk
 from wetware.kv.backup.file import CONTENT, ITEMS, MANIFEST, BackupReader, BackupWriter, Summary
-from wetware.kv.core.transaction import VERSION_GAP
+from wetware.kv.core.transaction import VERSIONS_SKIPPED_ON_RESTORE
 from wetware.schema.backup_capnp import Backups
 from wetware.schema.blobs_capnp import BlobSource_Server
 from wetware.services.blobs.core.blob_cid import BlobCid, digest_of
@@ -46,7 +46,7 @@ if TYPE_CHECKING:
     It receives the unit (`bytes`, `keys` or `blobs`), the count so far, and the total.
     """
 
-__all__ = ["VERSION_GAP", "backups_of", "open_backup", "restore_backup", "take_backup"]
+__all__ = ["VERSIONS_SKIPPED_ON_RESTORE", "backups_of", "open_backup", "restore_backup", "take_backup"]
 
 MAX_SNAPSHOTS: Final = 10
 
@@ -211,7 +211,7 @@ async def restore_backup(
     backups: Backups,
     backup: BackupReader,
     *,
-    gap: int = VERSION_GAP,
+    gap: int = VERSIONS_SKIPPED_ON_RESTORE,
     report: Report = _ignore_progress,
     warn: Callable[[str], object] = _log.warning,
 ) -> int:

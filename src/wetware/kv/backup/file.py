@@ -31,11 +31,11 @@ if TYPE_CHECKING:
 
 __all__ = ["CONTENT", "ITEMS", "MANIFEST", "BackupReader", "BackupWriter", "Summary"]
 
-FORMAT: Final = 1
+FORMAT_VERSION: Final = 1
 CONTENT, MANIFEST, ITEMS, _SUMMARY = b"C", b"M", b"I", b"S"
 _MAGIC: Final = b"wetware backup "
-_HEADER: Final = _MAGIC + b"%d\n" % FORMAT
-_FRAME: Final = struct.Struct("<cQ")
+_HEADER: Final = _MAGIC + b"%d\n" % FORMAT_VERSION
+_FRAME_HEADER: Final = struct.Struct("<cQ")
 _CHECKSUM_BYTES: Final = 32
 _BLOCK_BYTES: Final = 1 << 20
 
@@ -75,7 +75,7 @@ class BackupWriter:
 
     def frame(self, kind: bytes, payload: bytes, following: int = 0) -> None:
         """Start a frame with `payload`. The caller then appends `following` more bytes with `write`."""
-        self.write(_FRAME.pack(kind, len(payload) + following) + payload)
+        self.write(_FRAME_HEADER.pack(kind, len(payload) + following) + payload)
 
     def mark(self) -> None:
         """Remember the current file position, so that `rewind` can return to it."""
@@ -140,8 +140,8 @@ class BackupReader:
     def _index(self, end: int) -> Summary:
         at = len(_HEADER)
         while True:
-            kind, size = _FRAME.unpack(self.read(at, _FRAME.size))
-            at += _FRAME.size
+            kind, size = _FRAME_HEADER.unpack(self.read(at, _FRAME_HEADER.size))
+            at += _FRAME_HEADER.size
             if at + size > end:
                 raise ValueError(size)
             if kind == ITEMS:

@@ -51,7 +51,7 @@ class EmbeddedRestore:
     async def add(self, items: Sequence[Item]) -> None:
         """See `RestoreTarget.add`."""
         for item in items:
-            self._rows[item.key] = keyspace.ROW.pack(item.version, item.created, 0) + item.value
+            self._rows[item.key] = keyspace.ROW_HEADER.pack(item.version, item.created, 0) + item.value
             self._size += key_size(item.key) + len(item.value)
         if self._size > keyspace.MAX_STORE_BYTES:
             raise LimitError(

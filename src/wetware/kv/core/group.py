@@ -27,7 +27,7 @@ from wetware.errors import BrokenError, LocalError
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-__all__ = ["ETCD", "LOST_AFTER_SECONDS", "REPLICA_META_KEY", "VOTER_META"]
+__all__ = ["ETCD", "LOST_AFTER_SECONDS", "REPLICA_META_KEY", "VOTER_META_ENTRY"]
 __all__ += [
     "Change",
     "ReplicaState",
@@ -42,7 +42,7 @@ ETCD: Final = "etcd"
 """The store id that a node reports if its store is in etcd."""
 REPLICA_META_KEY: Final = "ww.store"
 """The heartbeat metadata key that describes a node's replica."""
-VOTER_META: Final = "ww.voter=1"
+VOTER_META_ENTRY: Final = "ww.voter=1"
 """The heartbeat metadata of a voter. It is for display only: decisions use the Raft log."""
 DEFAULT_VOTER_COUNT: Final = 3
 LARGE_CLUSTER_VOTERS: Final = 5

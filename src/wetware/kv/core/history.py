@@ -13,13 +13,13 @@ from typing import Final, NamedTuple
 
 from wetware.errors import RemoteError
 
-__all__ = ["History", "Lineage", "decode", "diverged_members", "encode", "merge_histories"]
+__all__ = ["History", "StartupHistory", "decode", "diverged_members", "encode", "merge_histories"]
 
 MAX_RECORDED_STARTS: Final = 100
 MAX_MEMBERS: Final = 32
 
 
-class Lineage(NamedTuple):
+class StartupHistory(NamedTuple):
     """The startup history of one Raft member, used to detect that its data was rolled back or cloned.
 
     Attributes:
@@ -34,22 +34,26 @@ class Lineage(NamedTuple):
     dropped: int = 0
     starts: tuple[tuple[str, int], ...] = ()
 
-    def started(self, token: str, peer: str, name: str) -> Lineage:
+    def started(self, token: str, peer: str, name: str) -> StartupHistory:
         """Return a copy of this startup history with one more startup appended."""
         starts = (*self.starts, (token, 0))
-        return Lineage(
+        return StartupHistory(
             peer,
             name,
             self.dropped + max(len(starts) - MAX_RECORDED_STARTS, 0),
             starts[-MAX_RECORDED_STARTS:],
         )
 
-    def checkpointed(self) -> Lineage:
-        """Return a copy of this startup history in which the latest startup has one more checkpoint."""
+    def with_checkpoint(self) -> StartupHistory:
+        """Return a copy with the checkpoint count of the latest startup increased by one.
+
+        A running member counts a checkpoint periodically while its log grows, so that an older copy of its
+        data has a lower count.
+        """
         token, count = self.starts[-1]
         return self._replace(starts=(*self.starts[:-1], (token, count + 1)))
 
-    def extends(self, other: Lineage) -> bool:
+    def extends(self, other: StartupHistory) -> bool:
         """Return whether this startup history equals `other` or is a continuation of it."""
         if not other.starts:
             return True
@@ -60,7 +64,7 @@ class Lineage(NamedTuple):
         return self.starts[at][0] == token and self.starts[at][1] >= count
 
 
-History = dict[int, Lineage]
+History = dict[int, StartupHistory]
 """The lineages that a replica knows, by member id."""
 
 
@@ -77,7 +81,7 @@ def merge_histories(mine: History, theirs: History, members: set[int]) -> Histor
 
     The result covers at most `MAX_MEMBERS` Raft members, and prefers those listed in `members`.
     """
-    both = mine | {each: new for each, new in theirs.items() if new.extends(mine.get(each, Lineage()))}
+    both = mine | {each: new for each, new in theirs.items() if new.extends(mine.get(each, StartupHistory()))}
     kept = sorted(both, key=lambda each: (each not in members, each))[:MAX_MEMBERS]
     return {each: both[each] for each in kept}
 
@@ -91,7 +95,7 @@ def decode(data: bytes) -> History:
     """Parse the output of `encode`. Raises `RemoteError` if it is damaged."""
     try:
         return {
-            int(member): Lineage(
+            int(member): StartupHistory(
                 str(peer), str(name), int(dropped), tuple((str(t), int(n)) for t, n in starts)
             )
             for member, (peer, name, dropped, starts, *_) in json.loads(data).items()

@@ -38,7 +38,7 @@ from wetware.kv.core.transaction import (
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
-__all__ = ["MAX_EVENTS", "MAX_EVENT_BYTES", "MAX_STORE_BYTES", "ROW", "Keyspace", "State"]
+__all__ = ["MAX_EVENTS", "MAX_EVENT_BYTES", "MAX_STORE_BYTES", "ROW_HEADER", "Keyspace", "State"]
 
 MAX_EVENTS = 10_000
 MAX_EVENT_BYTES = 32 << 20
@@ -46,7 +46,7 @@ MAX_EVENT_BYTES = 32 << 20
 MAX_STORE_BYTES = 1 << 30
 """The maximum total size of all keys and values."""
 
-ROW: Final = struct.Struct("<QQQ")
+ROW_HEADER: Final = struct.Struct("<QQQ")
 """The header before an item's value: its version, `created` and lease.
 
 Each item is a single bytes object. An `Item` would take 160 more bytes, and slow down garbage collection.
@@ -61,7 +61,7 @@ class State(NamedTuple):
         revision: the revision of the last change.
         size: the total bytes of all keys and values.
         leases: the active leases.
-        rows: the items by key, unordered. Each is encoded as a `ROW` header followed by the value.
+        rows: the items by key, unordered. Each is encoded as a `ROW_HEADER` header followed by the value.
         events: the revision of the last compacted event, and the fields of all retained events.
     """
 
@@ -77,7 +77,7 @@ def _version(event: tuple[str, bytes | None, int]) -> int:
 
 
 def _item(key: str, row: bytes) -> Item:
-    version, created, lease = ROW.unpack_from(row)
+    version, created, lease = ROW_HEADER.unpack_from(row)
     return Item(key, row[_HEADER_BYTES:], version, created, lease)
 
 
@@ -143,10 +143,10 @@ class Keyspace:
                 created = revision
                 self._keys.add(key)
             else:
-                _, created, held = ROW.unpack_from(old)
+                _, created, held = ROW_HEADER.unpack_from(old)
                 if held:
                     self._detach(key, held)
-            rows[key] = ROW.pack(revision, created, lease) + value
+            rows[key] = ROW_HEADER.pack(revision, created, lease) + value
             if lease:
                 self._leased.setdefault(lease, set()).add(key)
             self._events.append((key, value, revision))
@@ -175,7 +175,7 @@ class Keyspace:
             row = self._rows.pop(key)
             self._keys.remove(key)
             self.size -= len(row) - _HEADER_BYTES + key_size(key)
-            _, _, held = ROW.unpack_from(row)
+            _, _, held = ROW_HEADER.unpack_from(row)
             if held:
                 self._detach(key, held)
             self._events.append((key, None, self.revision))
@@ -201,7 +201,7 @@ class Keyspace:
     def version(self, key: str) -> int:
         """Return the version of a key; 0 if it does not exist."""
         row = self._rows.get(key)
-        return 0 if row is None else ROW.unpack_from(row)[0]
+        return 0 if row is None else ROW_HEADER.unpack_from(row)[0]
 
     def get(self, key: str) -> Item | None:
         """Return the item of a key; None if it does not exist."""
@@ -288,6 +288,6 @@ class Keyspace:
         self._leased = {}
         if self.leases:
             for key, row in self._rows.items():
-                lease = ROW.unpack_from(row)[2]
+                lease = ROW_HEADER.unpack_from(row)[2]
                 if lease:
                     self._leased.setdefault(lease, set()).add(key)

@@ -7,10 +7,10 @@ from typing import Final, NamedTuple
 
 from wetware.errors import LimitError, LocalError, RemoteError
 
-__all__ = ["MAX_KEY", "MAX_KEYS", "MAX_PAGE_ITEMS", "MAX_TRANSACTION", "VERSION_GAP"]
+__all__ = ["MAX_KEYS", "MAX_KEY_BYTES", "MAX_PAGE_ITEMS", "MAX_TRANSACTION", "VERSIONS_SKIPPED_ON_RESTORE"]
 __all__ += ["Committed", "CompactedError", "Event", "Item", "Lease", "Transaction", "key_size"]
 
-MAX_KEY: Final = 1024
+MAX_KEY_BYTES: Final = 1024
 """The maximum length of a key, in bytes."""
 MAX_KEYS: Final = 128
 """The maximum number of keys that one transaction compares, writes and deletes; etcd's default."""
@@ -18,7 +18,7 @@ MAX_TRANSACTION: Final = 1 << 20
 """The maximum bytes of keys and values in a transaction. etcd accepts 1.5 MiB, including its overhead."""
 MAX_PAGE_ITEMS: Final = 1000
 """The maximum number of items or events in one response. `MAX_TRANSACTION` limits their bytes."""
-VERSION_GAP: Final = 1_000_000_000
+VERSIONS_SKIPPED_ON_RESTORE: Final = 1_000_000_000
 """Versions that a restore or a recovery skips: the old store may have issued them as fencing tokens."""
 
 
@@ -127,6 +127,6 @@ class Committed(NamedTuple):
 def key_size(key: str) -> int:
     """Return the length of a key in bytes. Raises `LocalError` if it is empty or too long."""
     size = len(key.encode(errors="surrogatepass"))
-    if not 0 < size <= MAX_KEY:
-        raise LocalError(f"invalid key of {size} bytes: keys must have 1 to {MAX_KEY} bytes")
+    if not 0 < size <= MAX_KEY_BYTES:
+        raise LocalError(f"invalid key of {size} bytes: keys must have 1 to {MAX_KEY_BYTES} bytes")
     return size

@@ -14,7 +14,7 @@ __all__ = ["EtcdAddress"]
 
 DEFAULT_PORT: Final = 2379
 MIN_RETENTION_SECONDS: Final = 60.0
-_FILES: Final = ("ca", "cert", "key")
+_TLS_FILE_OPTIONS: Final = ("ca", "cert", "key")
 
 
 class EtcdAddress(NamedTuple):
@@ -47,20 +47,20 @@ class EtcdAddress(NamedTuple):
             ]
         except LocalError:
             addresses = []
-        if scheme.lower() != "etcd" or not addresses or options.keys() - {*_FILES, "compact"}:
+        if scheme.lower() != "etcd" or not addresses or options.keys() - {*_TLS_FILE_OPTIONS, "compact"}:
             shown = f"…@{text.rpartition('@')[2]}" if "@" in text else text
             raise LocalError(
                 f"invalid etcd address {shown!r}: use etcd://[NAME:PASSWORD@]HOST:2379[,HOST:2379…]"
                 "[?ca=FILE&cert=FILE&key=FILE&compact=1h], and percent-encode '?' and '%' in the password"
             )
-        ca, certificate, key = (options.get(name, [""])[0] for name in _FILES)
+        ca, certificate, key = (options.get(name, [""])[0] for name in _TLS_FILE_OPTIONS)
         if bool(certificate) != bool(key):
             raise LocalError("invalid etcd address: a client certificate needs both cert=FILE and key=FILE")
         name, _, password = user.partition(":")
         return cls(
             tuple(dict.fromkeys(map(str, addresses))),
             (unquote(name), unquote(password)) if at else None,
-            (ca, certificate, key) if options.keys() & {*_FILES} else None,
+            (ca, certificate, key) if options.keys() & {*_TLS_FILE_OPTIONS} else None,
             _retention(options["compact"][0]) if "compact" in options else None,
         )
 

@@ -32,7 +32,7 @@ T = TypeVar("T")
 
 CALL_TIMEOUT_SECONDS: Final = 10.0
 PROBE_INTERVAL_SECONDS: Final = 0.5
-PROBE_LATE_SECONDS: Final = 1.0
+SLOW_PROBE_SECONDS: Final = 1.0
 PROBE_TIMEOUT_SECONDS: Final = 5.0
 STANDBY_INTERVAL_SECONDS: Final = 5.0
 """The probe interval for standby members. Probes keep their connections and tokens ready for a failover."""
@@ -90,7 +90,7 @@ class Connection:
         loop = asyncio.get_running_loop()
         deadline = loop.time() + CALL_TIMEOUT_SECONDS
         while True:
-            member = await self._ready(deadline)
+            member = await self._wait_for_member(deadline)
             try:
                 async with self.call_deadline(deadline, 0.0 if idempotent else WRITE_GRACE_SECONDS):
                     return await member.call(request)
@@ -132,7 +132,7 @@ class Connection:
                 timeout.reschedule(now + grace)
         self._pending.clear()
 
-    async def _ready(self, deadline: float) -> Member:
+    async def _wait_for_member(self, deadline: float) -> Member:
         self._last_call = asyncio.get_running_loop().time()
         if not self._monitors and not self._closed:
             self._monitors = {member: self._start(self._monitor(member)) for member in self._members}
@@ -157,7 +157,7 @@ class Connection:
 
         async def probe(member: Member) -> str:
             try:
-                async with asyncio.timeout(2 * PROBE_LATE_SECONDS):
+                async with asyncio.timeout(2 * SLOW_PROBE_SECONDS):
                     await member.call(self._probe)
             except (WetwareError, TimeoutError) as error:
                 return str(error) or "no response"
@@ -175,7 +175,7 @@ class Connection:
         loop = asyncio.get_running_loop()
         responded = loop.time()
         while self._pending or loop.time() - self._last_call < IDLE_SECONDS:
-            late = loop.call_later(PROBE_LATE_SECONDS, self._suspect, member)
+            late = loop.call_later(SLOW_PROBE_SECONDS, self._suspect, member)
             try:
                 async with asyncio.timeout(PROBE_TIMEOUT_SECONDS):
                     term = await member.call(self._probe)

@@ -23,7 +23,7 @@ from wetware.kv.core.transaction import MAX_KEYS, MAX_PAGE_ITEMS, Committed
 from wetware.kv.etcd.compaction import Compactor
 from wetware.kv.etcd.keyspace import EtcdKeyspace
 from wetware.kv.etcd.member import LeaseExistsError
-from wetware.kv.etcd.numbering import INTERNAL_PREFIX, LEASE_COUNTER
+from wetware.kv.etcd.numbering import INTERNAL_PREFIX, LEASE_COUNTER_KEY
 from wetware.kv.etcd.watches import Watches
 
 if TYPE_CHECKING:
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from wetware.kv.core.transaction import Event, Item, Lease, Transaction
     from wetware.kv.etcd.address import EtcdAddress
     from wetware.kv.etcd.member import Member
-    from wetware.kv.etcd.numbering import Numbering
+    from wetware.kv.etcd.numbering import VersionNumbering
 
 __all__ = ["EtcdEngine"]
 
@@ -146,7 +146,7 @@ class EtcdEngine:
         found = await keys.items(_key_values(response.responses[:-1]), numbering)
         return Committed(done=False, revision=version, found=tuple(found))
 
-    async def _revisions(self, expected: Mapping[str, int], numbering: Numbering) -> dict[str, int]:
+    async def _revisions(self, expected: Mapping[str, int], numbering: VersionNumbering) -> dict[str, int]:
         """Convert expected store versions to etcd revisions.
 
         Keys restored from a backup need an extra read.
@@ -168,7 +168,7 @@ class EtcdEngine:
     async def grant(self, lease: Lease) -> int:
         """See `Engine.grant`."""
         while True:
-            response, numbering = await self.keys.run([self.keys.put(LEASE_COUNTER, b"")])
+            response, numbering = await self.keys.run([self.keys.put(LEASE_COUNTER_KEY, b"")])
             number: int = response.header.revision + numbering.offset
             request = self.keys.rpc.LeaseGrantRequest(TTL=math.ceil(lease.seconds), ID=number)
             with contextlib.suppress(LeaseExistsError):  # from a retried request, or of another namespace

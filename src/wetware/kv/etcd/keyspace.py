@@ -13,7 +13,7 @@ from wetware.errors import BrokenError, RemoteError
 from wetware.kv.core.transaction import MAX_KEYS, Item
 from wetware.kv.etcd.connection import Connection
 from wetware.kv.etcd.member import import_etcd_libraries
-from wetware.kv.etcd.numbering import NUMBERING_KEY, Numbering, index_key, original_versions
+from wetware.kv.etcd.numbering import NUMBERING_KEY, VersionNumbering, index_key, original_versions
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -40,7 +40,7 @@ class EtcdKeyspace:
     def __init__(self, address: EtcdAddress, ns: str) -> None:
         self.rpc: Any = import_etcd_libraries()[1]
         self.connection = Connection(address, self._read_marker)
-        self.numbering = Numbering()
+        self.numbering = VersionNumbering()
         self.highest_revision = 0
         self._root = f"wetware/{ns}/".encode()
         self._read_at = -math.inf
@@ -96,7 +96,7 @@ class EtcdKeyspace:
 
     async def guarded_txn(
         self,
-        numbering: Numbering,
+        numbering: VersionNumbering,
         success: Sequence[Any],
         compare: Sequence[Any] = (),
         failure: Sequence[Any] = (),
@@ -121,10 +121,10 @@ class EtcdKeyspace:
             return None
         return response
 
-    async def run(self, operations: Sequence[Any]) -> tuple[Any, Numbering]:
+    async def run(self, operations: Sequence[Any]) -> tuple[Any, VersionNumbering]:
         """Run idempotent operations that do not depend on how etcd revisions map to store versions.
 
-        Return etcd's response and the current `Numbering`.
+        Return etcd's response and the current `VersionNumbering`.
         """
         while True:
             numbering = await self.current_numbering()
@@ -132,7 +132,7 @@ class EtcdKeyspace:
                 return response, numbering
 
     # --- the marker
-    async def current_numbering(self, *, fresh: bool = False) -> Numbering:
+    async def current_numbering(self, *, fresh: bool = False) -> VersionNumbering:
         """Return the current mapping from etcd revisions to store versions.
 
         With `fresh`, an expired cached value is read from etcd again. Raises `BrokenError` during a restore.
@@ -158,9 +158,11 @@ class EtcdKeyspace:
             self._observe(response)
         return int(response.header.raft_term)
 
-    def _observe(self, response: Any) -> Numbering:
+    def _observe(self, response: Any) -> VersionNumbering:
         found = response.kvs
-        numbering = Numbering.parse(found[0].value, found[0].mod_revision) if found else Numbering()
+        numbering = (
+            VersionNumbering.parse(found[0].value, found[0].mod_revision) if found else VersionNumbering()
+        )
         if numbering != self.numbering:
             self.numbering = numbering
             self._indexes = {}
@@ -168,7 +170,7 @@ class EtcdKeyspace:
         return numbering
 
     # --- items
-    async def items(self, found: Sequence[Any], numbering: Numbering) -> list[Item]:
+    async def items(self, found: Sequence[Any], numbering: VersionNumbering) -> list[Item]:
         """Convert etcd's key-value pairs to items.
 
         Keys restored from a backup get their original versions.

@@ -22,9 +22,9 @@ if TYPE_CHECKING:
 
 __all__ = [
     "INTERNAL_PREFIX",
-    "LEASE_COUNTER",
+    "LEASE_COUNTER_KEY",
     "NUMBERING_KEY",
-    "Numbering",
+    "VersionNumbering",
     "index_key",
     "original_versions",
     "pack_index",
@@ -33,11 +33,11 @@ __all__ = [
 INTERNAL_PREFIX: Final = "\0etcd/"
 """The prefix of the engine's own keys. Nodes of all versions hide keys that start with a zero byte."""
 NUMBERING_KEY: Final = f"{INTERNAL_PREFIX}numbering"
-LEASE_COUNTER: Final = f"{INTERNAL_PREFIX}lease"
-_ROW: Final = struct.Struct("<8sQQ")  # digest of the key, version, created
+LEASE_COUNTER_KEY: Final = f"{INTERNAL_PREFIX}lease"
+_INDEX_ROW_FORMAT: Final = struct.Struct("<8sQQ")  # digest of the key, version, created
 
 
-class Numbering(NamedTuple):
+class VersionNumbering(NamedTuple):
     """The mapping from etcd revisions to store versions. Restoring a backup saves it in a marker key.
 
     Attributes:
@@ -74,13 +74,13 @@ def index_key(revision: int) -> str:
 
 def pack_index(items: Iterable[Item]) -> bytes:
     """Encode the original versions of one batch of restored items."""
-    return b"".join(_ROW.pack(_digest(item.key), item.version, item.created) for item in items)
+    return b"".join(_INDEX_ROW_FORMAT.pack(_digest(item.key), item.version, item.created) for item in items)
 
 
 def original_versions(index: bytes, key: str) -> tuple[int, int] | None:
     """Return the `version` and `created` that a restored key had in the backup; None if not in `index`."""
     at = index.find(_digest(key))
-    return None if at < 0 else _ROW.unpack_from(index, at)[1:]
+    return None if at < 0 else _INDEX_ROW_FORMAT.unpack_from(index, at)[1:]
 
 
 def _digest(key: str) -> bytes:

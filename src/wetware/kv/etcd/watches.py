@@ -24,7 +24,7 @@ from wetware.kv.etcd.numbering import INTERNAL_PREFIX, NUMBERING_KEY
 if TYPE_CHECKING:
     from wetware.kv.etcd.keyspace import EtcdKeyspace
     from wetware.kv.etcd.member import Member
-    from wetware.kv.etcd.numbering import Numbering
+    from wetware.kv.etcd.numbering import VersionNumbering
 
 __all__ = ["Watches"]
 
@@ -38,7 +38,7 @@ class _Stream:
 
     call: Any
     member: Member
-    numbering: Numbering
+    numbering: VersionNumbering
     partial: list[Any] = field(default_factory=list)
 
 

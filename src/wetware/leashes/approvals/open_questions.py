@@ -7,8 +7,8 @@ Invariants:
 1. A request stays open after its requester stops waiting, for `RETENTION_SECONDS`. If the same requester
    repeats the request in that time, it receives the stored answer, once.
 2. Each answer goes to one caller: two identical concurrent requests are separate.
-3. At most `MAX_PER_REQUESTER` requests per requester and `MAX_PER_ACCOUNT` per addressee are open. Abandoned
-   requests are evicted first; after that, new ones are refused.
+3. At most `MAX_PENDING_PER_REQUESTER` requests per requester and `MAX_PENDING_PER_ACCOUNT` per addressee are
+   open. Abandoned requests are evicted first; after that, new ones are refused.
 """
 
 from __future__ import annotations
@@ -24,10 +24,10 @@ from wetware.leashes.approvals.question import Question
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
-__all__ = ["MAX_PER_ACCOUNT", "MAX_PER_REQUESTER", "RETENTION_SECONDS", "PendingApprovals"]
+__all__ = ["MAX_PENDING_PER_ACCOUNT", "MAX_PENDING_PER_REQUESTER", "RETENTION_SECONDS", "PendingApprovals"]
 
-MAX_PER_REQUESTER: Final = 16
-MAX_PER_ACCOUNT: Final = 256
+MAX_PENDING_PER_REQUESTER: Final = 16
+MAX_PENDING_PER_ACCOUNT: Final = 256
 RETENTION_SECONDS: Final = 3600.0
 
 
@@ -128,8 +128,11 @@ class PendingApprovals:
 
     def _ensure_capacity(self, requester: object, to: str) -> None:
         for limit, pending in (
-            (MAX_PER_REQUESTER, [each for each in self._open.values() if each.requester == requester]),
-            (MAX_PER_ACCOUNT, [each for each in self._open.values() if each.question.to == to]),
+            (
+                MAX_PENDING_PER_REQUESTER,
+                [each for each in self._open.values() if each.requester == requester],
+            ),
+            (MAX_PENDING_PER_ACCOUNT, [each for each in self._open.values() if each.question.to == to]),
         ):
             if len(pending) < limit:
                 continue

@@ -24,9 +24,9 @@ if TYPE_CHECKING:
     from wetware.leashes.approvals.question import ApprovalSource
     from wetware.schema.questions_capnp import Questions
 
-__all__ = ["QUESTIONS", "QuestionsServer", "RemoteQuestions"]
+__all__ = ["QUESTIONS_GRANT", "QuestionsServer", "RemoteQuestions"]
 
-QUESTIONS: Final = "questions"
+QUESTIONS_GRANT: Final = "questions"
 """The name of the capability in a session, and in a policy's grants."""
 LONG_POLL_SECONDS: Final = 30.0
 """The time after which a long poll returns even if nothing has changed."""

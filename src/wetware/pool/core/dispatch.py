@@ -10,15 +10,15 @@ Invariants:
 1. Runs start in submission order, as soon as a node has capacity. A retried run keeps its place ahead of
    later submissions (test_runs_are_dispatched_in_fifo_order).
 2. A node has capacity for `RUNS_PER_CPU` runs per CPU. A node that refused a run gets no other until one of
-   its runs ends or `FULL_NODE_SECONDS` seconds pass
+   its runs ends or `FULL_NODE_BACKOFF_SECONDS` seconds pass
    (test_node_that_was_full_gets_runs_again_when_it_has_capacity).
 3. A run is started at most `tries` times. An attempt that certainly never started on a lost node does not
    count (test_run_that_never_started_does_not_count_as_an_attempt).
-4. A lost node gets no runs until it restarts or `LOST_NODE_SECONDS` seconds pass, because the cluster needs
+4. A lost node gets no runs until it restarts or `LOST_NODE_BACKOFF_SECONDS` pass, because the cluster needs
    time to detect a frozen node (test_lost_node_gets_no_runs_until_it_restarts_or_a_delay_has_passed).
 5. A run fails after `MAX_REJECTIONS` rejections, counted at most once per second, by nodes that are
    unreachable or are full without any of this pool's runs. It also fails if no node has ever matched, or none
-   has for `NO_NODE_SECONDS` seconds (test_run_fails_when_no_node_can_take_it).
+   has for `NO_NODE_TIMEOUT_SECONDS` seconds (test_run_fails_when_no_node_can_take_it).
 
 The named tests are in `tests/pool/test_dispatch.py`.
 """
@@ -37,16 +37,16 @@ if TYPE_CHECKING:
 
     from wetware.client.core.placement import Candidate
 
-__all__ = ["NO_NODE_SECONDS", "Dispatch", "FailRun", "Run", "StartRun"]
+__all__ = ["NO_NODE_TIMEOUT_SECONDS", "FailRun", "Run", "RunDispatcher", "StartRun"]
 
 RUNS_PER_CPU: Final = 2
 """Concurrent runs per CPU: one computes while the other is being transferred."""
 DEFAULT_CPU_COUNT: Final = 2
 """The CPU count assumed for a node that does not publish its own."""
-FULL_NODE_SECONDS: Final = 1.0
-LOST_NODE_SECONDS: Final = 6.0
+FULL_NODE_BACKOFF_SECONDS: Final = 1.0
+LOST_NODE_BACKOFF_SECONDS: Final = 6.0
 MAX_REJECTIONS: Final = 15
-NO_NODE_SECONDS: Final = 15.0
+NO_NODE_TIMEOUT_SECONDS: Final = 15.0
 
 
 @dataclass(eq=False, slots=True)
@@ -85,7 +85,7 @@ class FailRun:
 Instruction = StartRun | FailRun
 
 
-class Dispatch:
+class RunDispatcher:
     """The state machine that assigns a pool's runs to nodes, and queues runs while all nodes are busy.
 
     Args:
@@ -120,7 +120,7 @@ class Dispatch:
 
     def queue_positions(self) -> dict[Run, int]:
         """Return the queue position of each waiting run, starting at 1."""
-        return {run: place for place, run in enumerate(sorted(self._waiting, key=_number), 1)}
+        return {run: place for place, run in enumerate(sorted(self._waiting, key=_run_number), 1)}
 
     # --- what happens
     def submit(self, run: Run, now: float) -> list[Instruction]:
@@ -138,7 +138,7 @@ class Dispatch:
             for peer, (server, until) in self._lost.items()
             if until > now and (peer not in self._nodes or self._nodes[peer].server == server)
         }
-        hopeless = self._last_match_time is None or now - self._last_match_time > NO_NODE_SECONDS
+        hopeless = self._last_match_time is None or now - self._last_match_time > NO_NODE_TIMEOUT_SECONDS
         if nodes:
             self._last_match_time = now
         elif hopeless:
@@ -165,7 +165,7 @@ class Dispatch:
         peer = self._unassign(run)
         # otherwise it has already restarted
         if peer in self._nodes and self._nodes[peer].server == run.server:
-            self._lost[peer] = (run.server, now + LOST_NODE_SECONDS)
+            self._lost[peer] = (run.server, now + LOST_NODE_BACKOFF_SECONDS)
         if not begun:
             return self._count_rejection(run, now)
         run.tries -= 1
@@ -178,7 +178,7 @@ class Dispatch:
     def refused(self, run: Run, now: float) -> list[Instruction]:
         """Report that a node refused a run for lack of capacity."""
         peer = self._unassign(run)
-        self._full_until[peer] = now + FULL_NODE_SECONDS
+        self._full_until[peer] = now + FULL_NODE_BACKOFF_SECONDS
         if self._running[peer]:  # there will be capacity once those runs finish
             return self._enqueue(run, now)
         return self._count_rejection(run, now)
@@ -229,7 +229,7 @@ class Dispatch:
         ]
 
 
-def _number(run: Run) -> int:
+def _run_number(run: Run) -> int:
     return run.number
 
 

@@ -34,10 +34,10 @@ __all__ = [
     "Membership",
     "MisfitError",
     "apply",
+    "apply_simple_change",
     "check",
     "enter_joint",
     "leave_joint",
-    "simple",
 ]
 
 
@@ -141,7 +141,7 @@ def apply(membership: Membership, change: ConfChange) -> Membership:
         return leave_joint(membership)
     if change.enters_joint:
         return enter_joint(membership, change.changes, auto_leave=change.auto_leave)
-    return simple(membership, change.changes)
+    return apply_simple_change(membership, change.changes)
 
 
 def check(membership: Membership, change: ConfChange, *, pending: bool) -> ConfChangeProblem | None:
@@ -164,7 +164,7 @@ def check(membership: Membership, change: ConfChange, *, pending: bool) -> ConfC
     return None
 
 
-def simple(membership: Membership, changes: Iterable[Change]) -> Membership:
+def apply_simple_change(membership: Membership, changes: Iterable[Change]) -> Membership:
     """Change at most one voter, and any number of learners, in one step.
 
     Raises:

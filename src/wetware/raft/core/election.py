@@ -26,9 +26,9 @@ from wetware.raft.core.messages import NO_NODE, EntryType, Message, MessageType,
 if TYPE_CHECKING:
     from wetware.raft.core.state import RaftState
 
-__all__ = ["TRANSFER", "campaign", "campaign_if_eligible", "handle_vote_request"]
+__all__ = ["TRANSFER_CONTEXT", "campaign", "campaign_if_eligible", "handle_vote_request"]
 
-TRANSFER = b"transfer"
+TRANSFER_CONTEXT = b"transfer"
 """The context of a vote request that is part of a leadership transfer."""
 
 
@@ -43,7 +43,7 @@ def campaign_if_eligible(raft: RaftState, *, transfer: bool = False) -> None:
         _become_pre_candidate(raft)
         _request_votes(raft, MessageType.PRE_VOTE, MessageType.PRE_VOTE_RESP, raft.term + 1, b"")
     else:
-        campaign(raft, TRANSFER if transfer else b"")
+        campaign(raft, TRANSFER_CONTEXT if transfer else b"")
 
 
 def campaign(raft: RaftState, context: bytes = b"") -> None:

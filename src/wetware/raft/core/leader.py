@@ -183,7 +183,7 @@ def _snapshot_status(raft: RaftState, message: Message) -> None:
         replication.snapshot_status(raft, message)
 
 
-def _unreachable(raft: RaftState, message: Message) -> None:
+def _handle_unreachable(raft: RaftState, message: Message) -> None:
     if message.from_ in raft.tracker.progress:
         replication.unreachable(raft, message)
 
@@ -225,7 +225,7 @@ def _respond_to_read(raft: RaftState, requester: int, context: bytes, index: int
 # --- handing over -----------------------------------------------------------------------------------------
 
 
-def _transfer(raft: RaftState, message: Message) -> None:
+def _transfer_leadership(raft: RaftState, message: Message) -> None:
     transferee = message.from_
     progress = raft.tracker.progress.get(transferee)
     if progress is None or progress.learner or transferee in (raft.id, raft.transferee):
@@ -252,6 +252,6 @@ MESSAGE_HANDLERS: dict[MessageType, Callable[[RaftState, Message], None]] = {
     MessageType.APP_RESP: _append_response,
     MessageType.HEARTBEAT_RESP: _heartbeat_response,
     MessageType.SNAP_STATUS: _snapshot_status,
-    MessageType.UNREACHABLE: _unreachable,
-    MessageType.TRANSFER_LEADER: _transfer,
+    MessageType.UNREACHABLE: _handle_unreachable,
+    MessageType.TRANSFER_LEADER: _transfer_leadership,
 }

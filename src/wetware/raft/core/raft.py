@@ -83,10 +83,10 @@ class Raft(RaftState):
         elif kind in _VOTE_REQUESTS:
             election.handle_vote_request(self, message)
         elif kind is MessageType.STORAGE_APPEND_RESP:
-            self._stored(message)
+            self._on_stored(message)
         elif kind is MessageType.STORAGE_APPLY_RESP:
             if message.entries:
-                self._applied(message.entries[-1].index, entries_size(message.entries))
+                self._on_applied(message.entries[-1].index, entries_size(message.entries))
                 self.uncommitted_size = max(self.uncommitted_size - payload_size(message.entries), 0)
         elif kind is MessageType.HUP and not (
             self.config.read_mode is ReadMode.LEASE and self.has_recent_leader_contact()
@@ -101,7 +101,7 @@ class Raft(RaftState):
         kind = message.type
         if (
             kind in _VOTE_REQUESTS
-            and message.context != election.TRANSFER
+            and message.context != election.TRANSFER_CONTEXT
             and self.has_recent_leader_contact()
         ):
             return False
@@ -129,21 +129,21 @@ class Raft(RaftState):
         elif kind is MessageType.STORAGE_APPEND_RESP and message.snapshot is not None:
             # Entries acknowledged under a lower term may have been replaced since; a snapshot holds
             # committed state and cannot.
-            self._applied_snapshot(message.snapshot)
+            self._on_snapshot_applied(message.snapshot)
 
     # --- storage ------------------------------------------------------------------------------------------
 
-    def _stored(self, message: Message) -> None:
+    def _on_stored(self, message: Message) -> None:
         if message.index:
             self.log.stored_to(message.index, message.log_term)
         if message.snapshot is not None:
-            self._applied_snapshot(message.snapshot)
+            self._on_snapshot_applied(message.snapshot)
 
-    def _applied_snapshot(self, snapshot: Snapshot) -> None:
+    def _on_snapshot_applied(self, snapshot: Snapshot) -> None:
         self.log.applied_snapshot(snapshot)
-        self._applied(snapshot.index)
+        self._on_applied(snapshot.index)
 
-    def _applied(self, index: int, size: int = 0) -> None:
+    def _on_applied(self, index: int, size: int = 0) -> None:
         self.log.applied_to(max(index, self.log.applied), size)
         if self.role is Role.LEADER:
             leader.leave_joint_if_due(self)

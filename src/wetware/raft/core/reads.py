@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
 __all__ = ["PendingRead", "Reads"]
 
-_CONTEXT = struct.Struct(">QQ")
+_CONTEXT_FORMAT = struct.Struct(">QQ")
 
 
 class PendingRead(NamedTuple):
@@ -137,13 +137,13 @@ class Reads:
 
     def heartbeat_context(self, tick: int) -> bytes:
         """Return the context for heartbeats sent at `tick`."""
-        return _CONTEXT.pack(self.round, tick)
+        return _CONTEXT_FORMAT.pack(self.round, tick)
 
     def record_ack(self, node_id: int, context: bytes, now: int) -> None:
         """Record the context of a heartbeat response. A context that was never sent is ignored."""
-        if len(context) != _CONTEXT.size:
+        if len(context) != _CONTEXT_FORMAT.size:
             return
-        number, tick = _CONTEXT.unpack(context)
+        number, tick = _CONTEXT_FORMAT.unpack(context)
         if number > self.round or tick > now:
             return
         self._rounds[node_id] = max(number, self._rounds.get(node_id, 0))

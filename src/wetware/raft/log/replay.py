@@ -78,7 +78,7 @@ def replay(fs: FileSystem, *, segment_size: int, cache_size: int) -> RecoveredLo
     """
     try:
         names = fs.names()
-        numbers = _sequences(names)
+        numbers = _segment_numbers(names)
         if numbers:
             return _read(fs, names, numbers, segment_size, cache_size)
         return _create(fs, names, segment_size, cache_size)
@@ -86,7 +86,7 @@ def replay(fs: FileSystem, *, segment_size: int, cache_size: int) -> RecoveredLo
         raise disk_error("opening the log", error) from error
 
 
-def _sequences(names: Sequence[str]) -> list[int]:
+def _segment_numbers(names: Sequence[str]) -> list[int]:
     numbers = []
     for name in names:
         if name.endswith(SEGMENT_SUFFIX):

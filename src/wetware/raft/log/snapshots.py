@@ -45,8 +45,8 @@ SNAPSHOT_SUFFIX = ".snapshot"
 _HEADER = struct.Struct("<8s16sQQI")
 _MAGIC = b"wwsnap\x00\x01"
 _CRC = struct.Struct("<I")
-_COUNTS = struct.Struct("<IIIIB")
-_REF = struct.Struct("<QQI")
+_CONF_STATE_HEADER = struct.Struct("<IIIIB")
+_SNAPSHOT_REF_FORMAT = struct.Struct("<QQI")
 _SYNC_INTERVAL_BYTES: Final = 16 << 20
 
 
@@ -74,12 +74,12 @@ class SnapshotRef(NamedTuple):
 
     def encode(self) -> bytes:
         """Encode the payload of the log's record. The index and term are in the record's header."""
-        return _REF.pack(self.sequence, self.size, self.crc)
+        return _SNAPSHOT_REF_FORMAT.pack(self.sequence, self.size, self.crc)
 
     @classmethod
     def decode(cls, payload: bytes, index: int, term: int) -> SnapshotRef:
         """Decode the reference from a record's payload, index and term."""
-        sequence, size, crc = _REF.unpack(payload)
+        sequence, size, crc = _SNAPSHOT_REF_FORMAT.unpack(payload)
         return cls(sequence, size, crc, index, term)
 
 
@@ -87,14 +87,14 @@ def encode_conf_state(state: ConfState) -> bytes:
     """Encode a membership: four counts, the auto-leave flag, then the ids."""
     groups = state[:4]
     ids = [node_id for group in groups for node_id in group]
-    return _COUNTS.pack(*map(len, groups), state.auto_leave) + struct.pack(f"<{len(ids)}Q", *ids)
+    return _CONF_STATE_HEADER.pack(*map(len, groups), state.auto_leave) + struct.pack(f"<{len(ids)}Q", *ids)
 
 
 def decode_conf_state(data: bytes) -> ConfState:
     """Decode a membership written by `encode_conf_state`."""
-    voters, outgoing, learners, learners_next, auto_leave = _COUNTS.unpack_from(data)
+    voters, outgoing, learners, learners_next, auto_leave = _CONF_STATE_HEADER.unpack_from(data)
     total = voters + outgoing + learners + learners_next
-    ids = iter(struct.unpack_from(f"<{total}Q", data, _COUNTS.size))
+    ids = iter(struct.unpack_from(f"<{total}Q", data, _CONF_STATE_HEADER.size))
 
     def take(count: int) -> tuple[int, ...]:
         return tuple(islice(ids, count))

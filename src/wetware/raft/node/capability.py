@@ -189,9 +189,9 @@ class RaftNode(Node):
         """Return each member's capability by id, or None for one that cannot be found now."""
         state = self.member.conf_state
         ids = sorted({*state.voters, *state.voters_outgoing, *state.learners})
-        return dict(zip(ids, await asyncio.gather(*map(self._find_for_list, ids)), strict=True))
+        return dict(zip(ids, await asyncio.gather(*map(self._find_for_member_list, ids)), strict=True))
 
-    async def _find_for_list(self, node_id: int) -> Raft | PeerServer | None:
+    async def _find_for_member_list(self, node_id: int) -> Raft | PeerServer | None:
         if node_id == self.id:
             return self.capability
         try:

@@ -167,7 +167,7 @@ class Link:
                     if not self._was_just_connected():
                         self._backoff_seconds = _MIN_BACKOFF_SECONDS
                 except WetwareError as error:
-                    await self._failed(error)
+                    await self._on_send_failed(error)
                 finally:
                     self._busy = False
         finally:
@@ -199,7 +199,7 @@ class Link:
             if not self._outbound.outboxes.get(self.peer) or self._send_queued(port):
                 return
 
-    async def _failed(self, error: WetwareError) -> None:
+    async def _on_send_failed(self, error: WetwareError) -> None:
         outbox = self._outbound.outboxes.get(self.peer)
         if outbox is not None:
             outbox.clear()

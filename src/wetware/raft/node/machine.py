@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 __all__ = ["Item", "ItemMap", "StateMachine"]
 
-_SIZES = struct.Struct("<II")
+_KEY_VALUE_LENGTHS = struct.Struct("<II")
 
 
 class StateMachine(Protocol):
@@ -85,7 +85,7 @@ class ItemMap:
         """
         parts = []
         for key, value in self.values.items():
-            parts += [_SIZES.pack(len(key), len(value)), key, value]
+            parts += [_KEY_VALUE_LENGTHS.pack(len(key), len(value)), key, value]
         return b"".join(parts)
 
     def restore(self, data: bytes) -> None:
@@ -97,10 +97,10 @@ class ItemMap:
         values = {}
         at = 0
         while at < len(data):
-            if at + _SIZES.size > len(data):
+            if at + _KEY_VALUE_LENGTHS.size > len(data):
                 raise RemoteError("the state machine's snapshot is truncated")
-            key_size, value_size = _SIZES.unpack_from(data, at)
-            at += _SIZES.size
+            key_size, value_size = _KEY_VALUE_LENGTHS.unpack_from(data, at)
+            at += _KEY_VALUE_LENGTHS.size
             middle, end = at + key_size, at + key_size + value_size
             if end > len(data):
                 raise RemoteError("the state machine's snapshot is truncated")

@@ -113,7 +113,7 @@ class Node(ReceivingRuntime):
         )
         return answer
 
-    def ask_put_session(
+    def start_put_session(
         self, token: Token, session: int, sequence: int, acknowledged: int, key: bytes, value: bytes
     ) -> None:
         """Start a `put_session` without waiting. `token`, such as a future, later receives the `Answer`."""
@@ -183,7 +183,7 @@ class Node(ReceivingRuntime):
             if self.member.is_leader():
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(left + self.options.election_seconds):
-                        if await self.change_here(node_id, goal, timeout=left):
+                        if await self.change_as_leader(node_id, goal, timeout=left):
                             return
             elif leader == NO_NODE:
                 await self._wait_for_leader_change(left)
@@ -200,7 +200,7 @@ class Node(ReceivingRuntime):
                         raise
                 await self._wait_for_leader_change(min(left, self.options.tick))
 
-    async def change_here(self, node_id: int, goal: Goal, *, timeout: float | None = None) -> bool:
+    async def change_as_leader(self, node_id: int, goal: Goal, *, timeout: float | None = None) -> bool:
         """Perform `change` if this member is the leader.
 
         Return False if this member is not the leader, or steps down before the change is complete.

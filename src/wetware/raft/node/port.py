@@ -28,9 +28,9 @@ if TYPE_CHECKING:
     from wetware.raft.node.ports import InFlightSend
     from wetware.schema.raft_capnp import Raft
 
-__all__ = ["GOALS", "CapabilityPort"]
+__all__ = ["WIRE_GOALS", "CapabilityPort"]
 
-GOALS: Final = {Goal.VOTER: WireGoal.VOTER, Goal.LEARNER: WireGoal.LEARNER, Goal.GONE: WireGoal.GONE}
+WIRE_GOALS: Final = {Goal.VOTER: WireGoal.VOTER, Goal.LEARNER: WireGoal.LEARNER, Goal.GONE: WireGoal.GONE}
 
 
 class _InFlightBatch:
@@ -104,7 +104,10 @@ class CapabilityPort:
     async def change(self, node_id: int, goal: Goal, timeout: float) -> bool:
         """See `PeerPort.change`."""
         call = self._raft.change(
-            id=node_id, node=self._known(node_id), goal=GOALS[goal], timeout_ms=max(int(timeout * 1000), 1)
+            id=node_id,
+            node=self._known(node_id),
+            goal=WIRE_GOALS[goal],
+            timeout_ms=max(int(timeout * 1000), 1),
         )
         return bool((await call).led)
 

@@ -6,7 +6,7 @@ import argparse
 import sys
 from collections import Counter
 
-from wetware.raft.testing.simulation import STEPS, Simulation, SimulationFailure
+from wetware.raft.testing.simulation import DEFAULT_STEP_COUNT, Simulation, SimulationFailure
 
 
 def main(arguments: list[str] | None = None) -> int:
@@ -14,7 +14,9 @@ def main(arguments: list[str] | None = None) -> int:
     parser = argparse.ArgumentParser(prog="python -m wetware.raft.testing", description=__doc__)
     parser.add_argument("--seed", type=int, default=0, help="the first seed")
     parser.add_argument("--count", type=int, default=1, help="how many seeds")
-    parser.add_argument("--steps", type=int, default=STEPS, help="the number of steps with faults, per seed")
+    parser.add_argument(
+        "--steps", type=int, default=DEFAULT_STEP_COUNT, help="the number of steps with faults, per seed"
+    )
     parser.add_argument("--tell", action="store_true", help="print every event")
     chosen = parser.parse_args(arguments)
     total: Counter[str] = Counter()

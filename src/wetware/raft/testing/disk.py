@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
 __all__ = ["CrashedError", "SimulatedDisk"]
 
-SECTOR = 512
+SECTOR_BYTES = 512
 
 
 class CrashedError(Exception):
@@ -75,9 +75,9 @@ class _Inode:
             earliest, latest = rng.choice([(0, 0), (0, moments), (0, moments), (moments, moments)])
             for sector in sorted(touched):
                 moment = rng.randint(earliest, latest)
-                start = sector * SECTOR
-                piece = states[moment][start : start + SECTOR].ljust(SECTOR, b"\0")
-                kept[start : start + SECTOR] = piece[: max(0, len(kept) - start)]
+                start = sector * SECTOR_BYTES
+                piece = states[moment][start : start + SECTOR_BYTES].ljust(SECTOR_BYTES, b"\0")
+                kept[start : start + SECTOR_BYTES] = piece[: max(0, len(kept) - start)]
             del kept[lengths[rng.randint(earliest, latest)] :]
             self.durable = kept
         self.pending.clear()
@@ -101,7 +101,7 @@ def _sectors(before: bytearray, change: tuple[int, bytes | None]) -> set[int]:
     """Return the sectors that a change touches."""
     position, written = change
     end = len(before) if written is None else position + len(written)
-    return set(range(position // SECTOR, -(-end // SECTOR)))
+    return set(range(position // SECTOR_BYTES, -(-end // SECTOR_BYTES)))
 
 
 class SimulatedDisk:

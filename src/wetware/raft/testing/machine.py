@@ -33,7 +33,7 @@ class DeferredResult(Generic[T]):
         self.work = work
 
     def __await__(self) -> Generator[None, None, T]:
-        """Do the work."""
+        """Call the deferred function, and return its result."""
         yield from ()
         return self.work()
 

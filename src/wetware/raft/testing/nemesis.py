@@ -22,7 +22,7 @@ __all__ = ["Nemesis"]
 
 MAX_MEMBERS = 7
 MAX_VOTERS = 5
-_GOALS = {
+_GOAL_BY_CHANGE_TYPE = {
     ChangeType.ADD_VOTER: Goal.VOTER,
     ChangeType.ADD_LEARNER: Goal.LEARNER,
     ChangeType.REMOVE: Goal.GONE,
@@ -41,14 +41,14 @@ class Nemesis:
         self._faults = [
             *[self._crash] * 3,
             *[self._crash_while_writing] * 3,
-            *[self._part] * 3,
-            *[self._part_one_way] * 2,
+            *[self._partition] * 3,
+            *[self._partition_one_way] * 2,
             *[self._heal] * 7,
-            self._storm,
+            self._start_packet_loss,
             self._pause,
-            self._drift,
+            self._drift_clock,
             self._fail_disk,
-            self._damage,
+            self._damage_disk,
             *[self.change_membership] * 5,
             *[self._transfer] * 2,
             self._campaign,
@@ -100,7 +100,7 @@ class Nemesis:
             server.pause()
             self._world.at(100 + self._world.below(3000), server.resume)
 
-    def _drift(self) -> None:
+    def _drift_clock(self) -> None:
         server = self._random_server()
         if server is not None:
             slowest, fastest = self._world.options.drift
@@ -115,7 +115,7 @@ class Nemesis:
             server.disk.fail(operation, [errno.EIO, errno.ENOSPC][world.below(2)], skip=world.below(4))
             world.note(f"n{server.id}'s disk will fail a {operation}")
 
-    def _damage(self) -> None:
+    def _damage_disk(self) -> None:
         """Flip a bit on a stopped node's disk. The node must detect the damage, and then never restarts.
 
         The group must therefore be able to continue without the node, and no membership change may be in
@@ -170,12 +170,12 @@ class Nemesis:
         size = 1 + world.below(max(1, len(ids) // 2))
         return ids[:size], ids[size:]
 
-    def _part(self) -> None:
+    def _partition(self) -> None:
         one, other = self._random_split()
         self._world.note(f"part {one} {other}")
         self._world.network.partition(one, other)
 
-    def _part_one_way(self) -> None:
+    def _partition_one_way(self) -> None:
         one, other = self._random_split()
         if self._world.chance(0.5):
             one, other = other, one
@@ -188,7 +188,7 @@ class Nemesis:
         world.network.heal()
         world.network.duplication = world.options.duplication
 
-    def _storm(self) -> None:
+    def _start_packet_loss(self) -> None:
         self._world.note("storm")
         self._world.network.loss = self._world.options.loss
 
@@ -249,7 +249,7 @@ class Nemesis:
 
         The leader itself chooses the steps that carry out the change.
         """
-        world, goal = self._world, _GOALS[part.type]
+        world, goal = self._world, _GOAL_BY_CHANGE_TYPE[part.type]
         world.note(f"n{leader.id} is asked to make n{part.node_id} {goal.value}")
         if leader.change(part.node_id, goal):
             world.count["goals for the membership"] += 1

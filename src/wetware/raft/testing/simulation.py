@@ -44,7 +44,7 @@ if TYPE_CHECKING:
 
 __all__ = ["Result", "Simulation", "SimulationFailure", "simulate"]
 
-STEPS = 3000
+DEFAULT_STEP_COUNT = 3000
 CONVERGENCE_TIMEOUT = 100_000  # for a healed group: a thousand ticks
 MAX_TRACE_LINES = 60  # how many of the last events a failure shows
 
@@ -102,7 +102,7 @@ class Simulation:
     def __init__(
         self,
         seed: int,
-        steps: int = STEPS,
+        steps: int = DEFAULT_STEP_COUNT,
         options: Options | None = None,
         tell: Callable[[str], None] | None = None,
     ) -> None:
@@ -189,7 +189,7 @@ class Simulation:
         return any(
             message.type is MessageType.PROP and any(entry.type for entry in message.entries)
             for _, _, event, arguments in self._events
-            if event == self._arrive
+            if event == self._messages_arrive
             for message in cast("Sequence[Message]", arguments[0])
         )
 
@@ -237,12 +237,12 @@ class Simulation:
         """
         delays = self.network.delays()
         for delay in delays:
-            self.at(delay, self._arrive, messages, batch, server.id, peer, server.incarnation)
+            self.at(delay, self._messages_arrive, messages, batch, server.id, peer, server.incarnation)
         if not delays:
             self.count["messages lost"] += 1
             self._report_lost(server.id, server.incarnation, peer)
 
-    def _arrive(
+    def _messages_arrive(
         self, messages: Sequence[Message], batch: bytes, sender: int, peer: int, incarnation: int
     ) -> None:
         receiver = self.servers.get(peer)
@@ -424,7 +424,7 @@ class Simulation:
         self.count["entries committed"] = self.invariants.last_committed
 
 
-def simulate(seed: int, steps: int = STEPS) -> Result:
+def simulate(seed: int, steps: int = DEFAULT_STEP_COUNT) -> Result:
     """Run the simulation with one random seed.
 
     Raises:

@@ -72,7 +72,7 @@ class NameIndex:
 
         The caller must make the corresponding change in the index.
         """
-        is_complete = self._is_current() or self._complete()
+        is_complete = self._is_current() or self._index_all_records()
         yield
         if is_complete:
             with contextlib.suppress(OSError):  # lookups then read all records
@@ -81,7 +81,7 @@ class NameIndex:
     def _is_current(self) -> bool:
         return self._records.stat().st_mtime_ns == _INDEXED_MTIME_NS and self._root.is_dir()
 
-    def _complete(self) -> bool:
+    def _index_all_records(self) -> bool:
         """Add all name records to the index, and return whether that succeeded.
 
         A failure raises no error, because a full disk must not prevent removing sessions.

@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 
 __all__ = ["NoSessionError", "SessionEntry", "SessionIndex", "SessionLock"]
 
-_FOLDER: Final = "sessions"
+_SESSIONS_FOLDER: Final = "sessions"
 _MAX_NAME_LENGTH: Final = 200
 _NEXT_SWEEP_FILE: Final = "sessions.sweep"
 _SWEEP_INTERVAL_SECONDS: Final = 3600.0
@@ -100,7 +100,7 @@ class SessionIndex:
         self._store = store
         self._owner = owner
         self._max_bytes = max_bytes
-        self._folder = store.root / _FOLDER
+        self._folder = store.root / _SESSIONS_FOLDER
         self._folder.mkdir(mode=0o700, exist_ok=True)
         self._index = NameIndex(self._folder)
 
@@ -144,12 +144,12 @@ class SessionIndex:
         session = self._read(self._path(name))
         if session is None:
             with contextlib.suppress(LocalError):  # the name is not a CID
-                session = self._with_cid(BlobCid.parse(name))
+                session = self._find_by_cid(BlobCid.parse(name))
         if session is None:
             raise NoSessionError(f"no saved session is named {name!r}")
         return session
 
-    def _with_cid(self, cid: BlobCid) -> SessionEntry | None:
+    def _find_by_cid(self, cid: BlobCid) -> SessionEntry | None:
         """Return the latest session with this CID, without reading the manifests of the others."""
         wanted, found = str(cid).encode(), []
         for path in self._index.candidates(cid):
@@ -244,7 +244,7 @@ class SessionIndex:
 
     def _remove_if_unnamed(self, cid: BlobCid) -> bool:
         """Remove a session unless another name refers to it. Return True if it was removed."""
-        if self._with_cid(cid) is not None:
+        if self._find_by_cid(cid) is not None:
             return False
         self._store.discard(cid, lambda hold: hold.owner == self._owner and hold.kind != "named")
         return True

@@ -33,10 +33,10 @@ from wetware.services.blobs.core.manifest import PIECE_BYTES
 from wetware.services.blobs.local_files import LocalBlob, scan
 from wetware.services.blobs.local_source import LocalSource
 from wetware.services.blobs.store import NoBlobError
-from wetware.wasm.dirty_pages import PAGE, OwnedFile
+from wetware.wasm.dirty_pages import PAGE_BYTES, OwnedFile
 from wetware.wasm.fiber import Fiber
 from wetware.wasm.linux import memfd_create
-from wetware.wasm.memory_image import MemoryImage, Part, Run, differences, overlay_runs
+from wetware.wasm.memory_image import MemoryImage, MemoryRange, PageRun, differing_ranges, overlay_runs
 from wetware.wasm.python import session_format as layout
 from wetware.wasm.python.resumed import ResumedProgram, State, capture_when_idle
 from wetware.wasm.python.session_format import Description, InvalidSessionError
@@ -117,7 +117,7 @@ class SessionStore:
         self._pages = SharedPages()
         self._hashed: WeakKeyDictionary[OwnedFile, LocalBlob] = WeakKeyDictionary()
         self._verified: dict[tuple[str, int, int], None] = {}  # an ordered set, oldest first
-        self._imported: WeakKeyDictionary[OwnedFile, list[Run]] = WeakKeyDictionary()
+        self._imported: WeakKeyDictionary[OwnedFile, list[PageRun]] = WeakKeyDictionary()
 
     def for_account(self, account: str, max_bytes: int | None) -> SessionStore:
         """Return an account's view of this store, with a quota in bytes or None for no limit."""
@@ -250,7 +250,8 @@ class SessionStore:
             name=state.name,
             memory=state.image.size,
             pages=[
-                (run.begin // PAGE, run.size // PAGE, numbers[run.file], run.offset // PAGE) for run in runs
+                (run.begin // PAGE_BYTES, run.size // PAGE_BYTES, numbers[run.file], run.offset // PAGE_BYTES)
+                for run in runs
             ],
             files=state.files,
             clock=state.clock,
@@ -269,15 +270,15 @@ class SessionStore:
         hashed = {path: self._hash(file) for path, file in files.items()}
         return SessionBlob(LocalBlob.of_files(_NAME, hashed), tuple(files.values()))
 
-    def _changed_page_runs(self, image: MemoryImage, interpreter: MemoryImage) -> list[Run]:
+    def _changed_page_runs(self, image: MemoryImage, interpreter: MemoryImage) -> list[PageRun]:
         """Return the page ranges in which `image` differs from the interpreter's base image."""
         if image.file is interpreter.file:
             return image.runs
         below = self._imported.get(image.file)
         if below is None:  # the process started from an image with preloaded modules
             base, same = MemoryImage(image.file), interpreter.size
-            changed = [*differences(base.address, interpreter.address, same), (same, base.size - same)]
-            parts = [Part(begin, size, base.address + begin) for begin, size in changed if size]
+            changed = [*differing_ranges(base.address, interpreter.address, same), (same, base.size - same)]
+            parts = [MemoryRange(begin, size, base.address + begin) for begin, size in changed if size]
             below = interpreter.derive(base.size, parts).runs
             self._imported[image.file] = below
         return overlay_runs(below, image.runs)
@@ -349,7 +350,9 @@ class SessionStore:
 def _state_of(files: SessionFiles, program: PythonProgram) -> tuple[State, Limits]:
     found = files.describe()
     runs = [
-        Run(begin * PAGE, count * PAGE, files.file(layout.pages_file(number)), first * PAGE)
+        PageRun(
+            begin * PAGE_BYTES, count * PAGE_BYTES, files.file(layout.pages_file(number)), first * PAGE_BYTES
+        )
         for begin, count, number, first in found.pages
     ]
     state = State(

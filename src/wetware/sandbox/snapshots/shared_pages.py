@@ -22,9 +22,9 @@ from collections import OrderedDict
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.dirty_pages import PAGE, OwnedFile
+from wetware.wasm.dirty_pages import PAGE_BYTES, OwnedFile
 from wetware.wasm.linux import memfd_create
-from wetware.wasm.memory_image import Run
+from wetware.wasm.memory_image import PageRun
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 __all__ = ["SharedPages"]
 
 MAX_SESSION_BYTES: Final = 4 << 20
-MIN_PACK_BYTES: Final = 16 * PAGE
+MIN_PACK_BYTES: Final = 16 * PAGE_BYTES
 MAX_PACKS: Final = 32
 MAX_PACKS_PER_SESSION: Final = 4
 """The maximum number of packs from which one session takes pages."""
@@ -46,27 +46,27 @@ class SharedPages:
         self._packs: OrderedDict[OwnedFile, tuple[str, dict[bytes, int]]] = OrderedDict()
         self._lock = threading.Lock()
 
-    def deduplicate_runs(self, runs: list[Run], account: str) -> list[Run]:
+    def deduplicate_runs(self, runs: list[PageRun], account: str) -> list[PageRun]:
         """Return page ranges with the same content as `runs`, reusing pages that the account has stored."""
         if not runs or sum(run.size for run in runs) > MAX_SESSION_BYTES:
             return runs
         with self._lock:
             return self._deduplicate(list(_pages(runs)), account)
 
-    def _deduplicate(self, pages: list[tuple[int, bytes, bytes]], account: str) -> list[Run]:
+    def _deduplicate(self, pages: list[tuple[int, bytes, bytes]], account: str) -> list[PageRun]:
         known = {pack: offsets for pack, (owner, offsets) in self._packs.items() if owner == account}
         # Prefer the packs with the most matching pages, so that a session needs few files.
         packs = sorted(known, key=lambda pack: -sum(digest in known[pack] for _, digest, _ in pages))
         own, content = OwnedFile(memfd_create("ww-memory")), bytearray()
         places = {own: dict[bytes, int](), **{pack: known[pack] for pack in packs[:MAX_PACKS_PER_SESSION]}}
-        found: list[Run] = []
+        found: list[PageRun] = []
         for begin, digest, page in pages:
             file = next((file for file, offsets in places.items() if digest in offsets), None)
             if file is None:
                 file = own
                 places[own][digest] = len(content)
                 content += page
-            _add(found, Run(begin, PAGE, file, places[file][digest]))
+            _add(found, PageRun(begin, PAGE_BYTES, file, places[file][digest]))
         os.pwrite(own.descriptor, content, 0)
         if len(content) > MIN_PACK_BYTES:
             self._packs[own] = account, places[own]
@@ -77,16 +77,16 @@ class SharedPages:
         return found
 
 
-def _pages(runs: Iterable[Run]) -> Iterator[tuple[int, bytes, bytes]]:
+def _pages(runs: Iterable[PageRun]) -> Iterator[tuple[int, bytes, bytes]]:
     """Yield the memory offset, hash and content of each page."""
     for run in runs:
         content = os.pread(run.file.descriptor, run.size, run.offset)
-        for at in range(0, run.size, PAGE):
-            page = content[at : at + PAGE]
+        for at in range(0, run.size, PAGE_BYTES):
+            page = content[at : at + PAGE_BYTES]
             yield run.begin + at, blake2b(page, digest_size=20).digest(), page
 
 
-def _add(runs: list[Run], page: Run) -> None:
+def _add(runs: list[PageRun], page: PageRun) -> None:
     """Append a page to `runs`, extending the last range if the page directly follows it."""
     if runs:
         last = runs[-1]

@@ -25,8 +25,8 @@ __all__ = ["STORE_REFERENCE_LABEL", "HoldFiles"]
 STORE_REFERENCE_LABEL: Final = "named by the store"
 """The name that listings show for a blob that the key-value store refers to (`kv/named_blobs.py`)."""
 _SESSION_NAME: Final = "sessions"
-_FOLDERS: Final = ("pins", "cached")
-_PRECEDENCE: Final = ("session", "pin", "named", "cached")
+_HOLD_FOLDERS: Final = ("pins", "cached")
+_HOLD_PRECEDENCE: Final = ("session", "pin", "named", "cached")
 
 
 class HoldFiles:
@@ -38,7 +38,7 @@ class HoldFiles:
 
     def __init__(self, root: Path, on_change: Callable[[str], object]) -> None:
         self._on_change = on_change
-        self._folders = [root / name for name in _FOLDERS]
+        self._folders = [root / name for name in _HOLD_FOLDERS]
         self._index: dict[str, list[Hold]] = {}
         self._indexed_at: list[int] = []
 
@@ -61,7 +61,7 @@ class HoldFiles:
         """Replace the `Hold` records of a blob, whose total size is `size` bytes."""
         self._on_change(digest)
         current = self._folder_mtimes() == self._indexed_at
-        holds = sorted(holds, key=lambda hold: _PRECEDENCE.index(hold.kind))
+        holds = sorted(holds, key=lambda hold: _HOLD_PRECEDENCE.index(hold.kind))
         kept = [hold for hold in holds if hold.kind != "cached"]
         parts = list(zip(self._folders, (kept, holds[len(kept) :]), strict=True))
         # Write before removing: a blob without any hold is not private.
@@ -98,7 +98,7 @@ def _read(path: Path) -> list[Hold]:
         fields = json.loads(content)
         if "holds" in fields:
             holds = [Hold(*hold) for hold in fields["holds"]]
-            if all(hold.kind in _PRECEDENCE for hold in holds):
+            if all(hold.kind in _HOLD_PRECEDENCE for hold in holds):
                 return holds
         else:
             name, owner = str(fields.get("name", "")), str(fields.get("owner") or "")

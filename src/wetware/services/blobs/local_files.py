@@ -26,9 +26,9 @@ from wetware.errors import ClosedError, LimitError, LocalError
 from wetware.services.blobs.core.blob_cid import digest_of
 from wetware.services.blobs.core.manifest import (
     MAX_BATCH_BYTES,
+    MAX_BLOB_BYTES,
     MAX_DEPTH,
     MAX_FILES,
-    MAX_SIZE,
     PIECE_BYTES,
     Entry,
     Manifest,
@@ -180,8 +180,8 @@ def _hash(path: Path, on_progress: Callable[[int], object] | None) -> tuple[os.s
         state = os.fstat(file.fileno())
         if not stat.S_ISREG(state.st_mode):
             raise LocalError(f"{path} is neither a file nor a directory, so it cannot be part of a blob")
-        if state.st_size > MAX_SIZE:
-            raise LimitError(f"{path} exceeds the maximum blob size", limit="blob", allowed=MAX_SIZE)
+        if state.st_size > MAX_BLOB_BYTES:
+            raise LimitError(f"{path} exceeds the maximum blob size", limit="blob", allowed=MAX_BLOB_BYTES)
         hashes = []
         buffer = memoryview(bytearray(min(PIECE_BYTES, state.st_size)))
         for offset in range(0, state.st_size, PIECE_BYTES):

@@ -16,9 +16,9 @@ if TYPE_CHECKING:
     from wetware.services.blobs.core.blob_cid import BlobCid
     from wetware.services.blobs.store import BlobStore
 
-__all__ = ["BLOBS", "BlobRights", "InFlightBytes", "release_blob"]
+__all__ = ["BLOBS_GRANT", "BlobRights", "InFlightBytes", "release_blob"]
 
-BLOBS: Final = "blobs"
+BLOBS_GRANT: Final = "blobs"
 """The name of the capability in sessions and in policies. `blobs:read` grants read-only access."""
 
 
@@ -37,8 +37,8 @@ class BlobRights(NamedTuple):
     @classmethod
     def of(cls, account: str, grant: Grant) -> BlobRights:
         """Return the blob access rights that an account's policy grant allows."""
-        publishes = BLOBS in grant
-        reads_shared = publishes or f"{BLOBS}:read" in grant or not grant.tenant
+        publishes = BLOBS_GRANT in grant
+        reads_shared = publishes or f"{BLOBS_GRANT}:read" in grant or not grant.tenant
         viewer = Viewer(account, reads_shared, grant.tenant and not publishes, grant.everything)
         return cls(viewer, grant.limits.blobs, publishes or grant.tenant)
 
@@ -66,10 +66,10 @@ class InFlightBytes:
         """
         if limit is not None and size and (strict or self._size) and self._size + size > limit:
             raise LimitError(
-                f"an account may have {format_size(limit)} of blobs on this node that are being "
-                "transferred, or are in use but not pinned: send less at a time, or ask the operator to "
-                "raise the limit 'blobs'",
-                limit=BLOBS,
+                "the account's blobs that are being transferred, or are in use but not pinned, would exceed "
+                f"its limit of {format_size(limit)} on this node: send less at a time, or ask the operator "
+                "to raise the limit 'blobs'",
+                limit=BLOBS_GRANT,
                 used=self._size + size,
                 allowed=limit,
             )
@@ -80,7 +80,7 @@ class InFlightBytes:
         self._size -= size
 
     def add_while_alive(self, user: object, cid: BlobCid, size: int, limit: int) -> None:
-        """Count a blob's size until every object that uses the blob has been garbage-collected.
+        """Add a blob's size to the account's total, and subtract it once all its users are collected.
 
         A blob with several users is counted once. Raises the same errors as `add`.
         """

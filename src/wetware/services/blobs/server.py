@@ -31,7 +31,7 @@ from wetware.services.blobs.core.access import NODE_VIEWER, Hold, Viewer
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.core.manifest import Manifest
 from wetware.services.blobs.fetch import BlobFetcher, fetch_manifest
-from wetware.services.blobs.rights import BLOBS, BlobRights, InFlightBytes, release_blob
+from wetware.services.blobs.rights import BLOBS_GRANT, BlobRights, InFlightBytes, release_blob
 from wetware.services.blobs.source_server import SourceServer
 from wetware.services.blobs.store import BlobStore, NoBlobError
 from wetware.services.blobs.trees import open_tree
@@ -46,7 +46,7 @@ if TYPE_CHECKING:
     from wetware.services.blobs.fetch import BlobPeers
     from wetware.services.blobs.trees import Tree
 
-__all__ = ["BLOBS", "BlobsServer", "NodeBlobs", "SourceServer"]
+__all__ = ["BLOBS_GRANT", "BlobsServer", "NodeBlobs", "SourceServer"]
 
 K = TypeVar("K")
 
@@ -120,7 +120,7 @@ class NodeBlobs(Generic[K]):
 
     def handle_for_grant(self, account: K, grant: Grant) -> BlobsServer | None:
         """Return an account's blob handle, or None if the account's grant does not include blobs."""
-        granted = grant.tenant or BLOBS in grant or f"{BLOBS}:read" in grant
+        granted = grant.tenant or BLOBS_GRANT in grant or f"{BLOBS_GRANT}:read" in grant
         return self.handle(account, BlobRights.of(str(account), grant)) if granted else None
 
     def revoke(self, account: K, why: str) -> None:

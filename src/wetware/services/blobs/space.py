@@ -197,9 +197,9 @@ class SpaceManager:
                 else "the store is full"
             )
             raise LimitError(
-                f"{where}: {format_size(needed)} are needed, and {format_size(missing - freed)} would "
-                f"have to be taken from blobs that are pinned or in use; remove some, or raise the limit of "
-                f"{format_size(allowed)}",
+                f"{where}: there is not enough space for {format_size(needed)}; free another "
+                f"{format_size(missing - freed)} by removing blobs that are pinned or in use, or raise the "
+                f"store's size limit (now {format_size(allowed)})",
                 limit="blob-space",
                 used=needed,
                 allowed=allowed,
@@ -296,7 +296,7 @@ class SpaceManager:
         return len(self._sessions)
 
     def names(self) -> Collection[str]:
-        """Return the names of all manifests, as of the last call of `sessions`."""
+        """Return the names of all manifests in the index. Call `refresh_index` first to update it."""
         return self._content_sizes.keys()
 
     def sizes(self, name: str) -> Mapping[str, int]:

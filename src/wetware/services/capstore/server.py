@@ -45,11 +45,11 @@ if TYPE_CHECKING:
     from wetware.schema.capstore_capnp import VersionedStore_Entry_Fields
     from wetware.services.capstore.shared_names import SharedNames
 
-__all__ = ["CAP_STORE", "CapStoreServer", "NodeStore"]
+__all__ = ["CAP_STORE_GRANT", "CapStoreServer", "NodeStore"]
 
 K = TypeVar("K")
 
-CAP_STORE: Final = "capStore"
+CAP_STORE_GRANT: Final = "capStore"
 """The name of the grant in policies. `capStore:RIGHT` grants only one of `_RIGHTS`."""
 _RIGHTS: Final = {
     "read": {"read"},
@@ -127,9 +127,9 @@ class NodeStore(Generic[K]):
 
     def handle_for_grant(self, account: K, grant: Any) -> CapStoreServer | None:
         """Return an account's store handle, or None if the account's grant does not include the store."""
-        if CAP_STORE in grant:
+        if CAP_STORE_GRANT in grant:
             return self.handle(account)
-        named = [rights for name, rights in _RIGHTS.items() if f"{CAP_STORE}:{name}" in grant]
+        named = [rights for name, rights in _RIGHTS.items() if f"{CAP_STORE_GRANT}:{name}" in grant]
         if not named:
             return self.handle(account).narrowed(f"tenants/{account}/") if grant.tenant else None
         rights = set.union(*named)
@@ -291,7 +291,7 @@ class CapStoreServer(VersionedStore_Server):
             right = "cluster" if shared else "node"
             raise FailedError(
                 f"this handle does not permit writing {what}: the node's policy must grant "
-                f"{CAP_STORE}:{right}"
+                f"{CAP_STORE_GRANT}:{right}"
             )
 
     # --- reading ---

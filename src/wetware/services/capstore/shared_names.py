@@ -15,12 +15,12 @@ SHARED_PREFIX: Final = "cluster/"
 """The prefix of cluster-wide names."""
 
 
-_SHARED_NAME: Final = re.compile(rf"(tenants/\w{{46,}}/)?{SHARED_PREFIX}")
+_SHARED_NAME_PATTERN: Final = re.compile(rf"(tenants/\w{{46,}}/)?{SHARED_PREFIX}")
 
 
 def is_shared(name: str) -> bool:
     """Return True for a cluster-wide name: it starts with `SHARED_PREFIX`, after any tenant prefix."""
-    return _SHARED_NAME.match(name) is not None
+    return _SHARED_NAME_PATTERN.match(name) is not None
 
 
 class RemoteLocation(NamedTuple):

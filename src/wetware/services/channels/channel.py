@@ -28,7 +28,7 @@ from wetware.capnp.wire.reader import StructReader
 from wetware.errors import ClosedError, LocalError, WetwareError
 from wetware.schema.channel_capnp import Chan, Channels, Selectable
 from wetware.services.channels.receiving import Receiver
-from wetware.services.channels.server import CHANNELS, CLOSED_MESSAGE, new_channel
+from wetware.services.channels.server import CHANNELS_GRANT, CLOSED_MESSAGE, new_channel
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -87,7 +87,7 @@ class Channel(Generic[T]):
             LimitError: the account has too many channels.
         """
         for extra in session.extra:
-            if extra.name == CHANNELS:
+            if extra.name == CHANNELS_GRANT:
                 made = await Channels(hook_of(extra.client)).make(capacity=capacity)
                 return cls(made.channel, kind)
         raise LocalError("this session cannot create channels: the node's policy must grant 'channels'")

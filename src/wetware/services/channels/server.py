@@ -57,11 +57,11 @@ if TYPE_CHECKING:
     from wetware.schema.channel_capnp import Receiving_NextResults_Builder, Selectable_Case
     from wetware.services.channels.core.channel import Item, Outcome
 
-__all__ = ["CHANNELS", "ChanHandle", "NodeChannels", "new_channel"]
+__all__ = ["CHANNELS_GRANT", "ChanHandle", "NodeChannels", "new_channel"]
 
 K = TypeVar("K")
 
-CHANNELS: Final = "channels"
+CHANNELS_GRANT: Final = "channels"
 """The name of the channel factory in sessions, and of its grant in policies."""
 
 _CHANNEL_QUOTA: Final = "channels"

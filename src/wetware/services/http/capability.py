@@ -23,7 +23,7 @@ from wetware.base.allowance import UsageLimiter
 from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.schema.http_capnp import Requester_Server
 from wetware.services.http.core.requests import METHODS, Request, Secrets, checked_methods
-from wetware.services.http.core.urls import PORTS, parse_url
+from wetware.services.http.core.urls import DEFAULT_PORTS, parse_url
 from wetware.services.http.core.values import as_bytes, as_text, header_fields
 from wetware.services.http.permission import Permission, status_of
 from wetware.services.outbound.byte_source import SourceServer
@@ -46,7 +46,7 @@ MAX_WHOLE_BODY_BYTES: Final = 32 << 20
 """The maximum body size that `get` and `post` return, regardless of the grant's limit."""
 MAX_INLINE_BODY_BYTES: Final = 1 << 20
 """The maximum number of already received body bytes that are returned together with the headers."""
-DEFAULT_REDIRECTS: Final = 10
+DEFAULT_MAX_REDIRECTS: Final = 10
 MAX_REDIRECTS: Final = 20
 
 
@@ -77,7 +77,7 @@ class RequesterServer(Requester_Server):
         )
 
     async def _fetch_whole_response(self, request: Request) -> Any:
-        exchange = self._sender().begin(self._permission, request, DEFAULT_REDIRECTS)
+        exchange = self._sender().begin(self._permission, request, DEFAULT_MAX_REDIRECTS)
         try:
             head = await exchange.head()
             pieces, size = [], 0
@@ -133,7 +133,7 @@ class RequesterServer(Requester_Server):
 
     async def narrowed(self, *, hosts: Sequence[str], methods: Sequence[str], context: Any) -> Any:
         current = self._permission
-        scope = current.scope.narrowed(hosts, PORTS.values())
+        scope = current.scope.narrowed(hosts, DEFAULT_PORTS.values())
         permits = current.methods & checked_methods(methods) if methods else current.methods
         narrowed = RequesterServer(self._sender, Permission(scope, permits, current.secrets))
         return {"requester": narrowed, "revoker": Revoker(scope)}
@@ -181,7 +181,9 @@ class Http(RequesterServer):
             raise LocalError(
                 "invalid HTTP limits: sizes must be 0 or more, and seconds and connections must be positive"
             )
-        self.granted = granted = AllowList(tuple(Destination.parse(host, PORTS.values()) for host in hosts))
+        self.granted = granted = AllowList(
+            tuple(Destination.parse(host, DEFAULT_PORTS.values()) for host in hosts)
+        )
         added = Secrets(secrets or {})
         added.check(granted)
         allowance = UsageLimiter(requests, "requests")

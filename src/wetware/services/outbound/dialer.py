@@ -35,7 +35,7 @@ Resolve = Callable[[str, int], Awaitable[list[str]]]
 Connect = Callable[[str, int], Awaitable[socket.socket]]
 """Connects to an address and a port; returns a non-blocking socket."""
 
-CONNECT_SECONDS: Final = 15.0
+CONNECT_TIMEOUT_SECONDS: Final = 15.0
 MAX_ADDRESSES: Final = 8
 
 
@@ -103,7 +103,7 @@ class Dialer:
         self._connect = connect
         self._is_own = is_own
 
-    async def open(self, route: Route, seconds: float = CONNECT_SECONDS) -> socket.socket:
+    async def open(self, route: Route, seconds: float = CONNECT_TIMEOUT_SECONDS) -> socket.socket:
         """Open a connection and return its socket.
 
         Raises:

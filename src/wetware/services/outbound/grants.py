@@ -21,13 +21,13 @@ if TYPE_CHECKING:
     HttpGrant = str | Sequence[str] | Http | Leash | None
     TcpGrant = str | Sequence[str] | Tcp | Leash | None
 
-__all__ = ["HTTP", "NETWORK", "TCP", "AccountNetwork", "network_of", "with_network"]
+__all__ = ["HTTP_GRANT", "NETWORK", "TCP_GRANT", "AccountNetwork", "network_of", "with_network"]
 
 K = TypeVar("K")
 
-HTTP: Final = "http"
-TCP: Final = "tcp"
-NETWORK: Final = frozenset({HTTP, TCP})
+HTTP_GRANT: Final = "http"
+TCP_GRANT: Final = "tcp"
+NETWORK: Final = frozenset({HTTP_GRANT, TCP_GRANT})
 """The names of the network capabilities in a session, and in a policy's grants."""
 
 
@@ -48,11 +48,11 @@ def with_network(
     if http is not None:
         from wetware.services.http.capability import Http
 
-        held[HTTP] = _as_network_capability(http, Http)
+        held[HTTP_GRANT] = _as_network_capability(http, Http)
     if tcp is not None:
         from wetware.services.tcp.capability import Tcp
 
-        held[TCP] = _as_network_capability(tcp, Tcp)
+        held[TCP_GRANT] = _as_network_capability(tcp, Tcp)
     return held
 
 
@@ -76,7 +76,7 @@ def network_of(held: Mapping[str, Client | Server], usages: Sequence[Usage]) -> 
         return None
     from wetware.services.tcp.guest_network import GuestNetwork
 
-    return GuestNetwork(held.get(TCP), held.get(HTTP), usages)
+    return GuestNetwork(held.get(TCP_GRANT), held.get(HTTP_GRANT), usages)
 
 
 class CopyableCapability(Protocol):

@@ -26,7 +26,7 @@ from wetware.capnp.rpc.exceptions import FailedError, UnimplementedError
 from wetware.capnp.rpc.stream import drained, set_window
 from wetware.schema.pubsub_capnp import Router_Server, Topic_Server
 from wetware.services.pubsub.core.subscriber_queue import Mailbox
-from wetware.services.pubsub.core.topics import BATCH_BYTES, BATCH_MESSAGES, TopicRef, Topics
+from wetware.services.pubsub.core.topics import BATCH_BYTES, MAX_BATCH_MESSAGES, TopicRef, Topics
 from wetware.services.pubsub.packed_messages import pack_messages, unpack_messages
 
 if TYPE_CHECKING:
@@ -37,14 +37,14 @@ if TYPE_CHECKING:
     from wetware.schema.pubsub_capnp import Topic_Consumer, Topic_Reader
     from wetware.services.pubsub.core.subscriber_queue import Message
 
-__all__ = ["PUBSUB", "PubSub", "RouterServer", "TopicServer"]
+__all__ = ["PUBSUB_GRANT", "PubSub", "RouterServer", "TopicServer"]
 
-PUBSUB: Final = "pubsub"
+PUBSUB_GRANT: Final = "pubsub"
 """The name of the router in a session, and in a policy's grants."""
 
 _NODE_LIMITS: Final = {"topics": 16_384, "subscriptions": 16_384, "waiting bytes": 256 << 20}
 _ACCOUNT_LIMITS: Final = {"topics": 1024, "subscriptions": 1024, "waiting bytes": 32 << 20}
-MAX_BUFFER: Final = 65_535
+MAX_BUFFERED_MESSAGES: Final = 65_535
 CONSUMER_WINDOW_BYTES: Final = 64 << 10
 """The maximum bytes in flight to a consumer. It is small because sent messages can no longer be dropped."""
 ANNOUNCE_WAIT_SECONDS: Final = 1.0
@@ -65,7 +65,7 @@ class PubSub:
     """
 
     def __init__(self, me: PeerId) -> None:
-        self.topics = Topics(me, lambda: secrets.randbits(64), self._changed)
+        self.topics = Topics(me, lambda: secrets.randbits(64), self._notify_changed)
         self.spread: Callable[[], Awaitable[None]] | None = None
         self.send: Callable[[], None] | None = None
         self.changed: Callable[[], None] | None = None
@@ -84,7 +84,7 @@ class PubSub:
             if holder.account == account:
                 holder.revoke(why)
 
-    def _changed(self) -> None:
+    def _notify_changed(self) -> None:
         if self.changed is not None:
             self.changed()
 
@@ -106,7 +106,7 @@ class PubSub:
         holder.check()
         hold = self.topics.join(name, holder.quota, "subscriptions")
         some = asyncio.Event()
-        mailbox = Mailbox(min(max(capacity, 1), MAX_BUFFER), holder.quota, some.set)
+        mailbox = Mailbox(min(max(capacity, 1), MAX_BUFFERED_MESSAGES), holder.quota, some.set)
         self.topics.subscribe(hold.topic, mailbox)
         holder.waiting.add(some)
         try:
@@ -222,7 +222,7 @@ class TopicServer(Topic_Server):
         self.publish_locally(tuple(map(bytes, messages)))
 
     async def publish_row(self, *, sizes: Any, contents: Any, context: Any) -> Any:
-        self.publish_locally(unpack_messages(sizes, bytes(contents), BATCH_MESSAGES))
+        self.publish_locally(unpack_messages(sizes, bytes(contents), MAX_BATCH_MESSAGES))
 
     async def subscribe(self, *, consumer: Topic_Consumer, buf: int, context: Any) -> Any:
         set_window(consumer, CONSUMER_WINDOW_BYTES)
@@ -246,7 +246,7 @@ class TopicServer(Topic_Server):
             rows = True
             while True:
                 await subscription.wait_for_message()
-                lost, messages = subscription.mailbox.take(BATCH_MESSAGES, BATCH_BYTES)
+                lost, messages = subscription.mailbox.take(MAX_BATCH_MESSAGES, BATCH_BYTES)
                 if rows and len({message.node for message in messages}) == 1:
                     rows = await _send_packed_batch(reader, messages, lost)
                     if rows:

@@ -4,8 +4,8 @@ Invariants:
 
 1. A batch is serialized once per format, however many nodes it goes to: as a packed row for current nodes,
    and signed for earlier versions.
-2. At most `MAX_IN_FLIGHT` batches per node are unacknowledged. The queue for a slow node is bounded, and new
-   batches evict its oldest ones. That node detects the loss from the sequence numbers.
+2. At most `MAX_BATCHES_IN_FLIGHT` batches per node are unacknowledged. The queue for a slow node is bounded,
+   and new batches evict its oldest ones. That node detects the loss from the sequence numbers.
 
 Tested in `tests/services/test_relay.py`.
 """
@@ -23,7 +23,7 @@ from wetware.schema.relay_capnp import (
     Relay_Receiver_DeliverRowParams,
 )
 from wetware.services.pubsub.packed_messages import pack_messages
-from wetware.services.pubsub.signed_batches import MAX_BATCH, encode_batch
+from wetware.services.pubsub.signed_batches import MAX_ENCODED_BATCH_BYTES, encode_batch
 
 if TYPE_CHECKING:
     from wetware.capnp.hooks import Answer, Content, Hook
@@ -32,9 +32,9 @@ if TYPE_CHECKING:
 
 __all__ = ["Delivery", "Outbox"]
 
-MAX_IN_FLIGHT: Final = 8
+MAX_BATCHES_IN_FLIGHT: Final = 8
 """The maximum number of unacknowledged batches per node."""
-BUSY_IN_FLIGHT: Final = 6
+BUSY_THRESHOLD_BATCHES: Final = 6
 """With this many batches in flight, a node counts as busy, and the next batch may be delayed."""
 MAX_QUEUED_BATCHES: Final = 1024
 MAX_QUEUED_BYTES: Final = 8 << 20
@@ -126,7 +126,7 @@ class Outbox:
     @property
     def is_busy(self) -> bool:
         """Whether so many batches are unacknowledged that the next batch may be delayed."""
-        return len(self._in_flight) >= BUSY_IN_FLIGHT
+        return len(self._in_flight) >= BUSY_THRESHOLD_BATCHES
 
     def set_receiver(self, receiver: Relay_Receiver, *, rows: bool) -> None:
         """Send future batches to `receiver`. `rows` is true if it supports packed batches (`deliverRow`)."""
@@ -135,25 +135,28 @@ class Outbox:
             self._receiver = hook
             self._supports_packed = rows
             self._in_flight.clear()
-            self._pump()
+            self._send_queued_batches()
 
     def put(self, delivery: Delivery) -> None:
         """Queue a batch, dropping the oldest ones if the queue is full."""
         self._waiting.append(delivery)
         self._bytes += delivery.size
-        while len(self._waiting) > MAX_QUEUED_BATCHES or self._bytes > MAX_QUEUED_BYTES + MAX_BATCH:
+        while (
+            len(self._waiting) > MAX_QUEUED_BATCHES
+            or self._bytes > MAX_QUEUED_BYTES + MAX_ENCODED_BATCH_BYTES
+        ):
             dropped = self._waiting.popleft()
             self._bytes -= dropped.size
             self._topics_with_drops.add(dropped.topic)
-        self._pump()
+        self._send_queued_batches()
 
-    def _pump(self) -> None:
+    def _send_queued_batches(self) -> None:
         receiver = self._receiver
         while (
             receiver is not None
             and receiver is self._receiver  # a call that fails immediately may have closed the outbox
             and self._waiting
-            and len(self._in_flight) < MAX_IN_FLIGHT
+            and len(self._in_flight) < MAX_BATCHES_IN_FLIGHT
         ):
             delivery = self._waiting.popleft()
             self._bytes -= delivery.size
@@ -174,7 +177,7 @@ class Outbox:
             # The connection is lost, or the node refuses. If it is alive, it will announce its topics again.
             self._owner.lost(self)
             return
-        self._pump()
+        self._send_queued_batches()
         if self._topics_with_drops and not self._in_flight:
             self._catch_up()
         self._owner.on_acknowledged()

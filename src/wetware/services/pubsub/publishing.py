@@ -23,7 +23,7 @@ from wetware.capnp.rpc.runner import Runner
 from wetware.capnp.rpc.stream import drained, window_waiter
 from wetware.schema.pubsub_capnp import Topic as TopicClient
 from wetware.services.pubsub.capabilities import TopicServer
-from wetware.services.pubsub.core.topics import BATCH_BYTES, BATCH_MESSAGES, check_sizes
+from wetware.services.pubsub.core.topics import BATCH_BYTES, MAX_BATCH_MESSAGES, check_sizes
 from wetware.services.pubsub.packed_messages import pack_messages
 
 if TYPE_CHECKING:
@@ -67,7 +67,7 @@ class _PendingMessages:
         else:
             rows.append((hook, list(messages)))
         self._size += sum(map(len, messages))
-        if self._size >= BATCH_BYTES or len(rows[-1][1]) >= BATCH_MESSAGES:
+        if self._size >= BATCH_BYTES or len(rows[-1][1]) >= MAX_BATCH_MESSAGES:
             self.send()
 
     def send(self) -> None:
@@ -140,7 +140,7 @@ class Publisher:
 def _end_of_batch(messages: Sequence[bytes], at: int) -> int:
     """Return the end index of the largest batch that starts at index `at` and fits in one call."""
     end, size = at, 0
-    while end < len(messages) and end - at < BATCH_MESSAGES:
+    while end < len(messages) and end - at < MAX_BATCH_MESSAGES:
         size += len(messages[end])
         if size > BATCH_BYTES and end > at:
             break

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import ClosedError
 from wetware.schema.pubsub_capnp import Topic_Reader_Server
-from wetware.services.pubsub.core.topics import BATCH_BYTES, BATCH_MESSAGES
+from wetware.services.pubsub.core.topics import BATCH_BYTES, MAX_BATCH_MESSAGES
 from wetware.services.pubsub.packed_messages import unpack_messages
 
 if TYPE_CHECKING:
@@ -58,7 +58,7 @@ class MailboxReader:
 
     async def batch(self) -> list[ReceivedMessage]:
         """Wait for at least one message, and return a batch of the available messages."""
-        return await self._wait_for_messages(BATCH_MESSAGES)
+        return await self._wait_for_messages(MAX_BATCH_MESSAGES)
 
     async def _wait_for_messages(self, count: int) -> list[ReceivedMessage]:
         while True:
@@ -92,7 +92,7 @@ class RemoteReader(Topic_Reader_Server):
 
     async def take_row(self, *, node: Any, sizes: Any, contents: Any, lost: int, context: Any) -> Any:
         publisher = PeerId(bytes(node))
-        row = unpack_messages(sizes, bytes(contents), BATCH_MESSAGES)
+        row = unpack_messages(sizes, bytes(contents), MAX_BATCH_MESSAGES)
         await self._take([(publisher, content) for content in row], lost)
 
     async def _take(self, messages: list[tuple[PeerId, bytes]], lost: int) -> None:

@@ -32,7 +32,7 @@ __all__ = ["Receiver"]
 SMALL_BATCH_MESSAGES: Final = 16
 """A batch with at most this many messages may have its acknowledgement delayed."""
 BATCHES_PER_ACK: Final = 3
-"""How many small batches are acknowledged together. It must stay below `outbox.BUSY_IN_FLIGHT`."""
+"""How many small batches are acknowledged together. It must stay below `outbox.BUSY_THRESHOLD_BATCHES`."""
 ACK_DELAY_SECONDS: Final = 0.1
 
 _EMPTY_RESULTS: Final = MessageBuilder()

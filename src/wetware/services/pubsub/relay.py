@@ -38,9 +38,9 @@ if TYPE_CHECKING:
     from wetware.services.pubsub.capabilities import PubSub
     from wetware.services.pubsub.core.topics import Batch
 
-__all__ = ["RELAY", "RelayPeers", "RelayServer", "Relays"]
+__all__ = ["RELAY_GRANT", "RelayPeers", "RelayServer", "Relays"]
 
-RELAY: Final = "relay"
+RELAY_GRANT: Final = "relay"
 """The name of the relay in a session, and in a policy's grants."""
 RENEW_INTERVAL_SECONDS: Final = 10.0
 """How often subscriptions are announced again. It is one third of `SUBSCRIPTION_TTL_SECONDS`."""
@@ -89,11 +89,11 @@ class Relays:
 
     def start(self) -> None:
         """Attach the relay to the node's topics, and announce them to the other nodes."""
-        self._pubsub.changed = self._changed
+        self._pubsub.changed = self._on_subscriptions_changed
         self._pubsub.send = self._send
         self._pubsub.spread = self._wait_announced
         self._expiry_task = self._loop.create_task(self._expire_subscriptions(), name="relay upkeep")
-        self._changed()
+        self._on_subscriptions_changed()
 
     async def close(self) -> None:
         """Detach the relay and cancel all its tasks."""
@@ -111,7 +111,7 @@ class Relays:
             await asyncio.wait(tasks)
 
     # --- announcing subscriptions ---
-    def _changed(self) -> None:
+    def _on_subscriptions_changed(self) -> None:
         if self._closed:
             return
         if self._topics.wanted:
@@ -182,10 +182,10 @@ class Relays:
         if self._flush is not None:
             return  # the scheduled flush will send this message too
         self._flush = self._loop.call_soon(self._flush_now)
-        if not self._all_busy():
+        if not self._are_all_outboxes_busy():
             self._deliver()
 
-    def _all_busy(self) -> bool:
+    def _are_all_outboxes_busy(self) -> bool:
         outboxes = self._outboxes.values()
         return bool(outboxes) and all(outbox.is_busy for outbox in outboxes)
 
@@ -193,7 +193,7 @@ class Relays:
         self._flush = None
         if not self._topics.has_pending:
             return
-        if not self._flush_delayed and self._all_busy():
+        if not self._flush_delayed and self._are_all_outboxes_busy():
             # No receiver would take the batch now, so wait a moment and include more messages.
             self._flush_delayed = True
             self._flush = self._loop.call_later(BATCH_DELAY_SECONDS, self._flush_now)

@@ -18,7 +18,13 @@ from wetware.capnp.wire.framing import frame
 from wetware.capnp.wire.segments import Limits
 from wetware.errors import RemoteError, WetwareError
 from wetware.schema.relay_capnp import Relay_Batch
-from wetware.services.pubsub.core.topics import BATCH_BYTES, BATCH_MESSAGES, MAX_MESSAGE, Batch, check_name
+from wetware.services.pubsub.core.topics import (
+    BATCH_BYTES,
+    MAX_BATCH_MESSAGES,
+    MAX_MESSAGE_BYTES,
+    Batch,
+    check_name,
+)
 from wetware.services.pubsub.packed_messages import pack_messages, unpack_messages
 
 if TYPE_CHECKING:
@@ -26,13 +32,16 @@ if TYPE_CHECKING:
 
     from wetware.cluster.keys.identity import NodeKey, PeerId
 
-__all__ = ["MAX_BATCH", "BatchError", "checked_batch", "decode_batch", "encode_batch"]
+__all__ = ["MAX_ENCODED_BATCH_BYTES", "BatchError", "checked_batch", "decode_batch", "encode_batch"]
 
-DOMAIN: Final = "ww.pubsub.batch"
-MAX_BATCH: Final = max(BATCH_BYTES, MAX_MESSAGE) + BATCH_MESSAGES * 4 + 1024
+SIGNATURE_DOMAIN: Final = "ww.pubsub.batch"
+MAX_ENCODED_BATCH_BYTES: Final = max(BATCH_BYTES, MAX_MESSAGE_BYTES) + MAX_BATCH_MESSAGES * 4 + 1024
 """The maximum size of an encoded batch: its messages, their sizes, and the topic's name."""
 _LIMITS: Final = Limits(
-    traversal_words=MAX_BATCH // 8 + 16, nesting=4, segments=1, message_bytes=MAX_BATCH + 16
+    traversal_words=MAX_ENCODED_BATCH_BYTES // 8 + 16,
+    nesting=4,
+    segments=1,
+    message_bytes=MAX_ENCODED_BATCH_BYTES + 16,
 )
 
 
@@ -47,7 +56,7 @@ def encode_batch(key: NodeKey, batch: Batch) -> tuple[bytes, bytes]:
         topic=batch.topic, stream=batch.stream, first=batch.first, sizes=sizes, contents=contents
     )
     payload = bytes(frame(message))
-    return payload, key.sign(DOMAIN, payload)
+    return payload, key.sign(SIGNATURE_DOMAIN, payload)
 
 
 def decode_batch(peer: PeerId, payload: bytes, signature: bytes) -> Batch:
@@ -57,9 +66,11 @@ def decode_batch(peer: PeerId, payload: bytes, signature: bytes) -> Batch:
         BatchError: the bytes are not a valid batch.
         SignatureError: the signature is not that node's.
     """
-    if len(payload) > MAX_BATCH:
-        raise BatchError(f"a batch of {len(payload)} bytes is too large (maximum {MAX_BATCH} bytes)")
-    peer.verify(signature, DOMAIN, payload)
+    if len(payload) > MAX_ENCODED_BATCH_BYTES:
+        raise BatchError(
+            f"a batch of {len(payload)} bytes is too large (maximum {MAX_ENCODED_BATCH_BYTES} bytes)"
+        )
+    peer.verify(signature, SIGNATURE_DOMAIN, payload)
     try:
         read = Relay_Batch.read(payload, _LIMITS)
         return checked_batch(read.topic, read.stream, read.first, read.sizes, bytes(read.contents))
@@ -71,10 +82,12 @@ def decode_batch(peer: PeerId, payload: bytes, signature: bytes) -> Batch:
 
 def checked_batch(name: str, stream: int, first: int, sizes: Iterable[int], contents: bytes) -> Batch:
     """Build a batch from its fields. Raises `BatchError` if they are invalid."""
-    if len(contents) > MAX_BATCH:
-        raise BatchError(f"a batch of {len(contents)} bytes is too large (maximum {MAX_BATCH} bytes)")
+    if len(contents) > MAX_ENCODED_BATCH_BYTES:
+        raise BatchError(
+            f"a batch of {len(contents)} bytes is too large (maximum {MAX_ENCODED_BATCH_BYTES} bytes)"
+        )
     try:
-        messages = unpack_messages(sizes, contents, BATCH_MESSAGES)
+        messages = unpack_messages(sizes, contents, MAX_BATCH_MESSAGES)
         check_name(name)
     except WetwareError as error:
         raise BatchError(f"invalid batch: {error}") from None

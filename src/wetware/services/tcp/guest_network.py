@@ -44,10 +44,10 @@ __all__ = ["GuestNetwork"]
 
 PLACEHOLDER_NETWORK: Final = IPv4Network("198.18.0.0/15")
 """The address block reserved for benchmarking, which no Internet host uses."""
-MAX_NAMES: Final = 10_000
+MAX_HOST_NAMES: Final = 10_000
 MAX_SOCKETS: Final = 256
 CHUNK_BYTES: Final = 64 << 10
-DENIED: Final = "access-denied"
+ACCESS_DENIED_CODE: Final = "access-denied"
 LINGER_SECONDS: Final = 30.0
 """How long to keep sending buffered data after a socket is closed."""
 
@@ -76,14 +76,14 @@ class _GuestSocket:
 
     def close(self) -> None:
         with contextlib.suppress(RuntimeError):  # the loop is closed, and its tasks with it
-            self._network.loop.call_soon_threadsafe(self._closed)
+            self._network.loop.call_soon_threadsafe(self._on_closed_by_guest)
 
     # --- on the loop
     def begin(self, host: str, port: int) -> None:
         if not self.closed_by_guest:
             self._task = self._network.loop.create_task(self._run(host, port))
 
-    def _closed(self) -> None:
+    def _on_closed_by_guest(self) -> None:
         self.closed_by_guest = True
         if self._task is None or self._task.done():
             return
@@ -107,7 +107,7 @@ class _GuestSocket:
         network.open += 1
         try:
             connection, problem = await network.dial(host, port)
-            if connection is None and (network.http is None or problem != DENIED):
+            if connection is None and (network.http is None or problem != ACCESS_DENIED_CODE):
                 self._finish_connecting(None, problem)
                 return
             channel = Channel()
@@ -203,7 +203,7 @@ class GuestNetwork:
         with self._lock:
             at = self._by_name.get(host)
             if at is None:
-                if len(self._names) >= MAX_NAMES:
+                if len(self._names) >= MAX_HOST_NAMES:
                     return []
                 at = self._by_name[host] = len(self._names)
                 self._names.append(host)
@@ -254,7 +254,7 @@ class GuestNetwork:
         The code is `access-denied` if the capability is missing or refuses the connection.
         """
         if self._tcp is None:
-            return None, DENIED
+            return None, ACCESS_DENIED_CODE
         try:
             return (await self._tcp.connect(host=host, port=port)).connection, ""
         except DisconnectedError:
@@ -262,4 +262,4 @@ class GuestNetwork:
         except OverloadedError:
             return None, "new-socket-limit"
         except WetwareError:
-            return None, DENIED
+            return None, ACCESS_DENIED_CODE

@@ -31,8 +31,8 @@ MAX_HEADER_BYTES: Final = 64 * 1024
 """The maximum size of a request line and headers."""
 MAX_HEADER_COUNT: Final = 128
 
-_HOST: Final = re.compile(rb"(?:\[[0-9A-Fa-fv:.]+\]|[\w.~!$&'()*+,;=%-]*)(?::[0-9]*)?", re.ASCII)
-_ABSOLUTE_URL: Final = re.compile(rb"[A-Za-z][A-Za-z0-9+.-]*://([^/?]+)(.*)", re.DOTALL)
+_HOST_PATTERN: Final = re.compile(rb"(?:\[[0-9A-Fa-fv:.]+\]|[\w.~!$&'()*+,;=%-]*)(?::[0-9]*)?", re.ASCII)
+_ABSOLUTE_URL_PATTERN: Final = re.compile(rb"[A-Za-z][A-Za-z0-9+.-]*://([^/?]+)(.*)", re.DOTALL)
 _INSPECTED_HEADERS: Final = frozenset({b"host", b"content-length", b"transfer-encoding", b"expect"})
 
 
@@ -94,7 +94,7 @@ def read_head(method: str, url: bytes, version: str, headers: list[tuple[bytes, 
 
 @lru_cache(maxsize=1024)
 def _is_host(text: bytes) -> bool:
-    return _HOST.fullmatch(text) is not None
+    return _HOST_PATTERN.fullmatch(text) is not None
 
 
 def check_size(url: bytes, headers: list[tuple[bytes, bytes]]) -> None:
@@ -118,7 +118,7 @@ def _target(method: str, url: bytes, headers: list[tuple[bytes, bytes]]) -> byte
         raise RefusedError(501, "CONNECT is not supported: this server is not a proxy")
     if url == b"*" and method == "OPTIONS":
         return url
-    whole = _ABSOLUTE_URL.fullmatch(url)
+    whole = _ABSOLUTE_URL_PATTERN.fullmatch(url)
     if whole is None or not _is_host(whole[1]):
         raise RefusedError(400, "invalid request target")
     headers[:] = [(b"host", whole[1]), *(pair for pair in headers if pair[0] != b"host")]

@@ -21,21 +21,21 @@ from wetware.errors import RemoteError
 
 __all__ = ["InvalidResponseError", "ResponseEncoder", "error_response", "validate_header_lines"]
 
-_TOKEN: Final = rb"[!#$%&'*+.^_`|~0-9A-Za-z-]+"
-_HEADER_LINES: Final = re.compile(rb"(?:" + _TOKEN + rb": [^\x00-\x08\x0a-\x1f\x7f]*\r\n)*")
+_TOKEN_PATTERN: Final = rb"[!#$%&'*+.^_`|~0-9A-Za-z-]+"
+_HEADER_LINES_PATTERN: Final = re.compile(rb"(?:" + _TOKEN_PATTERN + rb": [^\x00-\x08\x0a-\x1f\x7f]*\r\n)*")
 _SERVER_HEADERS: Final = re.compile(
     rb"^(content-length|transfer-encoding|connection|keep-alive|date): ([^\r]*)\r\n",
     re.IGNORECASE | re.MULTILINE,
 )
-_LENGTH: Final = re.compile(rb"[0-9]{1,18}")
-_LENGTH_LINE: Final = re.compile(rb"^content-length: [0-9]+\r\n", re.IGNORECASE | re.MULTILINE)
+_LENGTH_PATTERN: Final = re.compile(rb"[0-9]{1,18}")
+_LENGTH_LINE_PATTERN: Final = re.compile(rb"^content-length: [0-9]+\r\n", re.IGNORECASE | re.MULTILINE)
 _STATUS_LINES: Final = {
     each.value: f"HTTP/1.1 {each.value} {each.phrase}\r\n".encode() for each in HTTPStatus
 }
-_WITHOUT_BODY: Final = frozenset({204, 205, 304})
-_WITHOUT_LENGTH: Final = frozenset({204, 205})
-_RESET_CONTENT: Final = 205
-_UPGRADE_REQUIRED: Final = 426
+_STATUSES_WITHOUT_BODY: Final = frozenset({204, 205, 304})
+_STATUSES_WITHOUT_LENGTH: Final = frozenset({204, 205})
+_RESET_CONTENT_STATUS: Final = 205
+_UPGRADE_REQUIRED_STATUS: Final = 426
 
 
 class InvalidResponseError(RemoteError):
@@ -44,7 +44,7 @@ class InvalidResponseError(RemoteError):
 
 def validate_header_lines(lines: bytes) -> bytes:
     """Check a program's header lines, and return them. Raises `InvalidResponseError` for invalid ones."""
-    if _HEADER_LINES.fullmatch(lines) is None:
+    if _HEADER_LINES_PATTERN.fullmatch(lines) is None:
         raise InvalidResponseError("the application sent invalid headers")
     return lines
 
@@ -62,7 +62,7 @@ def _parse_headers(lines: bytes) -> tuple[bytes, int | None, bool, bool]:
     for name, value in _SERVER_HEADERS.findall(validate_header_lines(lines)):
         name = name.lower()  # noqa: PLW2901 - the same name, in small letters
         if name == b"content-length":
-            if _LENGTH.fullmatch(value) is None or length is not None:
+            if _LENGTH_PATTERN.fullmatch(value) is None or length is not None:
                 raise InvalidResponseError("the application sent an invalid Content-Length")
             length = int(value)
         elif name == b"date":
@@ -140,12 +140,12 @@ class ResponseEncoder:
         lines, length, dated, closes = read(lines)
         if closes:
             self.keep = False
-        bodiless = status in _WITHOUT_BODY
-        if status in _WITHOUT_LENGTH and length is not None:
-            lines, length = _LENGTH_LINE.sub(b"", lines), None
+        bodiless = status in _STATUSES_WITHOUT_BODY
+        if status in _STATUSES_WITHOUT_LENGTH and length is not None:
+            lines, length = _LENGTH_LINE_PATTERN.sub(b"", lines), None
         end = b""
         if self._omit_body or bodiless:
-            if status == _RESET_CONTENT:
+            if status == _RESET_CONTENT_STATUS:
                 end = b"content-length: 0\r\n"
             elif length is None and whole and body and not bodiless:
                 end = b"content-length: %d\r\n" % len(body)
@@ -164,7 +164,7 @@ class ResponseEncoder:
             self._chunked = True
             end = b"transfer-encoding: chunked\r\n"
             body = b"%x\r\n%b\r\n" % (len(body), body) if body else b""
-        if status == _UPGRADE_REQUIRED:
+        if status == _UPGRADE_REQUIRED_STATUS:
             end += b"connection: upgrade\r\n"
         if not self.keep:
             end += b"connection: close\r\n"
@@ -195,7 +195,7 @@ def error_response(status: int, message: str, date: bytes, *, head: bool = False
     """Serialize an error response from the node itself, which closes the connection."""
     body = f"{status} {HTTPStatus(status).phrase}: {message}\n".encode()
     lines = b"content-type: text/plain; charset=utf-8\r\n"
-    if status == _UPGRADE_REQUIRED:
+    if status == _UPGRADE_REQUIRED_STATUS:
         lines += b"upgrade: websocket\r\nsec-websocket-version: 13\r\n"
     return ResponseEncoder(head=head, old=False, keep=False).encode_head(
         status, lines, body, date, whole=True

@@ -6,7 +6,8 @@ under a number that the node assigns.
 Invariants:
 
 1. A record to the application is a length (u32, little-endian) and a tuple in `marshal` format, which is the
-   fastest for the interpreter to decode. The tuple's first item is the record's kind (`REQUEST` to `STOP`).
+   fastest for the interpreter to decode. The tuple's first item is the record's kind (`REQUEST` to
+   `STOP_SERVING`).
 2. A record from the application is a length, a kind (`RESPONSE` to `BINARY_FRAGMENT`), a request number and a
    payload. It does not use `marshal`, because malicious `marshal` data could crash the node.
 3. A small request or response fits in one record.
@@ -21,29 +22,29 @@ import struct
 from typing import Any, Final
 
 __all__ = [
-    "ACCEPT",
     "ALL_RECORDS_READ",
+    "APPLICATION_FAILED",
+    "APPLICATION_READY",
     "BINARY_FRAGMENT",
     "BODY_CHUNK",
     "CLIENT_DISCONNECTED",
     "CLIENT_HALF_CLOSED",
-    "CLOSE",
-    "FAILED",
-    "HEADER",
     "LAST_BODY_CHUNK",
-    "LENGTH",
+    "LENGTH_FORMAT",
     "MAX_CHUNK_BYTES",
     "MESSAGE_OVERHEAD_BYTES",
-    "READY",
+    "RECORD_HEADER",
     "REQUEST",
     "RESPONSE",
+    "RESPONSE_HEADER",
     "RESPONSE_START",
-    "STATUS",
-    "STOP",
-    "TEXT",
+    "STOP_SERVING",
     "TEXT_FRAGMENT",
+    "WEBSOCKET_ACCEPT",
+    "WEBSOCKET_CLOSE",
     "WEBSOCKET_MESSAGE",
     "WEBSOCKET_OPEN",
+    "WEBSOCKET_TEXT",
     "WINDOW_BYTES",
     "WINDOW_UPDATE",
     "encode_record",
@@ -55,10 +56,10 @@ MAX_CHUNK_BYTES: Final = 64 * 1024
 MESSAGE_OVERHEAD_BYTES: Final = 64
 """The bytes charged per WebSocket message on top of its length, so that empty ones cannot pile up."""
 
-LENGTH: Final = struct.Struct("<I")
-HEADER: Final = struct.Struct("<IBI")
+LENGTH_FORMAT: Final = struct.Struct("<I")
+RECORD_HEADER: Final = struct.Struct("<IBI")
 """The header of a record from the application: payload length, kind and request number."""
-STATUS: Final = struct.Struct("<HH")
+RESPONSE_HEADER: Final = struct.Struct("<HH")
 """The start of a response: its status, and the length of the header lines that precede the body."""
 
 # Records to the application. Each docstring lists the tuple's items after the kind.
@@ -78,7 +79,8 @@ Fields: request number and, for a WebSocket, the close code and reason.
 WINDOW_UPDATE: Final = 3
 """A flow control acknowledgement. Fields: request number, and the number of bytes consumed.
 
-When the application sends this record, the count is a `LENGTH`, and 0 means that it is waiting for data.
+When the application sends this record, the count is packed with `LENGTH_FORMAT`, and 0 means that it is
+waiting for data.
 """
 WEBSOCKET_OPEN: Final = 4
 """A request to open a WebSocket.
@@ -89,30 +91,30 @@ WEBSOCKET_MESSAGE: Final = 5
 """A WebSocket message from the client. Fields: request number, and the message as text or bytes."""
 CLIENT_HALF_CLOSED: Final = 7
 """The client has half-closed the connection, but may still read the response. Field: request number."""
-STOP: Final = 6
+STOP_SERVING: Final = 6
 """No more requests will follow, so the application exits after its last response. There are no fields."""
 
 # Records from the application. Each docstring describes the payload.
 RESPONSE: Final = 16
-"""A complete response. The payload is a `STATUS`, the header lines and the whole body."""
+"""A complete response. The payload is a `RESPONSE_HEADER`, the header lines and the whole body."""
 RESPONSE_START: Final = 17
-"""The start of a streamed response. The payload is a `STATUS`, the header lines and the first body chunk."""
+"""The start of a streamed response: a `RESPONSE_HEADER`, the header lines and the first body chunk."""
 ALL_RECORDS_READ: Final = 18
 """The application has read all records, but has no response yet. There is no payload or request number."""
-READY: Final = 19
+APPLICATION_READY: Final = 19
 """The application has started. There is no payload or request number."""
-FAILED: Final = 20
+APPLICATION_FAILED: Final = 20
 """The application has failed, and the response is missing or incomplete. There is no payload."""
-ACCEPT: Final = 21
+WEBSOCKET_ACCEPT: Final = 21
 """The application accepts a WebSocket.
 
-The payload is a `STATUS` whose status field holds the subprotocol's length, then the header lines, and then
-the subprotocol.
+The payload is a `RESPONSE_HEADER` whose status field holds the subprotocol's length, then the header lines,
+and then the subprotocol.
 """
-TEXT: Final = 22
+WEBSOCKET_TEXT: Final = 22
 """A text message."""
-CLOSE: Final = 23
-"""The application closes a WebSocket. The payload is the close code as a `LENGTH`, and then the reason."""
+WEBSOCKET_CLOSE: Final = 23
+"""The application closes a WebSocket. The payload is the close code (`LENGTH_FORMAT`) and the reason."""
 LAST_BODY_CHUNK: Final = 24
 """The last chunk of a body."""
 TEXT_FRAGMENT: Final = 25
@@ -125,4 +127,4 @@ BINARY_FRAGMENT: Final = 26
 def encode_record(record: tuple[Any, ...]) -> bytes:
     """Encode a record for the application."""
     content = marshal.dumps(record, 2)  # later versions track shared objects, which is slower
-    return LENGTH.pack(len(content)) + content
+    return LENGTH_FORMAT.pack(len(content)) + content

@@ -15,7 +15,7 @@ __all__ = ["TABLE_BYTES", "WRAPPED", "functions", "imports"]
 MAX_DESCRIPTORS: Final = 2048
 TABLE_BYTES: Final = 2 * MAX_DESCRIPTORS
 
-_CLOSING: Final = 0x8000
+_CLOSING_FLAG: Final = 0x8000
 _ENOMEM: Final = 48
 _POLL_ENTRY_BYTES: Final = 8
 _SINGLE_DESCRIPTOR_FUNCTIONS: Final = {
@@ -82,7 +82,7 @@ def functions(table_offset: int) -> str:
     (func $hold (param $descriptor i32) (param $more i32) (local $entry i32) (local $errno i32)
       (if (i32.eqz (local.tee $entry (call $entry (local.get $descriptor)))) (then (return)))
       (i32.store16 (local.get $entry) (i32.add (i32.load16_u (local.get $entry)) (local.get $more)))
-      (if (i32.eq (i32.load16_u (local.get $entry)) (i32.const {_CLOSING})) (then
+      (if (i32.eq (i32.load16_u (local.get $entry)) (i32.const {_CLOSING_FLAG})) (then
         (i32.store16 (local.get $entry) (i32.const 0))
         (local.set $errno (i32.load (call $__errno_location)))
         (drop (call $close (local.get $descriptor)))
@@ -105,7 +105,8 @@ def functions(table_offset: int) -> str:
       (if (global.get $shared) (then
         (if (local.tee $entry (call $entry (local.get $descriptor))) (then
           (if (i32.load16_u (local.get $entry)) (then
-            (i32.store16 (local.get $entry) (i32.or (i32.load16_u (local.get $entry)) (i32.const {_CLOSING})))
+            (i32.store16 (local.get $entry)
+              (i32.or (i32.load16_u (local.get $entry)) (i32.const {_CLOSING_FLAG})))
             (return (i32.const 0))))))))
       (call $close (local.get $descriptor)))
 

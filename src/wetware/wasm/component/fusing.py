@@ -2,8 +2,8 @@
 
 A component linked from shared libraries has one instance per library, and one instance that holds only the
 shared memory, table and addresses. wit-component adds two modules, which are not merged. The first has a
-function table (`_SHIMS`), through which the libraries call host functions that need their memory. The second
-fills that table at the end of instantiation.
+function table (`_SHIM_TABLE_NAME`), through which the libraries call host functions that need their memory.
+The second fills that table at the end of instantiation.
 
 Invariants:
 1. The component behaves as before, with the same imports and exports.
@@ -26,22 +26,22 @@ from wetware.wasm.component.index_spaces import (
     CORE_INSTANCE,
     CORE_MODULE,
     IndexSpaces,
-    Lowered,
+    LoweredFunction,
     UnknownDefinitionError,
     section,
 )
 from wetware.wasm.component.pthreads import GilLayout, add_threads
 from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.loading.binary import Buffer, Cursor, leb, name_bytes, view_of
-from wetware.wasm.loading.merging import Item, Part, Shared, UnmergeableError, merge
+from wetware.wasm.loading.merging import Item, LinkAddresses, Part, UnmergeableError, merge
 
 if TYPE_CHECKING:
     from wetware.wasm.component.index_spaces import Alias, Section
 
 __all__ = ["fuse"]
 
-_SHIMS: Final = "$imports"
-_POINTERS: Final = "GOT.func"
+_SHIM_TABLE_NAME: Final = "$imports"
+_GOT_FUNCTION_MODULE: Final = "GOT.func"
 """The module name under which libraries import the table slots of functions."""
 _CORE_GLOBAL_SORT: Final = 0x03
 _INSTANCE: Final = 0x12
@@ -90,14 +90,14 @@ class _Definitions(IndexSpaces):
             self.core_globals.append(alias)
         super()._define(sort, core, alias)
 
-    def item(self, sort: int, index: int) -> Alias | Lowered | None:
+    def item(self, sort: int, index: int) -> Alias | LoweredFunction | None:
         """Return where a core definition comes from: an instance's export, a lowered function, or None."""
         if sort == CORE_FUNCTION:
             return self.core_functions[index]
         return (self.core_tables, self.core_memories, self.core_globals)[sort - 1][index]
 
 
-def fuse(source: bytes, shared: Shared | None = None, gil: GilLayout | None = None) -> bytes:
+def fuse(source: bytes, shared: LinkAddresses | None = None, gil: GilLayout | None = None) -> bytes:
     """Merge a component's linked core modules into one module.
 
     The component is returned unchanged if merging is not possible. The addresses that are needed to link
@@ -111,7 +111,7 @@ def fuse(source: bytes, shared: Shared | None = None, gil: GilLayout | None = No
 
 
 class _ComponentMerger:
-    def __init__(self, data: Buffer, shared: Shared | None, gil: GilLayout | None) -> None:
+    def __init__(self, data: Buffer, shared: LinkAddresses | None, gil: GilLayout | None) -> None:
         self.gil = gil
         self.data = data
         self.shared = shared
@@ -158,7 +158,7 @@ class _ComponentMerger:
 
     def _is_shim(self, instance: int) -> bool:
         return any(
-            each is not None and each.instance == instance and each.name == _SHIMS
+            each is not None and each.instance == instance and each.name == _SHIM_TABLE_NAME
             for each in self.all.core_tables
         )
 
@@ -192,13 +192,13 @@ class _ComponentMerger:
                 ):
                     return Item(len(linked), name)
                 if libc >= 0 and name == libc_corrections.FORGET_DIRECTORIES_IMPORT:
-                    return Item(libc, libc_corrections.RESET_PREOPENS)
+                    return Item(libc, libc_corrections.RESET_PREOPENS_FUNCTION)
                 if libc >= 0 and name == libc_corrections.DISOWN_IMPORT:
                     return Item(len(linked), name)
-                if libc >= 0 and libc_corrections.is_corrected(name) and instance == linked[libc]:
+                if libc >= 0 and libc_corrections.is_wrapped_import(name) and instance == linked[libc]:
                     return Item(len(linked), name)
                 found = self._resolve_import(all_.core_instances[instance].items[module][1], name)
-                if self.shared is not None and module == _POINTERS:
+                if self.shared is not None and module == _GOT_FUNCTION_MODULE:
                     self.shared.pointers[name] = found
                 return found
 
@@ -210,7 +210,7 @@ class _ComponentMerger:
                     return Item(libc, name)
                 return self._resolve_import(all_.core_instances[linked[libc]].items[module][1], name)
 
-            text = libc_corrections.corrections(sources[libc])
+            text = libc_corrections.corrections_wat(sources[libc])
             parts.append(Part(wat_to_wasm(text.encode()), corrected))
         wanted: set[tuple[int, int]] = set()
         for canon in all_.lifted:
@@ -219,7 +219,7 @@ class _ComponentMerger:
             self._collect_dependencies(filler, wanted)
         for sort, index in sorted(wanted):
             found = all_.item(sort, index)
-            if found is not None and not isinstance(found, Lowered) and found.instance in self.merged:
+            if found is not None and not isinstance(found, LoweredFunction) and found.instance in self.merged:
                 self.exports[f"{sort}:{index}"] = Item(self.merged[found.instance], found.name)
         if self.gil is not None:
             add_duplicates(parts)
@@ -243,7 +243,7 @@ class _ComponentMerger:
             raise UnmergeableError("a module imports from an instance that is not being merged")
         sort, index = bundle.items[name]
         found = self.all.item(sort, index)
-        if found is not None and not isinstance(found, Lowered) and found.instance in self.merged:
+        if found is not None and not isinstance(found, LoweredFunction) and found.instance in self.merged:
             return Item(self.merged[found.instance], found.name)
         if sort != CORE_FUNCTION:
             raise UnmergeableError("an external import is not a function")
@@ -316,7 +316,7 @@ class _ComponentMerger:
 
     def _add_alias(self, sort: int, index: int) -> None:
         found = self.all.item(sort, index)
-        if found is None or isinstance(found, Lowered):
+        if found is None or isinstance(found, LoweredFunction):
             raise UnmergeableError("a core definition is not exported by any instance")
         if found.instance in self.merged:
             if self.merged_instance < 0:

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 __all__ = ["MAX_HANDLES", "Handles"]
 
 MAX_HANDLES: Final = 10_000
-MAX_NUMBER: Final = (1 << 28) - 1
+MAX_HANDLE_NUMBER: Final = (1 << 28) - 1
 """The largest handle in the component model. Guests use 0 and negative numbers to mean no handle."""
 
 
@@ -63,9 +63,9 @@ class Handles:
             if len(self._objects) >= MAX_HANDLES:
                 raise EndOfProcess(Limit("handles", MAX_HANDLES + 1, MAX_HANDLES))
         number = self._next
-        self._next = number % MAX_NUMBER + 1
+        self._next = number % MAX_HANDLE_NUMBER + 1
         while self._next in self._objects:
-            self._next = self._next % MAX_NUMBER + 1
+            self._next = self._next % MAX_HANDLE_NUMBER + 1
         self._objects[number] = resource
         return number
 

@@ -26,7 +26,7 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.process.reasons import Trapped
 from wetware.wasm import capi
 from wetware.wasm.component.values import WRONG_TYPE_MESSAGE, Parameters, Shape, decode, put_text, text
-from wetware.wasm.hostcall import CURRENT_FIBERS, reraising_attempt
+from wetware.wasm.hostcall import CURRENT_FIBERS, reraising_implementation
 from wetware.wasm.wasi.functions import EndOfProcess
 
 if TYPE_CHECKING:
@@ -44,7 +44,7 @@ class _Blocked:
 
 BLOCKED: Final = _Blocked()
 
-_DONE: Final = 0
+_CALL_COMPLETED: Final = 0
 
 HandleParameters = tuple[tuple[int, int], ...]
 """The position and resource type of each parameter that is a handle, or a list of handles."""
@@ -123,7 +123,7 @@ class ComponentFunction:
                 if caller.gathered is not None:
                     caller.gathered.stop()
                 if has_result and not result_count:
-                    caller.attempt = reraising_attempt(EndOfProcess(Trapped(WRONG_TYPE_MESSAGE)))
+                    caller.attempt = reraising_implementation(EndOfProcess(Trapped(WRONG_TYPE_MESSAGE)))
                     return
                 if takes is None:
                     values = [decode(arguments + i * size, caller, context) for i in range(count)]
@@ -136,9 +136,9 @@ class ComponentFunction:
                 caller.arguments = (context, results, values)
                 caller.attempt = begin
                 if inline and caller.ending is None and begin(caller, context, results, values) is not None:
-                    caller.complete_call(_DONE)
+                    caller.complete_call(_CALL_COMPLETED)
             except BaseException as error:  # noqa: BLE001 - the attempt raises it, outside the callback
-                current[ident()].attempt = reraising_attempt(error)
+                current[ident()].attempt = reraising_implementation(error)
 
         return callback
 
@@ -163,7 +163,7 @@ class ComponentFunction:
             put_text(results, value)
         elif result is not None:
             ctypes.memmove(results, result(value, caller, context), capi.COMPONENT_VAL_SIZE)
-        return _DONE
+        return _CALL_COMPLETED
 
 
 class QuickFunction:

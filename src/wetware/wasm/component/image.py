@@ -19,15 +19,15 @@ from wetware.wasm.loading.binary import Buffer, Cursor, leb, view_of
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-__all__ = ["without_data"]
+__all__ = ["split_data_segments"]
 
-_CORE_MODULE: Final = 1
-_DATA: Final = 11
-_DATA_COUNT: Final = 12
+_CORE_MODULE_SECTION: Final = 1
+_DATA_SECTION: Final = 11
+_DATA_COUNT_SECTION: Final = 12
 _I32_CONST, _END = 0x41, 0x0B
 
 
-def without_data(component: bytes) -> tuple[bytes, bytearray] | None:
+def split_data_segments(component: bytes) -> tuple[bytes, bytearray] | None:
     """Return the component without its data segments, and the segments' content.
 
     Returns None if the segments cannot be removed safely.
@@ -39,18 +39,18 @@ def without_data(component: bytes) -> tuple[bytes, bytearray] | None:
     data = view_of(component)
     parts: list[Buffer] = [data[:8]]
     for number, begin, start, end in _sections(data, 8, len(data)):
-        if number != _CORE_MODULE:
+        if number != _CORE_MODULE_SECTION:
             parts.append(data[begin:end])
             continue
         module: list[Buffer] = [data[start : start + 8]]
         for inner, inner_begin, inner_start, inner_end in _sections(data, start + 8, end):
-            if inner == _DATA_COUNT:  # the code may copy segments itself, and would need them
+            if inner == _DATA_COUNT_SECTION:  # the code may copy segments itself, and would need them
                 return None
-            if inner != _DATA:
+            if inner != _DATA_SECTION:
                 module.append(data[inner_begin:inner_end])
             elif not _copy_segments(Cursor(data, inner_start, inner_end, "a data section"), content):
                 return None
-        parts += [bytes([_CORE_MODULE]), leb(sum(map(len, module))), *module]
+        parts += [bytes([_CORE_MODULE_SECTION]), leb(sum(map(len, module))), *module]
     return b"".join(parts), content
 
 

@@ -32,7 +32,7 @@ __all__ = [
     "Alias",
     "CoreInstance",
     "IndexSpaces",
-    "Lowered",
+    "LoweredFunction",
     "Section",
     "UnknownDefinitionError",
     "section",
@@ -68,7 +68,7 @@ class Alias(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class Lowered:
+class LoweredFunction:
     """A component function that has been lowered so that core modules can call it.
 
     Attributes:
@@ -117,7 +117,7 @@ class IndexSpaces:
         self.sections: list[Section] = []
         self.modules: list[Section | None] = []
         self.core_instances: list[CoreInstance] = []
-        self.core_functions: list[Alias | Lowered | None] = []
+        self.core_functions: list[Alias | LoweredFunction | None] = []
         self.core_tables: list[Alias | None] = []
         self.core_memories: list[Alias | None] = []
         self.functions: list[Alias | None] = []
@@ -235,7 +235,7 @@ class IndexSpaces:
         if kind:
             memory, realloc = options.pop(_MEMORY_OPTION, None), options.pop(_REALLOC_OPTION, None)
             options.pop(0, None)
-            self.core_functions.append(Lowered(function, memory, realloc, bool(options)))
+            self.core_functions.append(LoweredFunction(function, memory, realloc, bool(options)))
         else:
             cursor.unsigned()  # the lifted function's type
             self.functions.append(None)

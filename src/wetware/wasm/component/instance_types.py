@@ -17,8 +17,8 @@ from wetware.wasm.loading.binary import Cursor
 
 __all__ = ["PRIMITIVES", "InstanceType", "Type", "ValueType", "read_type", "read_types"]
 
-_NAMES: Final = "string char f64 f32 u64 s64 u32 s32 u16 s16 u8 s8 bool"
-PRIMITIVES: Final = dict(enumerate(_NAMES.split(), start=0x73))
+_PRIMITIVE_NAMES: Final = "string char f64 f32 u64 s64 u32 s32 u16 s16 u8 s8 bool"
+PRIMITIVES: Final = dict(enumerate(_PRIMITIVE_NAMES.split(), start=0x73))
 """The names of primitive types, by their codes."""
 _FUNCTION, _INSTANCE = 0x40, 0x42
 
@@ -87,7 +87,7 @@ def read_type(cursor: Cursor, *, top: bool = False) -> Any:
         return InstanceType(cursor)
     if kind == _FUNCTION:
         return "function", _fields(cursor), _results(cursor)
-    reader = _READERS.get(kind)
+    reader = _TYPE_READERS.get(kind)
     if reader is None:
         raise UnknownDefinitionError
     return reader(cursor)
@@ -99,7 +99,7 @@ def _value(cursor: Cursor) -> ValueType:
     return cursor.signed()
 
 
-def _optional(cursor: Cursor) -> ValueType:
+def _optional_value(cursor: Cursor) -> ValueType:
     return _value(cursor) if cursor.byte() else None
 
 
@@ -118,7 +118,7 @@ def _results(cursor: Cursor) -> ValueType:
 def _cases(cursor: Cursor) -> Type:
     cases = []
     for _ in range(cursor.unsigned()):
-        cases.append((cursor.name(MAX_NAME_BYTES), _optional(cursor)))
+        cases.append((cursor.name(MAX_NAME_BYTES), _optional_value(cursor)))
         if cursor.byte():
             raise UnknownDefinitionError
     return "variant", cases
@@ -128,7 +128,7 @@ def _labels(cursor: Cursor) -> list[str]:
     return [cursor.name(MAX_NAME_BYTES) for _ in range(cursor.unsigned())]
 
 
-_READERS: Final[dict[int, Callable[[Cursor], Type]]] = {
+_TYPE_READERS: Final[dict[int, Callable[[Cursor], Type]]] = {
     0x72: lambda cursor: ("record", _fields(cursor)),
     0x71: _cases,
     0x70: lambda cursor: ("list", _value(cursor)),
@@ -136,7 +136,7 @@ _READERS: Final[dict[int, Callable[[Cursor], Type]]] = {
     0x6E: lambda cursor: ("flags", _labels(cursor)),
     0x6D: lambda cursor: ("enum", _labels(cursor)),
     0x6B: lambda cursor: ("option", _value(cursor)),
-    0x6A: lambda cursor: ("result", _optional(cursor), _optional(cursor)),
+    0x6A: lambda cursor: ("result", _optional_value(cursor), _optional_value(cursor)),
     0x69: lambda cursor: ("own", cursor.unsigned()),
     0x68: lambda cursor: ("borrow", cursor.unsigned()),
 }

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.loading.module import read_module
 from wetware.wasm.loading.types import FuncType
-from wetware.wasm.wasi2.file_control import MARKER, MODE_TAG
+from wetware.wasm.wasi2.file_control import COMMAND_PREFIX, MODE_TAG
 
 if TYPE_CHECKING:
     from wetware.wasm.loading.binary import Buffer
@@ -29,22 +29,22 @@ __all__ = [
     "FORGET_DIRECTORIES_IMPORT",
     "LIBC_MODULE_NAMES",
     "OWN_NETWORK_GLOBAL",
-    "RESET_PREOPENS",
+    "RESET_PREOPENS_FUNCTION",
     "WRAPPED_FUNCTIONS",
-    "corrections",
-    "is_corrected",
+    "corrections_wat",
     "is_libc",
+    "is_wrapped_import",
 ]
 
-RESET_PREOPENS: Final = "__wasilibc_reset_preopens"
+RESET_PREOPENS_FUNCTION: Final = "__wasilibc_reset_preopens"
 """The libc function that resets the preopened directories. Its name also identifies the library."""
 FORGET_DIRECTORIES_IMPORT: Final = "forget-directories"
-"""The function in `guest.wit` whose calls are redirected to `RESET_PREOPENS`."""
+"""The function in `guest.wit` whose calls are redirected to `RESET_PREOPENS_FUNCTION`."""
 DISOWN_IMPORT: Final = "disown"
 """The function in `guest.wit` whose calls are redirected to the wrappers."""
-DROP: Final = "[resource-drop]"
+RESOURCE_DROP_PREFIX: Final = "[resource-drop]"
 """The name prefix of the host functions that drop resources."""
-NETWORK: Final = "instance-network"
+INSTANCE_NETWORK_IMPORT: Final = "instance-network"
 OWN_NETWORK_GLOBAL: Final = "ww:network"
 """The export with this instance's network handle, or -1. A thread drops its handle when it ends."""
 NETWORK_PARAMETER_INDEX: Final = {
@@ -56,7 +56,7 @@ NETWORK_PARAMETER_INDEX: Final = {
 """The host functions that take the network handle, with the position of that parameter."""
 METADATA_HASH_AT_IMPORT: Final = "[method]descriptor.metadata-hash-at"
 """The host function that supplies `st_ino` for `stat`. Its second parameter says whether to follow links."""
-HASH: Final = "[method]descriptor.metadata-hash"
+METADATA_HASH_IMPORT: Final = "[method]descriptor.metadata-hash"
 """The same for `fstat`. The last parameter of both is the address of the result."""
 WRAPPED_FUNCTIONS: Final = frozenset(
     {
@@ -70,11 +70,11 @@ LIBC_MODULE_NAMES: Final = frozenset({"env", "libc.so"})
 _APPEND_FLAG: Final = 1
 _GET_FLAGS, _SET_FLAGS = 3, 4
 _GET_LOCK, _SET_LOCK = 12, 13
-_WOULD_BLOCK: Final = 6
-_INTERRUPTED: Final = 27
-_IO_ERROR: Final = 29
-_NOT_SEEKABLE: Final = 70
-_FIRST_PREOPEN: Final = 3
+_EAGAIN: Final = 6
+_EINTR: Final = 27
+_EIO: Final = 29
+_ESPIPE: Final = 70
+_FIRST_PREOPEN_FD: Final = 3
 _MAX_ZONE_BYTES: Final = 128
 _EINVAL: Final = 28
 _SEEK_CURRENT: Final = 1
@@ -83,17 +83,17 @@ _ST_MODE_OFFSET: Final = 24
 """The offset of `st_mode` in `struct stat`."""
 
 
-def _word(text: bytes) -> str:
+def _four_characters_wat(text: bytes) -> str:
     """Return the WAT `i32.const` instruction whose value consists of four characters."""
     return f"(i32.const {int.from_bytes(text, 'little')})"
 
 
-_CONTROL: Final = f"""
+_FILE_CONTROL_WAT: Final = f"""
     ;; Commands for the host (`wasi2/file_control.py`). Each helper appends to one, and returns its new end.
     (func $begin_command (param $at i32) (param $name i32) (result i32)
-      (memory.fill (local.get $at) (i32.const {ord(MARKER[0])}) (i32.const {len(MARKER)}))
-      (i32.store offset={len(MARKER)} (local.get $at) (local.get $name))
-      (i32.add (local.get $at) (i32.const {len(MARKER) + 4})))
+      (memory.fill (local.get $at) (i32.const {ord(COMMAND_PREFIX[0])}) (i32.const {len(COMMAND_PREFIX)}))
+      (i32.store offset={len(COMMAND_PREFIX)} (local.get $at) (local.get $name))
+      (i32.add (local.get $at) (i32.const {len(COMMAND_PREFIX) + 4})))
     (func $add_number (param $at i32) (param $number i64) (result i32)
       (local $left i32) (local $digit i32)
       (i32.store8 (local.get $at) (i32.const {ord(" ")}))
@@ -120,7 +120,7 @@ _CONTROL: Final = f"""
         (return (i32.const -1))))
       (global.set $stack (local.tee $frame (i32.sub (global.get $stack) (i32.const 352))))
       (local.set $at (call $begin_command (i32.add (local.get $frame) (i32.const 16))
-        (select {_word(b"test")} {_word(b"lock")} (local.get $tests))))
+        (select {_four_characters_wat(b"test")} {_four_characters_wat(b"lock")} (local.get $tests))))
       (local.set $at (call $add_number (local.get $at) (i64.load16_u (local.get $lock))))
       (local.set $at (call $add_number (local.get $at) (i64.load offset=8 (local.get $lock))))
       (drop (call $add_number (local.get $at) (i64.load offset=16 (local.get $lock))))
@@ -141,14 +141,14 @@ _CONTROL: Final = f"""
       (global.set $stack (local.tee $frame (i32.sub (global.get $stack) (i32.const 448))))
       (block $done
         (block $utc
-          (i32.store (local.get $frame) {_word(b"TZ")})
+          (i32.store (local.get $frame) {_four_characters_wat(b"TZ")})
           (br_if $utc (i32.eqz (local.tee $name (call $getenv (local.get $frame)))))
           (br_if $utc (i32.gt_u (call $strlen (local.get $name)) (i32.const {_MAX_ZONE_BYTES})))
           (if (i32.eqz (global.get $zone)) (then (global.set $zone (call $malloc (i32.const 64)))))
           (br_if $utc (i32.eqz (global.get $zone)))
           (i32.store8 offset=16 (local.get $frame) (i32.const {ord("/")}))
           (local.set $at (call $add_number
-            (call $begin_command (i32.add (local.get $frame) (i32.const 17)) {_word(b"zone")})
+            (call $begin_command (i32.add (local.get $frame) (i32.const 17)) {_four_characters_wat(b"zone")})
             (i64.load (local.get $time))))
           (i32.store8 (local.get $at) (i32.const {ord(" ")}))
           (drop (call $strcpy (i32.add (local.get $at) (i32.const 1)) (local.get $name)))
@@ -170,7 +170,7 @@ _CONTROL: Final = f"""
       (global.set $stack (i32.add (local.get $frame) (i32.const 448)))
       (local.get $tm))"""
 
-_MODULE: Final = f"""
+_MODULE_BODY_WAT: Final = f"""
     (import "env" "memory" (memory 0))
     (import "env" "__stack_pointer" (global $stack (mut i32)))
     (import "libc" "lseek" (func $lseek (param i32 i64 i32) (result i64)))
@@ -178,7 +178,7 @@ _MODULE: Final = f"""
     (import "libc" "fcntl" (func $fcntl (param i32 i32 i32) (result i32)))
     (import "libc" "fsync" (func $fsync (param i32) (result i32)))
     (import "libc" "__errno_location" (func $errno (result i32)))
-    (import "libc" "{RESET_PREOPENS}" (func $forget))
+    (import "libc" "{RESET_PREOPENS_FUNCTION}" (func $forget))
     (import "libc" "stat" (func $stat (param i32 i32) (result i32)))
     (import "libc" "lstat" (func $lstat (param i32 i32) (result i32)))
     (import "libc" "fstat" (func $fstat (param i32 i32) (result i32)))
@@ -270,7 +270,7 @@ _MODULE: Final = f"""
         (if (i32.and (i32.gt_s (local.get $flags) (i32.const 0))
               (i32.and (local.get $flags) (i32.const {_APPEND_FLAG}))) (then
           (if (call $is_pipe (local.get $descriptor)) (then
-            (i32.store (call $errno) (i32.const {_NOT_SEEKABLE}))
+            (i32.store (call $errno) (i32.const {_ESPIPE}))
             (return (i64.const -1))))
           (call $set_flags (local.get $descriptor) (i32.xor (local.get $flags) (i32.const {_APPEND_FLAG})))
           (local.set $at (call $lseek (local.get $descriptor) (local.get $offset) (local.get $from)))
@@ -280,10 +280,10 @@ _MODULE: Final = f"""
 
     ;; libc reports every error of a stream as EIO; a call of fsync reveals the real error
     (func $reveal_error (param $descriptor i32)
-      (if (i32.eq (i32.load (call $errno)) (i32.const {_IO_ERROR})) (then
+      (if (i32.eq (i32.load (call $errno)) (i32.const {_EIO})) (then
         (if (call $fsync (local.get $descriptor)) (then
           (if (i32.eq (i32.load (call $errno)) (i32.const {_EINVAL})) (then  ;; it is not a file
-            (i32.store (call $errno) (i32.const {_IO_ERROR})))))))))
+            (i32.store (call $errno) (i32.const {_EIO})))))))))
     (func (export "read") (param $descriptor i32) (param $to i32) (param $size i32) (result i32)
       (local.set $size (call $read (local.get $descriptor) (local.get $to) (local.get $size)))
       (if (i32.lt_s (local.get $size) (i32.const 0)) (then (call $reveal_error (local.get $descriptor))))
@@ -300,8 +300,8 @@ _MODULE: Final = f"""
           ;; The caller retries after these two errors, and must not write the same bytes again.
           (return (select (local.get $total) (i32.const -1)
             (i32.and (i32.ne (local.get $total) (i32.const 0))
-              (i32.or (i32.eq (i32.load (call $errno)) (i32.const {_WOULD_BLOCK}))
-                (i32.eq (i32.load (call $errno)) (i32.const {_INTERRUPTED}))))))))
+              (i32.or (i32.eq (i32.load (call $errno)) (i32.const {_EAGAIN}))
+                (i32.eq (i32.load (call $errno)) (i32.const {_EINTR}))))))))
         (local.set $total (i32.add (local.get $total) (local.get $written)))
         (br_if $more (i32.and (i32.ne (local.get $written) (i32.const 0))
           (i32.lt_u (local.get $total) (local.get $size)))))
@@ -312,7 +312,7 @@ _MODULE: Final = f"""
       (local $before i32)
       (if (call $close (local.get $descriptor)) (then (return (i32.const -1))))
       (local.set $before (i32.load (call $errno)))
-      (drop (call $fcntl (i32.const {_FIRST_PREOPEN}) (i32.const {_GET_FLAGS}) (i32.const 0)))
+      (drop (call $fcntl (i32.const {_FIRST_PREOPEN_FD}) (i32.const {_GET_FLAGS}) (i32.const 0)))
       (i32.store (call $errno) (local.get $before))
       (i32.const 0))"""
 
@@ -325,23 +325,25 @@ _OWN_NETWORK_WAT: Final = f"""
 
 def is_libc(module: Buffer) -> bool:
     """Return whether a core module is wasi-libc."""
-    return any(each.name == RESET_PREOPENS for each in read_module(module).exports)
+    return any(each.name == RESET_PREOPENS_FUNCTION for each in read_module(module).exports)
 
 
-def corrections(libc: Buffer) -> str:
+def corrections_wat(libc: Buffer) -> str:
     """Return the WAT source of the module that wraps libc functions to correct their behaviour.
 
     The module imports from "libc". It also imports the host's functions, under the same names that libc uses.
     """
     imports, functions = [], []
     for number, each in enumerate(read_module(libc).imports):
-        if not isinstance(each.type, FuncType) or not (is_corrected(each.name) or each.name == NETWORK):
+        if not isinstance(each.type, FuncType) or not (
+            is_wrapped_import(each.name) or each.name == INSTANCE_NETWORK_IMPORT
+        ):
             continue
         takes, gives = (" ".join(types) for types in (each.type.params, each.type.results))
         kind = f"(param {takes})" + (f" (result {gives})" if gives else "")
         imports.append(f'(import "{each.module}" "{each.name}" (func $host{number} {kind}))')
         given = [f"(local.get {at})" for at in range(len(each.type.params))]
-        if each.name == NETWORK:
+        if each.name == INSTANCE_NETWORK_IMPORT:
             functions.append(_OWN_NETWORK_WAT.format(f"(call $host{number})"))
             continue
         if each.name in NETWORK_PARAMETER_INDEX:
@@ -349,14 +351,18 @@ def corrections(libc: Buffer) -> str:
         if each.name == METADATA_HASH_AT_IMPORT:
             given[1] = f"(i32.or {given[1]} (global.get $following))"
         call = f"(call $host{number} {' '.join(given)})"
-        if each.name in (HASH, METADATA_HASH_AT_IMPORT):
+        if each.name in (METADATA_HASH_IMPORT, METADATA_HASH_AT_IMPORT):
             call += f" (call $note_permissions {given[-1]})"
-        if each.name.startswith(DROP):
+        if each.name.startswith(RESOURCE_DROP_PREFIX):
             call = f"(if (i32.eqz (global.get $disowning)) (then {call}))"
         functions.append(f'(func (export "{each.name}") {kind} {call})')
-    return f"(module {' '.join(imports)} {_MODULE} {_CONTROL} {' '.join(functions)})"
+    return f"(module {' '.join(imports)} {_MODULE_BODY_WAT} {_FILE_CONTROL_WAT} {' '.join(functions)})"
 
 
-def is_corrected(name: str) -> bool:
+def is_wrapped_import(name: str) -> bool:
     """Return whether calls to one of libc's imported functions are redirected to a wrapper."""
-    return name.startswith(DROP) or name in NETWORK_PARAMETER_INDEX or name in (HASH, METADATA_HASH_AT_IMPORT)
+    return (
+        name.startswith(RESOURCE_DROP_PREFIX)
+        or name in NETWORK_PARAMETER_INDEX
+        or name in (METADATA_HASH_IMPORT, METADATA_HASH_AT_IMPORT)
+    )

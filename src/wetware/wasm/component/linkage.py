@@ -31,7 +31,7 @@ from wetware.wasm.wasi2.interfaces import (
     numbered_name,
 )
 from wetware.wasm.wasi2.io import trap
-from wetware.wasm.wasi2.resources import UNOBTAINABLE
+from wetware.wasm.wasi2.resources import UNOBTAINABLE_RESOURCE
 from wetware.wasm.wasi2.threads import THREADS
 
 if TYPE_CHECKING:
@@ -218,7 +218,9 @@ class ComponentLinkage:
             ):
                 encoded = name.encode()
                 if item.raw[0] == capi.COMPONENT_ITEM_RESOURCE:
-                    resource = capi.component_resource_type_new_host(RESOURCES.get(name, UNOBTAINABLE))
+                    resource = capi.component_resource_type_new_host(
+                        RESOURCES.get(name, UNOBTAINABLE_RESOURCE)
+                    )
                     error = capi.component_linker_instance_add_resource(
                         instance, encoded, len(encoded), resource, destructor, 0, 0
                     )

@@ -40,7 +40,7 @@ _U32: Final = b"\x79"
 _TYPE_DECLARATION, _ALIAS_DECLARATION = 1, 2
 _FUNCTION_EXPORT_ALIAS: Final = b"\1\0"
 _OUTER_ALIAS_TARGET: Final = 2
-_RESOURCE_DROP: Final = 3
+_RESOURCE_DROP_KIND: Final = 3
 
 
 def number_handles(component: bytes) -> bytes:
@@ -78,7 +78,7 @@ def _vector(cursor: Cursor, rewrite: Callable[[Cursor], bytes]) -> bytes:
     return leb(count) + b"".join([rewrite(cursor) for _ in range(count)])
 
 
-def _since(cursor: Cursor, start: int) -> bytes:
+def _bytes_since(cursor: Cursor, start: int) -> bytes:
     return bytes(cursor.data[start : cursor.pos])
 
 
@@ -87,7 +87,7 @@ def _type(cursor: Cursor) -> bytes:
     if kind == _INSTANCE_TYPE:
         return bytes([cursor.byte()]) + _vector(cursor, _declaration)
     read_type(cursor)
-    return _U32 if kind in (_OWN, _BORROW) else _since(cursor, start)
+    return _U32 if kind in (_OWN, _BORROW) else _bytes_since(cursor, start)
 
 
 def _declaration(cursor: Cursor) -> bytes:
@@ -99,7 +99,7 @@ def _declaration(cursor: Cursor) -> bytes:
     name = read_name(cursor)
     start = cursor.pos
     read_description(cursor)
-    return bytes([kind, 0]) + name_bytes(numbered_name(name)) + _since(cursor, start)
+    return bytes([kind, 0]) + name_bytes(numbered_name(name)) + _bytes_since(cursor, start)
 
 
 def _alias(cursor: Cursor) -> bytes:
@@ -110,8 +110,8 @@ def _alias(cursor: Cursor) -> bytes:
     cursor.unsigned()
     if target == _OUTER_ALIAS_TARGET:
         cursor.unsigned()
-        return _since(cursor, start)
-    head, name = _since(cursor, start), cursor.name(MAX_NAME_BYTES)
+        return _bytes_since(cursor, start)
+    head, name = _bytes_since(cursor, start), cursor.name(MAX_NAME_BYTES)
     return head + name_bytes(numbered_name(name) if head.startswith(_FUNCTION_EXPORT_ALIAS) else name)
 
 
@@ -119,7 +119,7 @@ def _canonical_definition(cursor: Cursor, drop: bytes) -> bytes:
     start, kind = cursor.pos, cursor.byte()
     if kind > 1:  # an operation on a resource type
         cursor.unsigned()
-        return drop if kind == _RESOURCE_DROP else _since(cursor, start)
+        return drop if kind == _RESOURCE_DROP_KIND else _bytes_since(cursor, start)
     cursor.byte()
     cursor.unsigned()
     for _ in range(cursor.unsigned()):
@@ -127,7 +127,7 @@ def _canonical_definition(cursor: Cursor, drop: bytes) -> bytes:
             cursor.unsigned()
     if not kind:  # a lifted function has a type
         cursor.unsigned()
-    return _since(cursor, start)
+    return _bytes_since(cursor, start)
 
 
 def _check_parameters(spaces: IndexSpaces) -> None:

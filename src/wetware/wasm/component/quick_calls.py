@@ -37,7 +37,7 @@ from wetware.wasm.component.index_spaces import (
     TYPE,
     CoreInstance,
     IndexSpaces,
-    Lowered,
+    LoweredFunction,
     UnknownDefinitionError,
     section,
 )
@@ -49,20 +49,20 @@ from wetware.wasm.wasi2.interfaces import base_name
 
 __all__ = ["rewrite_with_fast_calls"]
 
-_SHIMS: Final = "$imports"
+_SHIM_TABLE_NAME: Final = "$imports"
 """The name that wit-component gives the table."""
 
-MAX_BYTES: Final = 128 * 1024
+MAX_TRANSFER_BYTES: Final = 128 * 1024
 """The maximum number of bytes that one call transfers."""
 _TEXT_ADDRESS: Final = 64
 """The address of the text in the buffer. The call's result is at address 0."""
-_PAGES: Final = (2 * MAX_BYTES + _TEXT_ADDRESS) // 65536 + 1
-_BUFFER_MODULE_WAT: Final = f"""(module (memory (export "m") {_PAGES} {_PAGES})
+_BUFFER_PAGES: Final = (2 * MAX_TRANSFER_BYTES + _TEXT_ADDRESS) // 65536 + 1
+_BUFFER_MODULE_WAT: Final = f"""(module (memory (export "m") {_BUFFER_PAGES} {_BUFFER_PAGES})
     (func (export "r") (param i32 i32 i32 i32) (result i32) (i32.const {_TEXT_ADDRESS})))""".encode()
 
-_CODES: Final = {name: bytes([code]) for code, name in PRIMITIVES.items()}
-_STRING: Final = _CODES["string"]
-_U64: Final = _CODES["u64"]
+_TYPE_CODES: Final = {name: bytes([code]) for code, name in PRIMITIVES.items()}
+_STRING_TYPE_CODE: Final = _TYPE_CODES["string"]
+_U64: Final = _TYPE_CODES["u64"]
 
 
 class _Types:
@@ -134,7 +134,13 @@ class _FastVariant:
                 matches = actual in (wanted, (wanted,))
             if not matches:
                 return False
-            taken.append((label, {"bytes": _STRING, "flags": _CODES["u32"]}.get(wanted) or _CODES[wanted]))
+            taken.append(
+                (
+                    label,
+                    {"bytes": _STRING_TYPE_CODE, "flags": _TYPE_CODES["u32"]}.get(wanted)
+                    or _TYPE_CODES[wanted],
+                )
+            )
         given = self._result_type(types, result)
         if given is None:
             return False
@@ -158,9 +164,9 @@ class _FastVariant:
         ok, error = parts
         content = instance.of(ok)
         if self.gives == "bytes" and content == ("list", "u8"):
-            text = _STRING
+            text = _STRING_TYPE_CODE
         elif self.gives == "bytes, end" and _is_bytes_and_eof_pair(instance, content):
-            text = types.define(b"\x6f\2" + _STRING + _CODES["bool"])
+            text = types.define(b"\x6f\2" + _STRING_TYPE_CODE + _TYPE_CODES["bool"])
         else:
             return None
         return types.define(b"\x6a\1" + text + (b"\0" if error is None else b"\1" + _reference(error)))
@@ -173,43 +179,47 @@ def _is_bytes_and_eof_pair(instance: InstanceType, content: Any) -> bool:
     return False
 
 
-_READ: Final = (("len", "u64"),)
+_READ_PARAMETERS: Final = (("len", "u64"),)
 _CONTENTS_PARAMETERS: Final = (("contents", "bytes"),)
-_PATH: Final = (("path-flags", "flags"), ("path", "string"))
-_STAT: Final = (
+_PATH_PARAMETERS: Final = (("path-flags", "flags"), ("path", "string"))
+_STAT_FIELDS: Final = (
     *("type", "link-count", "size", "data-access-timestamp", "data-modification-timestamp"),
     "status-change-timestamp",
 )
 _HASH_FIELDS: Final = ("lower", "upper")
-_STREAMS: Final = "wasi:io/streams"
-_FILES: Final = "wasi:filesystem/types"
+_STREAMS_INTERFACE: Final = "wasi:io/streams"
+_FILESYSTEM_INTERFACE: Final = "wasi:filesystem/types"
 
 FAST_VARIANTS: Final = {
-    (_STREAMS, "[method]input-stream.read"): _FastVariant("ww-read", _READ, "bytes", "i32 i64 i32", 12),
-    (_STREAMS, "[method]input-stream.blocking-read"): _FastVariant(
-        "ww-blocking-read", _READ, "bytes", "i32 i64 i32", 12
+    (_STREAMS_INTERFACE, "[method]input-stream.read"): _FastVariant(
+        "ww-read", _READ_PARAMETERS, "bytes", "i32 i64 i32", 12
     ),
-    (_STREAMS, "[method]output-stream.write"): _FastVariant(
+    (_STREAMS_INTERFACE, "[method]input-stream.blocking-read"): _FastVariant(
+        "ww-blocking-read", _READ_PARAMETERS, "bytes", "i32 i64 i32", 12
+    ),
+    (_STREAMS_INTERFACE, "[method]output-stream.write"): _FastVariant(
         "ww-write", _CONTENTS_PARAMETERS, "same", "i32 i32 i32 i32", 12
     ),
-    (_STREAMS, "[method]output-stream.blocking-write-and-flush"): _FastVariant(
+    (_STREAMS_INTERFACE, "[method]output-stream.blocking-write-and-flush"): _FastVariant(
         "ww-blocking-write-and-flush", _CONTENTS_PARAMETERS, "same", "i32 i32 i32 i32", 12
     ),
-    (_FILES, "[method]descriptor.read"): _FastVariant(
+    (_FILESYSTEM_INTERFACE, "[method]descriptor.read"): _FastVariant(
         "ww-read", (("length", "u64"), ("offset", "u64")), "bytes, end", "i32 i64 i64 i32", 16
     ),
-    (_FILES, "[method]descriptor.write"): _FastVariant(
+    (_FILESYSTEM_INTERFACE, "[method]descriptor.write"): _FastVariant(
         "ww-write", (("buffer", "bytes"), ("offset", "u64")), "same", "i32 i32 i32 i64 i32", 16
     ),
-    (_FILES, "[method]descriptor.stat"): _FastVariant("ww-stat", (), 13, "i32 i32", record=_STAT),
-    (_FILES, "[method]descriptor.stat-at"): _FastVariant(
-        "ww-stat-at", _PATH, 13, "i32 i32 i32 i32 i32", record=_STAT
+    (_FILESYSTEM_INTERFACE, "[method]descriptor.stat"): _FastVariant(
+        "ww-stat", (), 13, "i32 i32", record=_STAT_FIELDS
     ),
-    (_FILES, "[method]descriptor.metadata-hash"): _FastVariant(
+    (_FILESYSTEM_INTERFACE, "[method]descriptor.stat-at"): _FastVariant(
+        "ww-stat-at", _PATH_PARAMETERS, 13, "i32 i32 i32 i32 i32", record=_STAT_FIELDS
+    ),
+    (_FILESYSTEM_INTERFACE, "[method]descriptor.metadata-hash"): _FastVariant(
         "ww-metadata-hash", (), 3, "i32 i32", record=_HASH_FIELDS
     ),
-    (_FILES, "[method]descriptor.metadata-hash-at"): _FastVariant(
-        "ww-metadata-hash-at", _PATH, 3, "i32 i32 i32 i32 i32", record=_HASH_FIELDS
+    (_FILESYSTEM_INTERFACE, "[method]descriptor.metadata-hash-at"): _FastVariant(
+        "ww-metadata-hash-at", _PATH_PARAMETERS, 3, "i32 i32 i32 i32 i32", record=_HASH_FIELDS
     ),
 }
 """The quick forms, by interface and original function."""
@@ -223,7 +233,7 @@ class _Call:
     slot: int
     instance: int
     form: _FastVariant
-    lowered: Lowered
+    lowered: LoweredFunction
     old: int
 
 
@@ -262,14 +272,16 @@ class _ComponentRewriter:
             bundle = spaces.core_instances[given[1]]
             if (
                 bundle.module is not None
-                or _SHIMS not in bundle.items
+                or _SHIM_TABLE_NAME not in bundle.items
                 or not self._only_fills_table(instance, bundle)
             ):
                 continue
-            table = bundle.items[_SHIMS][1]
+            table = bundle.items[_SHIM_TABLE_NAME][1]
             for name, (_, index) in bundle.items.items():
-                function = spaces.core_functions[index] if name != _SHIMS else None
-                if isinstance(function, Lowered) and (call := self._call(table, int(name), function, index)):
+                function = spaces.core_functions[index] if name != _SHIM_TABLE_NAME else None
+                if isinstance(function, LoweredFunction) and (
+                    call := self._call(table, int(name), function, index)
+                ):
                     found.append(call)
         return found
 
@@ -291,7 +303,7 @@ class _ComponentRewriter:
             and inside[elements.content : elements.end] == expected
         )
 
-    def _call(self, table: int, slot: int, lowered: Lowered, index: int) -> _Call | None:
+    def _call(self, table: int, slot: int, lowered: LoweredFunction, index: int) -> _Call | None:
         function = self.spaces.functions[lowered.function]
         if function is None or lowered.others or lowered.memory is None:
             return None
@@ -412,7 +424,8 @@ def _read_function_body(n: int, form: _FastVariant) -> str:
     answer = f"(local.get {last})"
     text, length = "(i32.load $buffer offset=4 (i32.const 0))", "(i32.load $buffer offset=8 (i32.const 0))"
     return f"""(local $to i32) (local $size i32)
-        (if (i64.gt_u (local.get 1) (i64.const {MAX_BYTES})) (then (local.set 1 (i64.const {MAX_BYTES}))))
+        (if (i64.gt_u (local.get 1) (i64.const {MAX_TRANSFER_BYTES}))
+          (then (local.set 1 (i64.const {MAX_TRANSFER_BYTES}))))
         (call $new{n} (local.get 0) {rest} (i32.const 0))
         (memory.copy $guest $buffer {answer} (i32.const 0) (i32.const {form.size}))
         (if (i32.load8_u $buffer (i32.const 0)) (then (return)))
@@ -429,14 +442,15 @@ def _write_function_body(n: int, form: _FastVariant) -> str:
     rest = " ".join(f"(local.get {index})" for index in range(3, last))
     arguments = " ".join(f"(local.get {index})" for index in range(last + 1))
     return f"""
-        (if (i32.gt_u (local.get 2) (i32.const {MAX_BYTES})) (then (call $old{n} {arguments}) (return)))
+        (if (i32.gt_u (local.get 2) (i32.const {MAX_TRANSFER_BYTES}))
+          (then (call $old{n} {arguments}) (return)))
         (call $new{n} (local.get 0) (i32.const {_TEXT_ADDRESS})
           (call $as_text (i32.const {_TEXT_ADDRESS}) (local.get 1) (local.get 2)) {rest} (i32.const 0))
         (memory.copy $guest $buffer (local.get {last}) (i32.const 0) (i32.const {form.size}))"""
 
 
 def _reference(kind: ValueType) -> bytes:
-    return _CODES[kind] if isinstance(kind, str) else signed_leb(kind or 0)
+    return _TYPE_CODES[kind] if isinstance(kind, str) else signed_leb(kind or 0)
 
 
 def rewrite_with_fast_calls(source: bytes) -> bytes:

@@ -31,7 +31,7 @@ _CORE_MODULE, _COMPONENT, _IMPORTS, _EXPORTS = 1, 4, 10, 11
 _CORE_INSTANCE_SECTION: Final = 2
 _LAST_SECTION: Final = 12
 
-_SORTS: Final = ("core", "function", "value", "type", "component", "instance")
+_SORT_NAMES: Final = ("core", "function", "value", "type", "component", "instance")
 
 
 @dataclass(slots=True)
@@ -123,7 +123,7 @@ def read_name(cursor: Cursor) -> str:
 def read_description(cursor: Cursor) -> str:
     """Read the description of an import or export, and return the name of its kind ("sort")."""
     sort = cursor.byte()
-    if sort >= len(_SORTS):
+    if sort >= len(_SORT_NAMES):
         raise cursor.malformed_error(f"declares an item of the unknown sort {sort}")
     if sort == 0:
         cursor.byte()
@@ -138,7 +138,7 @@ def read_description(cursor: Cursor) -> str:
             cursor.signed()
     else:
         cursor.unsigned()
-    return _SORTS[sort]
+    return _SORT_NAMES[sort]
 
 
 def _read_imports(cursor: Cursor, info: ComponentInfo) -> None:
@@ -153,12 +153,12 @@ def _read_exports(cursor: Cursor, info: ComponentInfo) -> None:
     for _ in range(cursor.unsigned()):
         name = read_name(cursor)
         sort = cursor.byte()
-        if sort >= len(_SORTS):
+        if sort >= len(_SORT_NAMES):
             raise cursor.malformed_error(f"exports an item of the unknown sort {sort}")
         if sort == 0:
             cursor.byte()
         cursor.unsigned()
-        info.exports[name] = _SORTS[sort]
+        info.exports[name] = _SORT_NAMES[sort]
         if cursor.byte():
             read_description(cursor)
         if len(info.exports) > MAX_NAMES:

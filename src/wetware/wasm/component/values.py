@@ -74,9 +74,9 @@ WRONG_TYPE_MESSAGE: Final = "the component imports a host function with the wron
 _BOOL, _S8, _U8, _S16, _U16, _S32, _U32, _S64, _U64, _F32, _F64, _CHAR = range(12)
 _STRING, _LIST, _RECORD, _TUPLE, _VARIANT, _ENUM, _OPTION, _RESULT, _FLAGS, _RESOURCE = range(12, 22)
 
-_SIZE: Final = capi.COMPONENT_VAL_SIZE
-_ENTRY: Final = capi.COMPONENT_ENTRY_SIZE
-_NUMBER: Final = {
+_VALUE_BYTES: Final = capi.COMPONENT_VAL_SIZE
+_ENTRY_BYTES: Final = capi.COMPONENT_ENTRY_SIZE
+_NUMBER_LAYOUTS: Final = {
     _BOOL: struct.Struct("<8x?23x"),
     _S8: struct.Struct("<8xb23x"),
     _U8: struct.Struct("<8xB23x"),
@@ -90,21 +90,21 @@ _NUMBER: Final = {
     _F64: struct.Struct("<8xd16x"),
     _CHAR: struct.Struct("<8xI20x"),
 }
-_PAIR: Final = struct.Struct("<8xQQ8x")  # size and address of a vector
-_TRIPLE: Final = struct.Struct("<8xQQQ")  # a name's size and address, a value's address
-_NAME: Final = struct.Struct("<QQ")
-_PARAMETERS: Final = {
-    "bool": (_BOOL, _NUMBER[_BOOL]),
-    "u32": (_U32, _NUMBER[_U32]),
-    "u64": (_U64, _NUMBER[_U64]),
-    "s64": (_S64, _NUMBER[_S64]),
-    "string": (_STRING, _PAIR),
-    "text": (_STRING, _PAIR),
+_SIZE_AND_ADDRESS_LAYOUT: Final = struct.Struct("<8xQQ8x")  # size and address of a vector
+_NAME_AND_VALUE_LAYOUT: Final = struct.Struct("<8xQQQ")  # a name's size and address, a value's address
+_NAME_LAYOUT: Final = struct.Struct("<QQ")
+_PARAMETER_LAYOUTS: Final = {
+    "bool": (_BOOL, _NUMBER_LAYOUTS[_BOOL]),
+    "u32": (_U32, _NUMBER_LAYOUTS[_U32]),
+    "u64": (_U64, _NUMBER_LAYOUTS[_U64]),
+    "s64": (_S64, _NUMBER_LAYOUTS[_S64]),
+    "string": (_STRING, _SIZE_AND_ADDRESS_LAYOUT),
+    "text": (_STRING, _SIZE_AND_ADDRESS_LAYOUT),
     "resource": (_RESOURCE, struct.Struct("<8xQ16x")),
 }
 
-_VECTOR: Final = struct.Struct("<B7xQQ8x")
-_POINTER: Final = struct.Struct("<B7xQ16x")
+_VECTOR_LAYOUT: Final = struct.Struct("<B7xQQ8x")
+_POINTER_LAYOUT: Final = struct.Struct("<B7xQ16x")
 _RESULT_LAYOUT: Final = struct.Struct("<B7x?7xQ8x")
 _VARIANT_LAYOUT: Final = struct.Struct("<B7xQQQ")
 
@@ -115,38 +115,38 @@ def decode(address: int, caller: Caller, context: int) -> Any:
 
     Raises `EndOfProcess` for a list longer than `MAX_ITEMS`.
     """
-    raw = ctypes.string_at(address, _SIZE)
+    raw = ctypes.string_at(address, _VALUE_BYTES)
     kind = raw[0]
-    if kind in _NUMBER:
-        (number,) = _NUMBER[kind].unpack(raw)
+    if kind in _NUMBER_LAYOUTS:
+        (number,) = _NUMBER_LAYOUTS[kind].unpack(raw)
         return number
     if kind == _STRING:
-        size, data = _PAIR.unpack(raw)
+        size, data = _SIZE_AND_ADDRESS_LAYOUT.unpack(raw)
         return ctypes.string_at(data, size).decode() if size else ""
     if kind == _LIST:
-        size, data = _PAIR.unpack(raw)
+        size, data = _SIZE_AND_ADDRESS_LAYOUT.unpack(raw)
         if not size:
             return b""
         if ctypes.string_at(data, 1)[0] == _U8:
-            return ctypes.string_at(data, size * _SIZE)[8::_SIZE]
+            return ctypes.string_at(data, size * _VALUE_BYTES)[8::_VALUE_BYTES]
         if size > MAX_ITEMS:
             raise EndOfProcess(
                 Trapped(f"a host call was passed a list of {size} values; the limit is {MAX_ITEMS}")
             )
-        return [decode(data + i * _SIZE, caller, context) for i in range(size)]
+        return [decode(data + i * _VALUE_BYTES, caller, context) for i in range(size)]
     if kind == _RESOURCE:
         (resource,) = struct.unpack_from("<Q", raw, 8)
         return caller.handles.get(_representation(resource, context))
     if kind == _TUPLE:
-        size, data = _PAIR.unpack(raw)
-        return tuple(decode(data + i * _SIZE, caller, context) for i in range(size))
+        size, data = _SIZE_AND_ADDRESS_LAYOUT.unpack(raw)
+        return tuple(decode(data + i * _VALUE_BYTES, caller, context) for i in range(size))
     if kind == _RECORD:
-        size, data = _PAIR.unpack(raw)
-        return tuple(decode(data + i * _ENTRY + 16, caller, context) for i in range(size))
+        size, data = _SIZE_AND_ADDRESS_LAYOUT.unpack(raw)
+        return tuple(decode(data + i * _ENTRY_BYTES + 16, caller, context) for i in range(size))
     if kind == _ENUM:
         return _name(raw[8:24])
     if kind == _VARIANT:
-        _, _, value = _TRIPLE.unpack(raw)
+        _, _, value = _NAME_AND_VALUE_LAYOUT.unpack(raw)
         return _name(raw[8:24]), decode(value, caller, context) if value else None
     if kind == _OPTION:
         (value,) = struct.unpack_from("<Q", raw, 8)
@@ -155,7 +155,7 @@ def decode(address: int, caller: Caller, context: int) -> Any:
         (value,) = struct.unpack_from("<Q", raw, 16)
         return bool(raw[8]), decode(value, caller, context) if value else None
     if kind == _FLAGS:
-        size, data = _PAIR.unpack(raw)
+        size, data = _SIZE_AND_ADDRESS_LAYOUT.unpack(raw)
         names = ctypes.string_at(data, size * 16) if size else b""
         return {_name(names[i : i + 16]) for i in range(0, len(names), 16)}
     raise ValueError(f"host functions do not support values of kind {kind}")
@@ -172,8 +172,8 @@ class Parameters(NamedTuple):
         With `numbered`, resources are passed as plain numbers, which the function returns unchanged.
         """
         kinds = ["u32" if numbered and kind == "resource" else kind for kind in self.kinds]
-        layout = struct.Struct("<" + "".join([_PARAMETERS[kind][1].format[1:] for kind in kinds]))
-        tags = bytes([_PARAMETERS[kind][0] for kind in kinds])
+        layout = struct.Struct("<" + "".join([_PARAMETER_LAYOUTS[kind][1].format[1:] for kind in kinds]))
+        tags = bytes([_PARAMETER_LAYOUTS[kind][0] for kind in kinds])
         size, unpack, string_at = layout.size, layout.unpack, ctypes.string_at
         texts = [(at, kind == "text") for at, kind in enumerate(kinds) if kind in {"string", "text"}]
         resources = [at for at, kind in enumerate(kinds) if kind == "resource"]
@@ -181,7 +181,7 @@ class Parameters(NamedTuple):
         def take(address: int, count: int, caller: Caller, context: int) -> list[Any]:
             # A component declares the types of its imports itself. Without this check, it could pass a number
             # where a string is expected, and the host would read from that address.
-            if count != len(tags) or (raw := string_at(address, size))[::_SIZE] != tags:
+            if count != len(tags) or (raw := string_at(address, size))[::_VALUE_BYTES] != tags:
                 raise EndOfProcess(Trapped(WRONG_TYPE_MESSAGE))
             values: list[Any] = list(unpack(raw))
             for at, is_raw in texts:  # replace the text's size and address by the text
@@ -204,7 +204,7 @@ def parameters(*kinds: str) -> Parameters:
 
 
 def _name(raw: bytes) -> str:
-    size, data = _NAME.unpack(raw)
+    size, data = _NAME_LAYOUT.unpack(raw)
     return ctypes.string_at(data, size).decode()
 
 
@@ -239,18 +239,18 @@ def _bytes_vector(content: bytes) -> tuple[int, int]:
     return vector.size, vector.data
 
 
-_TEXT: Final = struct.pack("<Q", _STRING)
+_STRING_TAG: Final = struct.pack("<Q", _STRING)
 
 
 def text(value: str, _caller: Caller, _context: int) -> bytes:
     """Encode a string."""
-    return _VECTOR.pack(_STRING, *_bytes_vector(value.encode(errors="replace")))
+    return _VECTOR_LAYOUT.pack(_STRING, *_bytes_vector(value.encode(errors="replace")))
 
 
 def put_text(address: int, value: str) -> None:
     """Write a string value at the given address. The engine owns the string."""
     content = value.encode(errors="replace")
-    ctypes.memmove(address, _TEXT, 8)
+    ctypes.memmove(address, _STRING_TAG, 8)
     capi.byte_vec_new(address + 8, len(content), content)
 
 
@@ -259,12 +259,12 @@ def encoded_text(value: bytes, _caller: Caller, _context: int) -> bytes:
 
     The caller must guarantee that the bytes are valid UTF-8 (invariant 3 in the module docstring).
     """
-    return _VECTOR.pack(_STRING, *_bytes_vector(value))
+    return _VECTOR_LAYOUT.pack(_STRING, *_bytes_vector(value))
 
 
 def enumeration(value: str, _caller: Caller, _context: int) -> bytes:
     """Encode an enum case by its name."""
-    return _VECTOR.pack(_ENUM, *_bytes_vector(value.encode()))
+    return _VECTOR_LAYOUT.pack(_ENUM, *_bytes_vector(value.encode()))
 
 
 def _vector(kind: int, new: Callable[..., int], content: bytes, count: int) -> bytes:
@@ -272,10 +272,10 @@ def _vector(kind: int, new: Callable[..., int], content: bytes, count: int) -> b
     new(ctypes.addressof(vector), count)
     if count:
         ctypes.memmove(vector.data, content, len(content))
-    return _VECTOR.pack(kind, count, vector.data)
+    return _VECTOR_LAYOUT.pack(kind, count, vector.data)
 
 
-_ONE_BYTE: Final = bytes([_U8]) + bytes(31)
+_U8_VALUE_TEMPLATE: Final = bytes([_U8]) + bytes(31)
 _CHUNK_BYTES: Final = 64 * 1024
 
 
@@ -285,11 +285,11 @@ def byte_list(value: bytes, _caller: Caller, _context: int) -> bytes:
     capi.component_vallist_new_uninit(ctypes.addressof(vector), len(value))
     for begin in range(0, len(value), _CHUNK_BYTES):
         piece = value[begin : begin + _CHUNK_BYTES]
-        content = bytearray(_ONE_BYTE) * len(piece)
-        content[8::_SIZE] = piece
+        content = bytearray(_U8_VALUE_TEMPLATE) * len(piece)
+        content[8::_VALUE_BYTES] = piece
         source = (ctypes.c_char * len(content)).from_buffer(content)
-        ctypes.memmove(vector.data + begin * _SIZE, source, len(content))
-    return _VECTOR.pack(_LIST, len(value), vector.data)
+        ctypes.memmove(vector.data + begin * _VALUE_BYTES, source, len(content))
+    return _VECTOR_LAYOUT.pack(_LIST, len(value), vector.data)
 
 
 def list_of(shape: Shape) -> Shape:
@@ -320,7 +320,7 @@ def u64_tuple(count: int) -> Shape:
 
     def encode(values: Sequence[int], _caller: Caller, _context: int) -> bytes:
         content = bytearray(layout.pack(*values))
-        content[::_SIZE] = kinds
+        content[::_VALUE_BYTES] = kinds
         return _vector(_TUPLE, capi.component_valtuple_new_uninit, bytes(content), count)
 
     return encode
@@ -334,7 +334,7 @@ def record(**fields: Shape) -> Shape:
     def encode(values: Sequence[Any], caller: Caller, context: int) -> bytes:
         content = b"".join(
             [
-                _NAME.pack(*_bytes_vector(name)) + shape(value, caller, context)
+                _NAME_LAYOUT.pack(*_bytes_vector(name)) + shape(value, caller, context)
                 for name, shape, value in zip(names, shapes, values, strict=True)
             ]
         )
@@ -345,13 +345,13 @@ def record(**fields: Shape) -> Shape:
 
 def flags(values: Collection[str], _caller: Caller, _context: int) -> bytes:
     """Encode a set of flags by their names."""
-    content = b"".join([_NAME.pack(*_bytes_vector(value.encode())) for value in values])
+    content = b"".join([_NAME_LAYOUT.pack(*_bytes_vector(value.encode())) for value in values])
     return _vector(_FLAGS, capi.component_valflags_new_uninit, content, len(values))
 
 
-def _boxed(content: bytes) -> int:
+def _box_value(content: bytes) -> int:
     """Allocate an engine value that takes ownership of this content, and return its address."""
-    source = ctypes.create_string_buffer(content, _SIZE)
+    source = ctypes.create_string_buffer(content, _VALUE_BYTES)
     return capi.component_val_new(ctypes.addressof(source))
 
 
@@ -359,7 +359,9 @@ def option(shape: Shape) -> Shape:
     """Return the encoder for an option. The encoder treats None as the empty case."""
 
     def encode(value: Any, caller: Caller, context: int) -> bytes:
-        return _POINTER.pack(_OPTION, 0 if value is None else _boxed(shape(value, caller, context)))
+        return _POINTER_LAYOUT.pack(
+            _OPTION, 0 if value is None else _box_value(shape(value, caller, context))
+        )
 
     return encode
 
@@ -370,7 +372,7 @@ def result(ok: Shape | None, error: Shape | None) -> Shape:
     def encode(value: tuple[bool, Any], caller: Caller, context: int) -> bytes:
         is_ok, inner = value
         shape = ok if is_ok else error
-        boxed = 0 if shape is None else _boxed(shape(inner, caller, context))
+        boxed = 0 if shape is None else _box_value(shape(inner, caller, context))
         return _RESULT_LAYOUT.pack(_RESULT, is_ok, boxed)
 
     return encode
@@ -383,7 +385,7 @@ def variant(**cases: Shape | None) -> Shape:
     def encode(value: tuple[str, Any], caller: Caller, context: int) -> bytes:
         name, inner = value
         shape = shapes[name]
-        boxed = 0 if shape is None else _boxed(shape(inner, caller, context))
+        boxed = 0 if shape is None else _box_value(shape(inner, caller, context))
         return _VARIANT_LAYOUT.pack(_VARIANT, *_bytes_vector(name.encode()), boxed)
 
     return encode
@@ -401,6 +403,6 @@ def owned_resource(resource: int) -> Shape:
         error = capi.component_resource_host_to_any(context, host, ctypes.addressof(resource_any))
         capi.component_resource_host_delete(host)
         capi.check(error)
-        return _POINTER.pack(_RESOURCE, resource_any.value)
+        return _POINTER_LAYOUT.pack(_RESOURCE, resource_any.value)
 
     return encode

@@ -44,7 +44,7 @@ class ChannelSocket:
         self._woken = False
         self._closed = False
         self._ended = ended
-        self._loop.add_reader(connection, self._readable)
+        self._loop.add_reader(connection, self._on_readable)
         self._send()
 
     # --- a stream's `Waker` ---
@@ -65,11 +65,11 @@ class ChannelSocket:
         if self._received:
             self._forward_received()
             if not self._received and self._reads:
-                self._loop.add_reader(self._socket, self._readable)
+                self._loop.add_reader(self._socket, self._on_readable)
         self._send()
 
     # --- from the guest ---
-    def _readable(self) -> None:
+    def _on_readable(self) -> None:
         try:
             self._received = self._socket.recv(_CHUNK_BYTES)
         except BlockingIOError:

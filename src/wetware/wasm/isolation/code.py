@@ -122,7 +122,7 @@ class WorkerCodes:
     async def _component(self, program: Program) -> WorkerCode:
         from wetware.wasm.component.program import ComponentProgram
         from wetware.wasm.python.bundle import MAIN
-        from wetware.wasm.python.module_code import COMPILE
+        from wetware.wasm.python.module_code import COMPILER_MAIN_SOURCE
         from wetware.wasm.python.program import PythonProgram
 
         command = program.engine.command
@@ -144,7 +144,9 @@ class WorkerCodes:
             names = tuple(runner.modules)
             python = PythonRecipe(*parts, program.encoded, worker, names, command)
             if program.modules is not None:
-                compiling = PythonRecipe(*parts, [(MAIN.encode(), COMPILE)], worker, names, command)
+                compiling = PythonRecipe(
+                    *parts, [(MAIN.encode(), COMPILER_MAIN_SOURCE)], worker, names, command
+                )
                 with os.fdopen(os.dup(file.fileno()), "rb") as again:
                     program.modules.isolated = WorkerCode(again, lambda _memory: compiling, image, modules)
             made = WorkerCode(file, lambda _memory: python, image, modules)

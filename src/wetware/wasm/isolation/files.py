@@ -22,7 +22,7 @@ __all__ = ["landlock_version", "restrict_files"]
 
 _CREATE, _ADD, _RESTRICT = 444, 445, 446  # the system call numbers, on every architecture
 _CREATE_RULESET_VERSION_FLAG: Final = 1
-_PATH_BENEATH: Final = 1
+_RULE_PATH_BENEATH: Final = 1
 
 # File access rights, by bit.
 _WRITE_FILE, _READ_FILE, _READ_DIR = 1 << 1, 1 << 2, 1 << 3
@@ -70,7 +70,7 @@ def restrict_files(directories: Sequence[Directory]) -> bool:
             try:
                 allowed = (_READ_RIGHTS | _WRITE_RIGHTS if directory.writable else _READ_RIGHTS) & handled
                 rule = struct.pack("<Qi", allowed, place)
-                if _syscall(_ADD, ruleset, ctypes.c_int(_PATH_BENEATH), rule, ctypes.c_uint32(0)):
+                if _syscall(_ADD, ruleset, ctypes.c_int(_RULE_PATH_BENEATH), rule, ctypes.c_uint32(0)):
                     return False
             finally:
                 os.close(place)

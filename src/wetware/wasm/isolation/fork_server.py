@@ -7,8 +7,8 @@ Invariants:
 
 1. The server has one thread, and only code in its memory, so a worker inherits no secret.
 2. Each byte received requests one worker. After the first byte with the value 1, workers start with the
-   component engine ready. The response is a `RECORD` with two descriptors: the node's end of the worker's
-   socket, and a pidfd. Another record reports each worker's exit.
+   component engine ready. The response is a `WORKER_STATUS_RECORD` with two descriptors: the node's end of
+   the worker's socket, and a pidfd. Another record reports each worker's exit.
 3. When the node closes its socket, the server kills its workers and exits. If the server itself is killed,
    the kernel kills them.
 """
@@ -25,7 +25,7 @@ import socket
 import sys
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.isolation.records import RECORD, STILL_RUNNING
+from wetware.wasm.isolation.records import STILL_RUNNING, WORKER_STATUS_RECORD
 from wetware.wasm.linux import pidfd_open
 from wetware.wasm.quick_asyncio import import_without_tls
 
@@ -83,7 +83,9 @@ def main() -> None:
             numbers[pid] = count
             with contextlib.suppress(OSError), theirs:
                 process = pidfd_open(pid)
-                socket.send_fds(node, [RECORD.pack(count, pid, STILL_RUNNING)], [theirs.fileno(), process])
+                socket.send_fds(
+                    node, [WORKER_STATUS_RECORD.pack(count, pid, STILL_RUNNING)], [theirs.fileno(), process]
+                )
                 os.close(process)
     for pid in numbers:
         os.kill(pid, signal.SIGKILL)
@@ -110,7 +112,7 @@ def _reap(node: socket.socket, reads: int, numbers: dict[int, int]) -> None:
         if not pid:
             break
         with contextlib.suppress(OSError):
-            node.send(RECORD.pack(numbers.pop(pid), pid, os.waitstatus_to_exitcode(status)))
+            node.send(WORKER_STATUS_RECORD.pack(numbers.pop(pid), pid, os.waitstatus_to_exitcode(status)))
 
 
 def _become_worker(engines: Engines, own: socket.socket, server: int) -> None:

@@ -49,8 +49,8 @@ if TYPE_CHECKING:
 
 __all__ = ["IsolatedGuest", "Worker"]
 
-_STATES: Final[dict[bytes, Literal["running", "parked"]]] = {b"R": "running", b"T": "parked"}
-_PAGE: Final = os.sysconf("SC_PAGE_SIZE")
+_STATE_BY_PROC_LETTER: Final[dict[bytes, Literal["running", "parked"]]] = {b"R": "running", b"T": "parked"}
+_PAGE_BYTES: Final = os.sysconf("SC_PAGE_SIZE")
 MEMORY_SLACK_BYTES: Final = 16 * 1024 * 1024
 """How much a worker's resident memory may grow without being charged to its guest."""
 _MAX_DEADLINE_SECONDS: Final = 1e9
@@ -93,7 +93,7 @@ class Worker:
         try:
             with open(self._statm, "rb") as file:  # noqa: PTH123 - many times a second
                 fields = file.read().split()
-            return (int(fields[1]) - int(fields[2])) * _PAGE
+            return (int(fields[1]) - int(fields[2])) * _PAGE_BYTES
         except (OSError, IndexError):
             return 0
 
@@ -104,7 +104,7 @@ class Worker:
                 letter = file.read().rpartition(b")")[2].split()[0]
         except (OSError, IndexError):
             return "waiting"
-        return _STATES.get(letter, "waiting")
+        return _STATE_BY_PROC_LETTER.get(letter, "waiting")
 
     def close(self) -> None:
         """Kill the worker, and close its descriptors."""
@@ -244,7 +244,7 @@ class IsolatedGuest:
         self._server = StreamServer(worker.connection, self.inputs, self.outputs, self, self.network)
         passed: list[socket.socket] = []
         task, files = self._task(passed)
-        content, sent = message(messages.TASK, pickle.dumps(task)), 0
+        content, sent = message(messages.START_TASK, pickle.dumps(task)), 0
         with contextlib.suppress(OSError):  # the worker is already dead, so `lost` will be called
             sent = messages.send_with_descriptors(worker.connection, content, files)
         for connection in passed:

@@ -27,48 +27,48 @@ if TYPE_CHECKING:
 __all__ = ["Directory", "MessageError", "MessageParser", "Stream", "Task", "message", "reason_of"]
 
 # --- from the worker ---
-WRITE: Final = 1
+WRITE_OUTPUT: Final = 1
 """A write to an output. The payload is the descriptor (one byte), followed by the data."""
-FLUSH: Final = 2
+FLUSH_OUTPUT: Final = 2
 """A request to flush an output, because the guest is about to wait. The payload is the descriptor."""
-CLOSE: Final = 3
+CLOSE_STREAM: Final = 3
 """A notice that the guest has closed a stream. The payload is the descriptor."""
-READ: Final = 4
-"""The maximum number of stdin bytes that the guest wants (u32); answered by `INPUT`."""
+READ_INPUT: Final = 4
+"""The maximum number of stdin bytes that the guest wants (u32); answered by `INPUT_DATA`."""
 POLL_INPUT: Final = 5
-"""A query for the number of bytes available on stdin; answered by `AVAILABLE`."""
-ENDED: Final = 6
+"""A query for the number of bytes available on stdin; answered by `INPUT_AVAILABLE`."""
+GUEST_ENDED: Final = 6
 """The guest's exit reason, as JSON; the last message."""
 MEMORY_SIZE: Final = 7
 """The size of the guest's memory in bytes (u64); sent before the guest waits, if it has changed."""
-CODE: Final = 8
-"""A request for the compiled code of a Python file, by file name; answered by `MODULE`."""
-LOOKUP: Final = 9
-"""A host name to resolve; answered by `ADDRESSES`."""
-CONNECT: Final = 10
-"""A request to connect: the connection id and port (u32 each), and the address; answered by `CONNECTED`."""
+CODE_REQUEST: Final = 8
+"""A request for the compiled code of a Python file, by file name; answered by `CODE_RESPONSE`."""
+LOOKUP_REQUEST: Final = 9
+"""A host name to resolve; answered by `LOOKUP_RESPONSE`."""
+CONNECT_REQUEST: Final = 10
+"""The connection id and port (u32 each), and the address to connect to; answered by `CONNECT_RESPONSE`."""
 HANG_UP: Final = 11
 """A notice that the guest has closed a connection. The payload is the connection id (u32)."""
 SNAPSHOT_WRITTEN: Final = 12
 """A notice that the requested snapshot is written. The payload is three sizes (u64), or an error message."""
 # --- from the node ---
-TASK: Final = 16
-INPUT: Final = 17
+START_TASK: Final = 16
+INPUT_DATA: Final = 17
 """Bytes from stdin; empty at EOF."""
-AVAILABLE: Final = 18
+INPUT_AVAILABLE: Final = 18
 """The number of bytes available on stdin (u32); 0 at EOF."""
-BROKEN: Final = 19
+OUTPUT_BROKEN: Final = 19
 """A notice that an output accepts no more writes.
 
 The payload is the descriptor (one byte) and errno (u32).
 """
 
-MODULE: Final = 20
+CODE_RESPONSE: Final = 20
 """A module's compiled code; empty if the guest must compile the module itself."""
 
-ADDRESSES: Final = 21
+LOOKUP_RESPONSE: Final = 21
 """The resolved addresses of a host name, as a JSON list of strings."""
-CONNECTED: Final = 22
+CONNECT_RESPONSE: Final = 22
 """The connection id, and an error message. If the message is empty, the connected socket is attached."""
 
 SNAPSHOT_REQUEST: Final = 23

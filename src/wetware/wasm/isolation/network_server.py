@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.wasm.streams.waker import Waker
-    from wetware.wasm.wasi2.network import Connecting, Network
+    from wetware.wasm.wasi2.network import ConnectionAttempt, Network
 
 __all__ = ["NetworkServer"]
 
@@ -40,15 +40,15 @@ class NetworkServer:
     def __init__(self, network: Network, send: Callable[[int, bytes, socket.socket | None], None]) -> None:
         self._network = network
         self._send = send
-        self._pending: dict[int, Connecting] = {}
+        self._pending: dict[int, ConnectionAttempt] = {}
         self._hung_up: set[int] = set()
-        self._open: dict[int, tuple[Connecting, ChannelSocket]] = {}
+        self._open: dict[int, tuple[ConnectionAttempt, ChannelSocket]] = {}
 
     def handle_request(self, kind: int, content: bytes) -> None:
         """Handle a request from the worker. Raises `MessageError`."""
-        if kind == messages.LOOKUP:
+        if kind == messages.LOOKUP_REQUEST:
             found = self._network.lookup(content[:_MAX_NAME_BYTES].decode(errors="replace"))
-            self._send(messages.ADDRESSES, json.dumps(found).encode(), None)
+            self._send(messages.LOOKUP_RESPONSE, json.dumps(found).encode(), None)
             return
         if kind == messages.HANG_UP and len(content) == U32.size:
             self._hang_up(U32.unpack(content)[0])
@@ -59,7 +59,7 @@ class NetworkServer:
         if number in self._pending or number in self._open or not 0 < port < 1 << 16:
             raise MessageError("a connection request has a duplicate id or an invalid port")
         if len(self._pending) + len(self._open) >= MAX_CONNECTIONS:
-            self._send(messages.CONNECTED, U32.pack(number) + b"new-socket-limit", None)
+            self._send(messages.CONNECT_RESPONSE, U32.pack(number) + b"new-socket-limit", None)
             return
         address = content[2 * U32.size :][:_MAX_NAME_BYTES].decode(errors="replace")
         self._pending[number] = self._network.connect(address, port)
@@ -71,13 +71,13 @@ class NetworkServer:
                 continue
             del self._pending[number]
             if connecting.channel is None:
-                self._send(messages.CONNECTED, U32.pack(number) + connecting.problem.encode(), None)
+                self._send(messages.CONNECT_RESPONSE, U32.pack(number) + connecting.problem.encode(), None)
                 continue
             own, theirs = socket.socketpair()
             theirs.setblocking(False)
             carrier = ChannelSocket(own, connecting.channel, partial(self._close_if_drained, number))
             self._open[number] = connecting, carrier
-            self._send(messages.CONNECTED, U32.pack(number), theirs)
+            self._send(messages.CONNECT_RESPONSE, U32.pack(number), theirs)
 
     def _hang_up(self, number: int) -> None:
         """Send a connection's remaining bytes and close it, because the guest has closed its socket."""

@@ -34,7 +34,7 @@ def socket_of(descriptor: int) -> socket.socket:
 
 
 class _ConnectionAttempt:
-    """A pending attempt to open a connection through the node. Implements `wasi2.network.Connecting`."""
+    """A pending connection through the node. Implements `wasi2.network.ConnectionAttempt`."""
 
     __slots__ = ("_hang_up", "channel", "problem")
 
@@ -72,7 +72,7 @@ class NodeNetwork:
     def lookup(self, name: str) -> list[str]:
         """Resolve a name. This blocks the thread, as the guest is waiting anyway."""
         self._lookup_responses.clear()
-        self._send_request(messages.LOOKUP, name.encode(errors="replace"))
+        self._send_request(messages.LOOKUP_REQUEST, name.encode(errors="replace"))
         while not self._lookup_responses:
             select.select([self._link], [], [])
             self._link.receive()
@@ -83,7 +83,7 @@ class NodeNetwork:
         number = U32.pack(self._count)
         connecting = _ConnectionAttempt(partial(self._send_request, messages.HANG_UP, number))
         self._connecting[self._count] = connecting
-        self._send_request(messages.CONNECT, number + U32.pack(port) + address.encode())
+        self._send_request(messages.CONNECT_REQUEST, number + U32.pack(port) + address.encode())
         return connecting
 
     def take_activity(self, _waker: Waker) -> bool:
@@ -97,7 +97,7 @@ class NodeNetwork:
 
     def on_response(self, kind: int, content: bytes, files: list[int]) -> None:
         """Handle a response from the node."""
-        if kind == messages.ADDRESSES:
+        if kind == messages.LOOKUP_RESPONSE:
             self._lookup_responses.append(json.loads(content))
             return
         self.has_activity = True

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from wetware.wasm.linkage import Linkage
     from wetware.wasm.loading.types import MemoryType, TableType
     from wetware.wasm.memory_budget import MemoryBudget
-    from wetware.wasm.program import Needs, Program
+    from wetware.wasm.program import ModuleNeeds, Program
     from wetware.wasm.python.interpreter_addresses import InterpreterAddresses
     from wetware.wasm.python.program import PythonProgram
     from wetware.wasm.wasi2.file_tree import SavedFile
@@ -91,7 +91,7 @@ class CoreRecipe:
         budget: The size limits of its memories and tables.
     """
 
-    needs: Needs
+    needs: ModuleNeeds
     budget: MemoryBudget
     files: ClassVar[int] = 1
 
@@ -160,13 +160,13 @@ class PythonRecipe:
         """Like `CoreRecipe.make`. `image` is the file with the initial memory image."""
         import wetware.wasm.isolation.worker_snapshot  # noqa: F401 - nothing can be imported behind the walls
         from wetware.wasm.image_memory import MemoryImage
-        from wetware.wasm.python.interpreter_files import Parts
+        from wetware.wasm.python.interpreter_files import InterpreterParts
         from wetware.wasm.python.program import PythonProgram
         from wetware.wasm.python.runner import Runner
 
         linkage, name = engines.interpreters(worker=self.worker, command=self.command), Cid(self.interpreter)
         component = linkage.engine.load_component(code)
-        parts = Parts(name, self.memories, self.tables, MemoryImage(image), self.landmarks)
+        parts = InterpreterParts(name, self.memories, self.tables, MemoryImage(image), self.landmarks)
         imported = {name: linkage.engine.load(path) for name, path in zip(self.modules, modules, strict=True)}
         runner = Runner(name, linkage, component, imported, parts)
         program = PythonProgram(BytecodeCache(), runner, cid, size, {})
@@ -201,12 +201,12 @@ class ResumedRecipe:
     def make(self, engines: Engines, cid: Cid, size: int, code: str, image: str, *others: str) -> Program:
         """Like `PythonRecipe.make`. The last file has the changed pages."""
         from wetware.wasm.dirty_pages import OwnedFile
-        from wetware.wasm.memory_image import MemoryImage, Run
+        from wetware.wasm.memory_image import MemoryImage, PageRun
         from wetware.wasm.python.resumed import ResumedProgram, State
 
         *modules, pages = others
         file = OwnedFile(pages)
-        runs = [Run(begin, count, file, offset) for begin, count, offset in self.runs]
+        runs = [PageRun(begin, count, file, offset) for begin, count, offset in self.runs]
         program = self.python.make(engines, cid, size, code, image, *modules)
         content = MemoryImage(image, runs, self.memory)
         return ResumedProgram(State(program, self.name, content, self.state_files, self.clock, self.cpu_ns))

@@ -5,8 +5,8 @@ from __future__ import annotations
 import struct
 from typing import Final
 
-__all__ = ["RECORD", "STILL_RUNNING"]
+__all__ = ["STILL_RUNNING", "WORKER_STATUS_RECORD"]
 
-RECORD: Final = struct.Struct("<IIi")
+WORKER_STATUS_RECORD: Final = struct.Struct("<IIi")
 """A worker's id, its pid, and its exit status as from `os.waitstatus_to_exitcode`, or `STILL_RUNNING`."""
 STILL_RUNNING: Final = -(1 << 31)

@@ -149,11 +149,11 @@ class StreamServer:
         if on is not self._reading:
             self._reading = on
             if on:
-                self._loop.add_reader(self._socket, self._readable)
+                self._loop.add_reader(self._socket, self._on_readable)
             else:
                 self._loop.remove_reader(self._socket)
 
-    def _readable(self) -> None:
+    def _on_readable(self) -> None:
         try:
             content = self._socket.recv(_RECEIVE_BYTES)
         except BlockingIOError:
@@ -196,15 +196,15 @@ class StreamServer:
                 else:
                     self._send_with_file()
         except BlockingIOError:
-            self._loop.add_writer(self._socket, self._writable)
+            self._loop.add_writer(self._socket, self._on_writable)
             return
         except OSError:
             self._messages_with_files.clear()
-            self._unsent = b""  # the worker is gone, as `_readable` will find, too
+            self._unsent = b""  # the worker is gone, as `_on_readable` will find, too
         if waiting:
             self._loop.remove_writer(self._socket)
 
-    def _writable(self) -> None:
+    def _on_writable(self) -> None:
         self._flush()
         self._handle_messages()
 
@@ -238,25 +238,28 @@ class StreamServer:
 
         Return False if the message must wait for a stream. The stream calls `wake` when it is ready.
         """
-        if kind == messages.WRITE and content:
+        if kind == messages.WRITE_OUTPUT and content:
             return self._write(content[0], content[1:])
-        if kind in {messages.FLUSH, messages.CLOSE} and len(content) == 1:
+        if kind in {messages.FLUSH_OUTPUT, messages.CLOSE_STREAM} and len(content) == 1:
             self._on_stream(kind, content[0])
-        elif kind == messages.READ and len(content) == U32.size:
+        elif kind == messages.READ_INPUT and len(content) == U32.size:
             self._answer(kind, U32.unpack(content)[0])
         elif kind == messages.POLL_INPUT:
             self._answer(kind, 0)
-        elif kind in {messages.LOOKUP, messages.CONNECT, messages.HANG_UP} and self._network is not None:
+        elif (
+            kind in {messages.LOOKUP_REQUEST, messages.CONNECT_REQUEST, messages.HANG_UP}
+            and self._network is not None
+        ):
             self._network.handle_request(kind, content)
             self._network.report_connections(self)
-        elif kind == messages.CODE:
+        elif kind == messages.CODE_REQUEST:
             self._requested_module = content.decode(errors="replace")
             self._send_module_code()
         elif kind == messages.MEMORY_SIZE and len(content) == U64.size:
             self._listener.on_memory_size(U64.unpack(content)[0])
         elif kind == messages.SNAPSHOT_WRITTEN:
             self._listener.on_snapshot_written(content)
-        elif kind == messages.ENDED:
+        elif kind == messages.GUEST_ENDED:
             self._end(content)
         else:
             raise MessageError(f"a message of kind {kind} is unknown or malformed")
@@ -268,17 +271,17 @@ class StreamServer:
             try:
                 taken = output.write(self, content)
             except OSError as error:
-                self._send(messages.BROKEN, bytes([descriptor]) + U32.pack(error.errno or errno.EIO))
+                self._send(messages.OUTPUT_BROKEN, bytes([descriptor]) + U32.pack(error.errno or errno.EIO))
                 return True
             if taken is None:
-                self._pending = messages.WRITE, bytes([descriptor]) + content
+                self._pending = messages.WRITE_OUTPUT, bytes([descriptor]) + content
                 return self._discarding
             self.written += taken
             content = content[taken:]
         return True
 
     def _on_stream(self, kind: int, descriptor: int) -> None:
-        if kind == messages.FLUSH:
+        if kind == messages.FLUSH_OUTPUT:
             if descriptor in self._outputs:
                 self._outputs[descriptor].suspend()
             return
@@ -296,7 +299,7 @@ class StreamServer:
         content: bytes | None = b""
         available: int | None = 0
         with contextlib.suppress(OSError):  # an unreadable input counts as EOF
-            if kind == messages.READ:
+            if kind == messages.READ_INPUT:
                 # Read ahead, except on an inherited input, where that would take bytes from its other
                 # readers.
                 most = min(limit, _MAX_READ_BYTES) if isinstance(source, InheritedInput) else _MAX_READ_BYTES
@@ -306,10 +309,10 @@ class StreamServer:
         if content is None or available is None:
             return
         self._stdin_request = None
-        if kind == messages.READ:
-            self._send(messages.INPUT, content)
+        if kind == messages.READ_INPUT:
+            self._send(messages.INPUT_DATA, content)
         else:
-            self._send(messages.AVAILABLE, U32.pack(min(available, _MAX_READ_BYTES)))
+            self._send(messages.INPUT_AVAILABLE, U32.pack(min(available, _MAX_READ_BYTES)))
 
     def _send_module_code(self) -> None:
         """Send the guest the compiled code that it requested, once that is available."""
@@ -317,7 +320,7 @@ class StreamServer:
             code = self._listener.module_code(self, self._requested_module)
             if code is not None:
                 self._requested_module = None
-                self._send(messages.MODULE, code)
+                self._send(messages.CODE_RESPONSE, code)
 
     def _end(self, content: bytes) -> None:
         try:

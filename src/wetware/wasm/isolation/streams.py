@@ -116,15 +116,15 @@ class Link:
             os._exit(1)
         self._received.add(content)
         for kind, content in self._received:
-            if kind == messages.BROKEN:
+            if kind == messages.OUTPUT_BROKEN:
                 output = self.outputs.get(content[0])
                 if output is not None:
                     output.broken = U32.unpack_from(content, 1)[0]
-            elif kind == messages.MODULE:
+            elif kind == messages.CODE_RESPONSE:
                 self.code.on_response(content)
             elif kind == messages.SNAPSHOT_REQUEST:
                 self.on_snapshot_file(self._files.pop(0))
-            elif kind in {messages.ADDRESSES, messages.CONNECTED}:
+            elif kind in {messages.LOOKUP_RESPONSE, messages.CONNECT_RESPONSE}:
                 if self.network is not None:
                     self.network.on_response(kind, content, self._files)
             elif self.stdin is not None:
@@ -157,7 +157,7 @@ class NodeCode:
         else:
             self._link.response_waiter = waker
             if not self._requested:
-                self._requested = self._link.send(messages.CODE, path.encode(errors="replace"), waker)
+                self._requested = self._link.send(messages.CODE_REQUEST, path.encode(errors="replace"), waker)
         return answer
 
 
@@ -176,7 +176,7 @@ class NodeInput:
     def on_response(self, kind: int, content: bytes) -> None:
         """Handle the node's response."""
         self._requested = 0
-        if kind == messages.INPUT:
+        if kind == messages.INPUT_DATA:
             self._response = memoryview(content)
         else:
             self._available = U32.unpack(content)[0]
@@ -191,7 +191,7 @@ class NodeInput:
     def read(self, waker: Waker, limit: int) -> bytes | None:
         answer = self._response
         if answer is None:
-            self._request(waker, messages.READ, U32.pack(limit))
+            self._request(waker, messages.READ_INPUT, U32.pack(limit))
             return None
         self._available = None
         self._response = answer[limit:] or None  # the node may have read ahead
@@ -205,7 +205,7 @@ class NodeInput:
         return self._available
 
     def close(self) -> None:
-        self._link.send(messages.CLOSE, b"\0")
+        self._link.send(messages.CLOSE_STREAM, b"\0")
 
 
 class NodeOutput:
@@ -231,7 +231,7 @@ class NodeOutput:
     def write(self, waker: Waker, content: bytes) -> int | None:
         self._check()
         piece = content[: messages.MAX_CHUNK_BYTES]
-        if not self._link.send(messages.WRITE, self._descriptor + piece, waker):
+        if not self._link.send(messages.WRITE_OUTPUT, self._descriptor + piece, waker):
             return None
         self._partial = not piece.endswith(b"\n")
         return len(piece)
@@ -241,7 +241,7 @@ class NodeOutput:
         while content:
             self._check()
             piece, content = content[: messages.MAX_CHUNK_BYTES], content[messages.MAX_CHUNK_BYTES :]
-            while not self._link.send(messages.WRITE, self._descriptor + piece):
+            while not self._link.send(messages.WRITE_OUTPUT, self._descriptor + piece):
                 self._link.drain()
             self._partial = not piece.endswith(b"\n")
 
@@ -253,12 +253,12 @@ class NodeOutput:
         return False
 
     def suspend(self) -> None:
-        if self._partial and self._link.send(messages.FLUSH, self._descriptor):
+        if self._partial and self._link.send(messages.FLUSH_OUTPUT, self._descriptor):
             self._partial = False
 
     def close(self) -> None:
         self._link.drain()
-        self._link.send(messages.CLOSE, self._descriptor)
+        self._link.send(messages.CLOSE_STREAM, self._descriptor)
 
 
 class FileOutput:

@@ -110,14 +110,14 @@ _CLONE3: Final = (435, 435)
 _TGKILL: Final = (234, 131)
 _FCNTL: Final = (72, 25)
 
-_MACHINES: Final = {"x86_64": (0, 0xC000003E), "aarch64": (1, 0xC00000B7)}
+_ARCHITECTURES: Final = {"x86_64": (0, 0xC000003E), "aarch64": (1, 0xC00000B7)}
 
 # BPF instructions and seccomp return values.
 _LOAD, _EQUAL, _GREATER, _ANY_BIT, _RETURN = 0x20, 0x15, 0x25, 0x45, 0x06
 _ALLOW, _KILL, _ERROR = 0x7FFF0000, 0x80000000, 0x00050000
 _EPERM, _ENOSYS = 1, 38
 _NUMBER, _MACHINE = 0, 4
-_ARGUMENTS: Final = (16, 24, 32)  # their lower halves
+_ARGUMENT_OFFSETS: Final = (16, 24, 32)  # their lower halves
 
 _PROT_EXEC: Final = 4
 _CLONE_THREAD: Final = 0x10000
@@ -131,19 +131,22 @@ _SECCOMP_FILTER_FLAG_TSYNC: Final = 1
 
 def filter_program(machine: str, pid: int, *, files: bool, writable: bool = False) -> bytes:
     """Return the filter for an architecture and process. Raises `KeyError` for an unknown architecture."""
-    column, audit = _MACHINES[machine]
+    column, audit = _ARCHITECTURES[machine]
     allowed = [numbers[column] for numbers in (_BASE_SYSCALLS | (_FILE_SYSCALLS if files else {})).values()]
     if writable:
         allowed.append(_FCHMOD[column])
     allow, refuse = (_RETURN, 0, 0, _ALLOW), (_RETURN, 0, 0, _ERROR | _EPERM)
     # The calls whose arguments are checked: their numbers, and the instructions that decide them.
     closer = [
-        ((_MMAP, _MPROTECT), [(_LOAD, 0, 0, _ARGUMENTS[2]), (_ANY_BIT, 0, 1, _PROT_EXEC), refuse, allow]),
-        ((_TGKILL,), [(_LOAD, 0, 0, _ARGUMENTS[0]), (_EQUAL, 0, 1, pid), allow, refuse]),
+        (
+            (_MMAP, _MPROTECT),
+            [(_LOAD, 0, 0, _ARGUMENT_OFFSETS[2]), (_ANY_BIT, 0, 1, _PROT_EXEC), refuse, allow],
+        ),
+        ((_TGKILL,), [(_LOAD, 0, 0, _ARGUMENT_OFFSETS[0]), (_EQUAL, 0, 1, pid), allow, refuse]),
         (  # except the commands that cause signals to be sent
             (_FCNTL,),
             [
-                (_LOAD, 0, 0, _ARGUMENTS[1]),
+                (_LOAD, 0, 0, _ARGUMENT_OFFSETS[1]),
                 (_EQUAL, 3, 0, _F_OFD_GETLK),
                 (_EQUAL, 2, 0, _F_OFD_SETLK),
                 (_EQUAL, 1, 0, _F_DUPFD_CLOEXEC),
@@ -154,7 +157,7 @@ def filter_program(machine: str, pid: int, *, files: bool, writable: bool = Fals
         ),
     ]
     if files:
-        threads = [(_LOAD, 0, 0, _ARGUMENTS[0]), (_ANY_BIT, 0, 1, _CLONE_THREAD), allow, refuse]
+        threads = [(_LOAD, 0, 0, _ARGUMENT_OFFSETS[0]), (_ANY_BIT, 0, 1, _CLONE_THREAD), allow, refuse]
         closer.append(((_CLONE,), threads))
     code: list[tuple[int, int, int, int]] = [
         (_LOAD, 0, 0, _MACHINE),
@@ -174,7 +177,7 @@ def filter_program(machine: str, pid: int, *, files: bool, writable: bool = Fals
 
 def has_seccomp_filter() -> bool:
     """Return whether there is a filter for this architecture."""
-    return platform.machine() in _MACHINES
+    return platform.machine() in _ARCHITECTURES
 
 
 def restrict_calls(*, files: bool, writable: bool = False) -> bool:
@@ -190,7 +193,7 @@ def restrict_calls(*, files: bool, writable: bool = False) -> bool:
     code = ctypes.create_string_buffer(program, len(program))
     header = struct.pack("@HP", len(program) // 8, ctypes.addressof(code))
     filter_ = ctypes.create_string_buffer(header, len(header))
-    number = _SECCOMP[_MACHINES[platform.machine()][0]]
+    number = _SECCOMP[_ARCHITECTURES[platform.machine()][0]]
     return not ctypes.CDLL(None).syscall(
         number,
         _SECCOMP_SET_MODE_FILTER,

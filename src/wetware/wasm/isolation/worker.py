@@ -231,15 +231,15 @@ class _ChannelSocket:
         if not self._unsent:
             self._channel.resume()
             if self._write_closed:
-                self._shut()
+                self._shut_down_socket()
         return True
 
     def _end(self) -> None:
         self._write_closed = True
         if not self._unsent:
-            self._shut()
+            self._shut_down_socket()
 
-    def _shut(self) -> None:
+    def _shut_down_socket(self) -> None:
         with contextlib.suppress(OSError):
             self._socket.shutdown(socket.SHUT_RDWR if self._channel.reader.closed else socket.SHUT_WR)
 
@@ -347,7 +347,7 @@ def run(engines: Engines, connection: socket.socket, task: Task, files: list[int
         scheduler.finish()
         used = {"memory": fiber.memory_bytes, "output": fiber.output_used}
     link.drain()
-    link.send(messages.ENDED, json.dumps({**reason.to_dict(), **used}).encode())
+    link.send(messages.GUEST_ENDED, json.dumps({**reason.to_dict(), **used}).encode())
     link.drain()
 
 

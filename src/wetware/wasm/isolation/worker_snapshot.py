@@ -16,11 +16,11 @@ import os
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import LocalError, WetwareError
-from wetware.wasm.dirty_pages import PAGE, OwnedFile
+from wetware.wasm.dirty_pages import PAGE_BYTES, OwnedFile
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.messages import U64, MessageError
 from wetware.wasm.linux import memfd_create, seal_size
-from wetware.wasm.memory_image import MemoryImage, Part, Run, overlay_runs
+from wetware.wasm.memory_image import MemoryImage, MemoryRange, PageRun, overlay_runs
 from wetware.wasm.python import session_format as layout
 from wetware.wasm.python.resumed import ResumedProgram, State, check_no_threads, files_of
 
@@ -63,7 +63,7 @@ def _write(fiber: Guest, file: int) -> tuple[int, int, int]:
     pages = sum(count for _, count in runs)
     placed, at = [], 0
     for begin, count in runs:
-        placed.append((begin // PAGE, count // PAGE, 0, at // PAGE))
+        placed.append((begin // PAGE_BYTES, count // PAGE_BYTES, 0, at // PAGE_BYTES))
         at += count
     files, clock = files_of(fiber)
     name = program.name_of(fiber)
@@ -119,7 +119,7 @@ class WorkerSnapshot:
             {layout.pages_file(0): pages},
         )
         runs = [
-            Run(begin * PAGE, count * PAGE, self._file, first * PAGE)
+            PageRun(begin * PAGE_BYTES, count * PAGE_BYTES, self._file, first * PAGE_BYTES)
             for begin, count, _, first in found.pages
         ]
         theirs = MemoryImage(image.file, overlay_runs(image.runs, runs), found.memory)
@@ -127,7 +127,7 @@ class WorkerSnapshot:
             program=self._program if start is None else start.program,
             name=found.name,
             image=image.derive(
-                found.memory, [Part(run.begin, run.size, theirs.address + run.begin) for run in runs]
+                found.memory, [MemoryRange(run.begin, run.size, theirs.address + run.begin) for run in runs]
             ),
             files=found.files,
             clock=found.clock,

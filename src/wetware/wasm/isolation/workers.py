@@ -26,7 +26,7 @@ from wetware.errors import LocalError
 from wetware.process.reasons import ExitReason, Trapped
 from wetware.wasm.installation import check_installation
 from wetware.wasm.isolation.guest import IsolatedGuest, Worker
-from wetware.wasm.isolation.records import RECORD, STILL_RUNNING
+from wetware.wasm.isolation.records import STILL_RUNNING, WORKER_STATUS_RECORD
 from wetware.wasm.linux import pidfd_open
 
 if TYPE_CHECKING:
@@ -80,7 +80,7 @@ class Workers:
     # --- methods for the executor ---
     def start(self, guest: IsolatedGuest) -> None:
         """Run a guest as soon as there is a worker for it."""
-        guest.start(partial(self._ended, guest))
+        guest.start(partial(self._on_guest_ended, guest))
         self._components |= guest.program.is_component
         self._waiting.append(guest)
         self._loop.call_soon(self._assign)
@@ -122,7 +122,9 @@ class Workers:
     def _fork(self, count: int) -> None:
         try:
             if self._server is None:
-                self._server = _ForkServer(self._interpreted, self._received, self._server_lost)
+                self._server = _ForkServer(
+                    self._interpreted, self._on_worker_status, self._on_fork_server_lost
+                )
             self._server.request_workers(count, components=self._components)
         except OSError as error:
             self._fail(f"no process could be started for it: {error.strerror or error}")
@@ -133,7 +135,7 @@ class Workers:
         while self._waiting:
             self._waiting.popleft().end(Trapped(why))
 
-    def _received(self, number: int, pid: int, status: int, files: list[int]) -> None:
+    def _on_worker_status(self, number: int, pid: int, status: int, files: list[int]) -> None:
         """Handle the fork server's report of a new worker, or of a worker's exit."""
         if status != STILL_RUNNING:
             guest = self._running.get(number)
@@ -148,7 +150,7 @@ class Workers:
         self._idle.append(Worker(number, pid, socket.socket(fileno=files[0]), files[1]))
         self._assign()
 
-    def _server_lost(self) -> None:
+    def _on_fork_server_lost(self) -> None:
         self._server = None
         failed, self._requested_count = self._requested_count, 0
         for worker in self._idle:
@@ -159,7 +161,7 @@ class Workers:
         if failed:
             self._fail("the fork server exited before it started a worker")
 
-    def _ended(self, guest: IsolatedGuest, reason: ExitReason) -> None:
+    def _on_guest_ended(self, guest: IsolatedGuest, reason: ExitReason) -> None:
         self._running.pop(guest.number, None)
         self._loop.call_soon(self._on_end, guest, reason)
 
@@ -200,7 +202,7 @@ class _ForkServer:
         received: Callable[[int, int, int, list[int]], None],
         lost: Callable[[], None],
     ) -> None:
-        self._received = received
+        self._on_worker_status = received
         self._lost = lost
         self._loop = asyncio.get_running_loop()
         self._socket, theirs = socket.socketpair()
@@ -221,28 +223,28 @@ class _ForkServer:
                 start_new_session=True,
             )
         self._socket.setblocking(False)
-        self._loop.add_reader(self._socket, self._readable)
+        self._loop.add_reader(self._socket, self._on_readable)
 
     def request_workers(self, count: int, *, components: bool) -> None:
         """Request `count` workers, prepared for components if `components` is set. Raises `OSError`."""
         self._socket.send(bytes([components]) * count)
 
-    def _readable(self) -> None:
+    def _on_readable(self) -> None:
         while True:
             try:
-                record, files, _, _ = socket.recv_fds(self._socket, RECORD.size, 2)
+                record, files, _, _ = socket.recv_fds(self._socket, WORKER_STATUS_RECORD.size, 2)
             except BlockingIOError:
                 return
             except OSError:
                 record = b""
-            if len(record) < RECORD.size:
+            if len(record) < WORKER_STATUS_RECORD.size:
                 self._disconnect()
                 self._process.kill()
                 self._process.wait()
                 self._lost()
                 return
-            number, pid, status = RECORD.unpack(record)
-            self._received(number, pid, status, files)
+            number, pid, status = WORKER_STATUS_RECORD.unpack(record)
+            self._on_worker_status(number, pid, status, files)
 
     def _disconnect(self) -> None:
         self._loop.remove_reader(self._socket)

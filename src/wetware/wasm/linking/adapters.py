@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.linking.relocations import MEMORY_BASE, RELOCATE, TABLE_BASE, read_pointers
+from wetware.wasm.linking.relocations import MEMORY_BASE, RELOCATION_EXPORT, TABLE_BASE, read_pointers
 from wetware.wasm.linking.shared_library import FUNCTION, GLOBAL, I32
 from wetware.wasm.loading.binary import leb, signed_leb
 
@@ -27,7 +27,7 @@ __all__ = ["adapt_functions"]
 
 _PARAMETER_COUNTS: Final = {0x1: 2, 0x3: 3, 0x4: 2, 0x8: 2, 0x80: 3, 0x82: 4, 0x282: 5}
 """The number of parameters of a method, keyed by its calling convention flags."""
-_OTHER_FLAGS: Final = 0x70
+_IGNORED_METHOD_FLAGS: Final = 0x70
 """Flags that do not affect the call: METH_CLASS, METH_STATIC and METH_COEXIST."""
 _GETTER, _SETTER = 2, 3
 _GETSET_SIZE: Final = 20
@@ -84,7 +84,7 @@ class _Slots:
         for at in sorted(self._pointers):
             if not self._is_name(at):
                 continue
-            parameters = _PARAMETER_COUNTS.get(self._word(at + 8) & ~_OTHER_FLAGS)
+            parameters = _PARAMETER_COUNTS.get(self._word(at + 8) & ~_IGNORED_METHOD_FLAGS)
             if (
                 parameters
                 and self._is_function(at + 4)
@@ -137,7 +137,7 @@ def adapt_functions(library: SharedLibrary) -> int:
         stores += b"\x23" + bases[MEMORY_BASE] + b"\x41" + signed_leb(slot) + b"\x6a\x23" + bases[TABLE_BASE]
         stores += b"\x41" + signed_leb(places[function, parameters]) + b"\x6a\x36\2\0"
     if places:
-        relocate = library.exports[RELOCATE][1] - imported
+        relocate = library.exports[RELOCATION_EXPORT][1] - imported
         library.bodies[relocate] = bytes(library.bodies[relocate])[:-1] + bytes(stores) + b"\x0b"
         library.table = library.table[0] + len(places), library.table[1]
     return len(places)

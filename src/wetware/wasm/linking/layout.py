@@ -16,7 +16,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.linking.relocations import FUNCTIONS, MEMORY_BASE, TABLE_BASE
+from wetware.wasm.linking.relocations import GOT_FUNCTION_MODULE, MEMORY_BASE, TABLE_BASE
 from wetware.wasm.linking.shared_library import (
     FUNCTION,
     GLOBAL,
@@ -24,7 +24,7 @@ from wetware.wasm.linking.shared_library import (
     MEMORY,
     TABLE,
     TAG,
-    Imported,
+    LibraryImport,
     SharedLibrary,
     UnlinkableError,
     read_index,
@@ -33,7 +33,7 @@ from wetware.wasm.linking.shared_library import (
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-__all__ = ["ADDRESSES_MODULE", "INTERPRETER", "Interpreter", "Layout", "is_needed"]
+__all__ = ["ADDRESSES_MODULE", "INTERPRETER", "Interpreter", "Layout", "is_library_needed"]
 
 INTERPRETER, ADDRESSES_MODULE = "interpreter", "places"
 """The names of modules from which libraries import."""
@@ -64,7 +64,9 @@ class Interpreter:
     table: int
 
 
-def is_needed(optional: SharedLibrary, interpreter: Interpreter, libraries: Sequence[SharedLibrary]) -> bool:
+def is_library_needed(
+    optional: SharedLibrary, interpreter: Interpreter, libraries: Sequence[SharedLibrary]
+) -> bool:
     """Return whether any of `libraries` imports a symbol that only the library `optional` provides.
 
     The first of `libraries` is the support library.
@@ -139,17 +141,17 @@ class Layout:
         for index, each in enumerate(library.imports):
             if each.kind == GLOBAL and each.name in (MEMORY_BASE, TABLE_BASE):
                 found: tuple[str, str] | None = (ADDRESSES_MODULE, f"{library.name} {each.name}")
-                library.imports[index] = Imported(
+                library.imports[index] = LibraryImport(
                     ADDRESSES_MODULE, f"{library.name} {each.name}", GLOBAL, _CONSTANT_I32_TYPE
                 )
-            elif each.kind == GLOBAL and each.module in (_ADDRESSES, FUNCTIONS):
+            elif each.kind == GLOBAL and each.module in (_ADDRESSES, GOT_FUNCTION_MODULE):
                 found = self._pointer(library, each) or self._null_pointer(library, each)
                 if found is not None:
-                    library.imports[index] = Imported(*found, GLOBAL, _CONSTANT_I32_TYPE)
+                    library.imports[index] = LibraryImport(*found, GLOBAL, _CONSTANT_I32_TYPE)
             elif each.kind == FUNCTION:
                 found = self._source(library, each.name) or self._absent_function(library, each)
                 if found is not None:
-                    library.imports[index] = Imported(*found, FUNCTION, each.description)
+                    library.imports[index] = LibraryImport(*found, FUNCTION, each.description)
             elif each.kind == TAG:
                 found = ADDRESSES_MODULE, f"tag {each.name}"
                 kind = library.types[read_index(each.description[1:])]
@@ -157,12 +159,12 @@ class Layout:
                     raise library.unlinkable_error(
                         f"its tag {each.name} has a different type in other libraries"
                     )
-                library.imports[index] = Imported(*found, TAG, each.description)
+                library.imports[index] = LibraryImport(*found, TAG, each.description)
             else:
                 found = INTERPRETER, each.name
                 # The memory and table sizes that the library requires are provided beforehand.
                 description = {TABLE: b"\x70\0\0", MEMORY: _MEMORY_TYPE}.get(each.kind, each.description)
-                library.imports[index] = Imported(*found, each.kind, description)
+                library.imports[index] = LibraryImport(*found, each.kind, description)
             if found is None:
                 missing.add(each.name)
         return missing
@@ -175,17 +177,17 @@ class Layout:
         names = {index: name for name, (kind, index) in library.exports.items() if kind == TAG}
         for index, description in enumerate(library.tags, len(library.imported(TAG))):
             name = names.get(index, f"{index} of {library.name}")
-            library.imports.append(Imported(_ENVIRONMENT, name, TAG, description))
+            library.imports.append(LibraryImport(_ENVIRONMENT, name, TAG, description))
         library.tags = []
 
-    def _null_pointer(self, library: SharedLibrary, wanted: Imported) -> tuple[str, str] | None:
+    def _null_pointer(self, library: SharedLibrary, wanted: LibraryImport) -> tuple[str, str] | None:
         """Return a global that holds a null address for an undefined symbol, if the symbol is weak."""
         if wanted.name not in library.weak:
             return None
         self.places[_NULL_POINTER_KEY] = 0
         return ADDRESSES_MODULE, _NULL_POINTER_KEY
 
-    def _absent_function(self, library: SharedLibrary, wanted: Imported) -> tuple[str, str] | None:
+    def _absent_function(self, library: SharedLibrary, wanted: LibraryImport) -> tuple[str, str] | None:
         """Return a trapping stub for an undefined function, if the function's symbol is weak."""
         if wanted.name not in library.weak:
             return None
@@ -215,10 +217,10 @@ class Layout:
             self.table += 1
         return self.functions[source, name]
 
-    def _pointer(self, library: SharedLibrary, wanted: Imported) -> tuple[str, str] | None:
+    def _pointer(self, library: SharedLibrary, wanted: LibraryImport) -> tuple[str, str] | None:
         """Return the global that holds a data address or a function's table slot."""
         name = wanted.name
-        is_function = wanted.module == FUNCTIONS
+        is_function = wanted.module == GOT_FUNCTION_MODULE
         known = self.interpreter.places if is_function else self.interpreter.addresses
         own = library.exports.get(name)
         if own is None and name in known:

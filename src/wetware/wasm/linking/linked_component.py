@@ -20,7 +20,7 @@ from blake3 import blake3
 from wetware.wasm.component.index_spaces import CORE_INSTANCE, CORE_MODULE, IndexSpaces, section
 from wetware.wasm.linking.adapters import adapt_functions
 from wetware.wasm.linking.exceptions import convert_legacy_exceptions
-from wetware.wasm.linking.layout import ADDRESSES_MODULE, INTERPRETER, Interpreter, Layout, is_needed
+from wetware.wasm.linking.layout import ADDRESSES_MODULE, INTERPRETER, Interpreter, Layout, is_library_needed
 from wetware.wasm.linking.setup import addresses_module, initializer_module
 from wetware.wasm.linking.shared_library import SharedLibrary
 from wetware.wasm.linking.stack_checks import add_stack_checks
@@ -30,7 +30,7 @@ from wetware.wasm.loading.binary import Buffer, leb, name_bytes, view_of
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
-__all__ = ["Linked", "link", "linker_digest", "main_module", "prepared_files"]
+__all__ = ["LinkedInterpreter", "link", "linker_digest", "main_module", "prepared_files"]
 
 _INSTANCE_SORT: Final = 0x12
 _SUPPORT, _LIBCXX = "support", "libcxx"
@@ -40,7 +40,7 @@ _LINKER_VERSION: Final = b"4"
 
 
 @dataclass(frozen=True, slots=True)
-class Linked:
+class LinkedInterpreter:
     """An interpreter with native modules linked in.
 
     Attributes:
@@ -74,13 +74,13 @@ def linker_digest() -> bytes:
     return blake3(_LINKER_VERSION + _support_library(_SUPPORT) + _support_library(_LIBCXX)).digest()
 
 
-def _prepared_name(content: bytes) -> str:
+def _prepared_file_name(content: bytes) -> str:
     return f"{blake3(content).update(_LINKER_VERSION).hexdigest()}.prepared"
 
 
 def _prepare(name: str, content: bytes, folders: Sequence[Path] = ()) -> SharedLibrary:
     """Parse and rewrite a library, unless one of `folders` has the result."""
-    file_name = _prepared_name(content)
+    file_name = _prepared_file_name(content)
     for folder in folders:
         with contextlib.suppress(OSError, ValueError):  # these files only save time
             return SharedLibrary.load(name, (folder / file_name).read_bytes())
@@ -98,7 +98,9 @@ def prepared_files(libraries: Mapping[str, bytes]) -> dict[str, bytes]:
     Rewriting scans all code, which takes seconds for a large package. Raises the errors of `link`.
     """
     everything = {name: _support_library(name) for name in (_SUPPORT, _LIBCXX)} | dict(libraries)
-    return {_prepared_name(content): _prepare(name, content).dump() for name, content in everything.items()}
+    return {
+        _prepared_file_name(content): _prepare(name, content).dump() for name, content in everything.items()
+    }
 
 
 def _prepare_libraries(
@@ -108,7 +110,7 @@ def _prepare_libraries(
     libraries = [_prepare(_SUPPORT, _support_library(_SUPPORT), folders)]
     libraries += (_prepare(name, content, folders) for name, content in contents.items())
     libcxx = _support_library(_LIBCXX)
-    if is_needed(SharedLibrary.read(_LIBCXX, libcxx, interface=True), interpreter, libraries):
+    if is_library_needed(SharedLibrary.read(_LIBCXX, libcxx, interface=True), interpreter, libraries):
         libraries.insert(1, _prepare(_LIBCXX, libcxx, folders))
     return libraries
 
@@ -118,7 +120,7 @@ def link(
     interpreter: Interpreter,
     libraries: Mapping[str, bytes],
     prepared: Sequence[Path] = (),
-) -> Linked:
+) -> LinkedInterpreter:
     """Link libraries to an interpreter, together with the support libraries.
 
     Args:
@@ -152,7 +154,7 @@ def link(
             instances[library.name] = appender.add(library.encoded(), given)
             waiting.remove(library)
     appender.add(opening, instances)
-    return Linked(b"".join([data, *appender.added]), bytes(memory) + behind, table)
+    return LinkedInterpreter(b"".join([data, *appender.added]), bytes(memory) + behind, table)
 
 
 class _ComponentAppender:

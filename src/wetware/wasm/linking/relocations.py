@@ -14,11 +14,18 @@ from wetware.wasm.loading.binary import Cursor
 if TYPE_CHECKING:
     from wetware.wasm.linking.shared_library import SharedLibrary
 
-__all__ = ["FUNCTIONS", "MEMORY_BASE", "RELOCATE", "TABLE_BASE", "Pointer", "read_pointers"]
+__all__ = [
+    "GOT_FUNCTION_MODULE",
+    "MEMORY_BASE",
+    "RELOCATION_EXPORT",
+    "TABLE_BASE",
+    "Pointer",
+    "read_pointers",
+]
 
-RELOCATE: Final = "__wasm_apply_data_relocs"
+RELOCATION_EXPORT: Final = "__wasm_apply_data_relocs"
 MEMORY_BASE, TABLE_BASE = "__memory_base", "__table_base"
-FUNCTIONS: Final = "GOT.func"
+GOT_FUNCTION_MODULE: Final = "GOT.func"
 _LOCAL_GET, _LOCAL_SET, _LOCAL_TEE, _GLOBAL_GET, _I32_STORE = 0x20, 0x21, 0x22, 0x23, 0x36
 _I32_CONST, _I32_ADD, _I32_SUB, _CALL, _RETURN, _END = 0x41, 0x6A, 0x6B, 0x10, 0x0F, 0x0B
 
@@ -36,8 +43,8 @@ class Pointer(NamedTuple):
 def read_pointers(library: SharedLibrary) -> dict[int, Pointer]:
     """Return the pointers in a library's data, keyed by their offset. Raises `UnlinkableError`."""
     found: dict[int, Pointer] = {}
-    if RELOCATE in library.exports:
-        _run(library, library.exports[RELOCATE][1], found, set())
+    if RELOCATION_EXPORT in library.exports:
+        _run(library, library.exports[RELOCATION_EXPORT][1], found, set())
     return found
 
 

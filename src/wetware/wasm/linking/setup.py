@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.linking.layout import INTERPRETER
-from wetware.wasm.linking.relocations import RELOCATE
+from wetware.wasm.linking.relocations import RELOCATION_EXPORT
 from wetware.wasm.linking.shared_library import FUNCTION, VALUE_TYPES, parameters_and_results
 from wetware.wasm.linking.start_function import START_EXPORT
 
@@ -27,11 +27,11 @@ __all__ = ["addresses_module", "initializer_module"]
 
 _MODULE_INIT_PREFIXES: Final = ("PyInit_", "PyModExport_")
 """The name prefixes of the functions through which Python imports a native module."""
-_CONSTRUCTORS: Final = ("_initialize", "__wasm_call_ctors")
-_TABLE: Final = f'(import "{INTERPRETER}" "__indirect_function_table" (table 0 funcref))'
+_CONSTRUCTOR_EXPORTS: Final = ("_initialize", "__wasm_call_ctors")
+_TABLE_IMPORT_WAT: Final = f'(import "{INTERPRETER}" "__indirect_function_table" (table 0 funcref))'
 
 
-def _quoted(name: str) -> str:
+def _wat_string(name: str) -> str:
     return '"' + "".join(f"\\{byte:02x}" for byte in name.encode()) + '"'
 
 
@@ -41,10 +41,11 @@ def addresses_module(layout: Layout, more: int) -> bytes:
     The module also exports the functions that libraries import from themselves, and calls them through the
     table. It defines the exception tags, and stubs for undefined weak functions.
     """
-    exports = [f"(global (export {_quoted(n)}) i32 (i32.const {v}))" for n, v in layout.places.items()]
-    exports += (f"(tag (export {_quoted(n)}) {_signature(kind)})" for n, kind in layout.tags.items())
+    exports = [f"(global (export {_wat_string(n)}) i32 (i32.const {v}))" for n, v in layout.places.items()]
+    exports += (f"(tag (export {_wat_string(n)}) {_signature(kind)})" for n, kind in layout.tags.items())
     exports += (
-        f"(func (export {_quoted(n)}) {_signature(kind)} unreachable)" for n, kind in layout.absent.items()
+        f"(func (export {_wat_string(n)}) {_signature(kind)} unreachable)"
+        for n, kind in layout.absent.items()
     )
     grow = f"(func $grow (drop (table.grow 0 (ref.null func) (i32.const {more})))) (start $grow)"
     calls = []
@@ -53,8 +54,8 @@ def addresses_module(layout: Layout, more: int) -> bytes:
         given = " ".join(f"(local.get {index})" for index in range(len(parameters_and_results(kind)[0])))
         signature, place = _signature(kind), layout.functions[library.name, name]
         call = f"(call_indirect {signature} {given} (i32.const {place}))"
-        calls.append(f"(func (export {_quoted(key)}) {signature} {call})")
-    return wat_to_wasm(f"(module {_TABLE} {' '.join([*exports, *calls])} {grow})".encode())
+        calls.append(f"(func (export {_wat_string(key)}) {signature} {call})")
+    return wat_to_wasm(f"(module {_TABLE_IMPORT_WAT} {' '.join([*exports, *calls])} {grow})".encode())
 
 
 def _signature(kind: bytes) -> str:
@@ -79,7 +80,7 @@ class _OpenerModuleBuilder:
         self.opened: list[str] = []
 
     def _add_import(self, module: str, name: str, label: str, signature: str = "") -> str:
-        self.imports.append(f"(import {_quoted(module)} {_quoted(name)} (func ${label} {signature}))")
+        self.imports.append(f"(import {_wat_string(module)} {_wat_string(name)} (func ${label} {signature}))")
         return f"(call ${label})"
 
     def library(self, number: int, library: SharedLibrary) -> list[tuple[str, int]]:
@@ -89,7 +90,7 @@ class _OpenerModuleBuilder:
         steps = [f"(call $ready{names.index(each)})" for each in sorted(self.layout.dependencies(library))]
         steps += [
             self._add_import(library.name, name, f"{name}{number}")
-            for name in (RELOCATE, *_CONSTRUCTORS)
+            for name in (RELOCATION_EXPORT, *_CONSTRUCTOR_EXPORTS)
             if library.exports.get(name, (-1, 0))[0] == FUNCTION
         ]
         once = f"(i32.store8 {flag} (i32.const 1)) {' '.join(steps)}"
@@ -122,7 +123,8 @@ class _OpenerModuleBuilder:
         set_ = self._add_import(INTERPRETER, "__wasm_set_libraries", "set", "(param i32)")
         start = f"(func $start {' '.join(begins)} {set_[:-1]} (i32.const {libraries}))) (start $start)"
         memory = f'(import "{INTERPRETER}" "memory" (memory 0))'
-        return f"(module {' '.join([memory, _TABLE, *self.imports, *self.functions, start, *elements])})"
+        fields = [memory, _TABLE_IMPORT_WAT, *self.imports, *self.functions, start, *elements]
+        return f"(module {' '.join(fields)})"
 
 
 def initializer_module(layout: Layout) -> tuple[bytes, bytes, int]:

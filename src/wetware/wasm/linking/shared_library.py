@@ -30,7 +30,7 @@ __all__ = [
     "TABLE",
     "TAG",
     "VALUE_TYPES",
-    "Imported",
+    "LibraryImport",
     "SharedLibrary",
     "UnlinkableError",
     "parameters_and_results",
@@ -49,8 +49,8 @@ _WEAK_FLAG: Final = 1
 _GLOBAL_GET, _I32_CONST, _I32_ADD, _END = 0x23, 0x41, 0x6A, 0x0B
 _MARSHAL_VERSION: Final = 2
 """Every supported Python reads this version, and its output does not depend on reference counts."""
-_MAX_NAME: Final = 100_000
-_MAX_BYTES: Final = 1 << 30
+_MAX_NAME_BYTES: Final = 100_000
+_MAX_REQUESTED_SIZE: Final = 1 << 30
 """The maximum memory size and number of table elements that a library may request."""
 
 
@@ -58,7 +58,7 @@ class UnlinkableError(LocalError):
     """A native module cannot be linked to the interpreter."""
 
 
-class Imported(NamedTuple):
+class LibraryImport(NamedTuple):
     """An import: its kind, and the bytes that describe it."""
 
     module: str
@@ -91,7 +91,7 @@ class SharedLibrary:
     memory: tuple[int, int] = (0, 1)
     table: tuple[int, int] = (0, 1)
     types: list[bytes] = field(default_factory=list)
-    imports: list[Imported] = field(default_factory=list)
+    imports: list[LibraryImport] = field(default_factory=list)
     functions: list[int] = field(default_factory=list)
     tags: list[bytes] = field(default_factory=list)
     weak: set[str] = field(default_factory=set)
@@ -134,7 +134,7 @@ class SharedLibrary:
             library = cls(name, **marshal.loads(dumped))  # noqa: S302 - trusted, unlike the input of `read`
         except (EOFError, TypeError) as error:
             raise ValueError(f"the prepared form of {name} is corrupt") from error
-        library.imports = [Imported(*each) for each in library.imports]
+        library.imports = [LibraryImport(*each) for each in library.imports]
         return library
 
     def _check_indices(self) -> None:
@@ -165,7 +165,7 @@ class SharedLibrary:
 
     def _section(self, number: int, content: Cursor) -> None:
         if number == _CUSTOM:
-            if content.name(_MAX_NAME) == "dylink.0":
+            if content.name(_MAX_NAME_BYTES) == "dylink.0":
                 self._dylink(content)
         elif number == _START:
             self.start = content.unsigned()
@@ -195,14 +195,18 @@ class SharedLibrary:
             part = Cursor(cursor.data, cursor.skip(size), cursor.pos, f"the section dylink.0 of {self.name}")
             if number == _DYLINK_SIZES:
                 memory, memory_align, table, table_align = (part.unsigned() for _ in range(4))
-                if max(memory, table) > _MAX_BYTES or max(memory_align, table_align) > 16:
+                if max(memory, table) > _MAX_REQUESTED_SIZE or max(memory_align, table_align) > 16:
                     raise self.unlinkable_error(
                         f"its size ({memory} bytes, {table} table slots) or alignment is too large"
                     )
                 self.memory, self.table = (memory, 1 << memory_align), (table, 1 << table_align)
             elif number == _DYLINK_IMPORTS:
                 for _ in range(part.unsigned()):
-                    _module, name, flags = part.name(_MAX_NAME), part.name(_MAX_NAME), part.unsigned()
+                    _module, name, flags = (
+                        part.name(_MAX_NAME_BYTES),
+                        part.name(_MAX_NAME_BYTES),
+                        part.unsigned(),
+                    )
                     if flags & _WEAK_FLAG:
                         self.weak.add(name)
 
@@ -215,7 +219,7 @@ class SharedLibrary:
         self.types.append(bytes(cursor.data[start : cursor.pos]))
 
     def _import(self, cursor: Cursor) -> None:
-        module, name, kind = cursor.name(_MAX_NAME), cursor.name(_MAX_NAME), cursor.byte()
+        module, name, kind = cursor.name(_MAX_NAME_BYTES), cursor.name(_MAX_NAME_BYTES), cursor.byte()
         start = cursor.pos
         if kind == GLOBAL:
             cursor.skip(2)
@@ -231,7 +235,7 @@ class SharedLibrary:
                 cursor.unsigned()
         else:
             raise self.unlinkable_error(f"it imports {name}, which is of an unknown kind")
-        self.imports.append(Imported(module, name, kind, bytes(cursor.data[start : cursor.pos])))
+        self.imports.append(LibraryImport(module, name, kind, bytes(cursor.data[start : cursor.pos])))
 
     def _global(self, cursor: Cursor) -> None:
         start = cursor.skip(2)
@@ -239,7 +243,7 @@ class SharedLibrary:
         self.globals.append(bytes(cursor.data[start : cursor.pos]))
 
     def _export(self, cursor: Cursor) -> None:
-        name = cursor.name(_MAX_NAME)
+        name = cursor.name(_MAX_NAME_BYTES)
         self.exports[name] = cursor.byte(), cursor.unsigned()
 
     def _read_offset(self, cursor: Cursor, base: str) -> int:
@@ -277,7 +281,7 @@ class SharedLibrary:
         self.data.append((place, content))
 
     # --- queries
-    def imported(self, kind: int) -> list[Imported]:
+    def imported(self, kind: int) -> list[LibraryImport]:
         """Return the imports of one kind, in index order."""
         return [each for each in self.imports if each.kind == kind]
 

@@ -8,19 +8,25 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.linking.shared_library import FUNCTION, GLOBAL, I32, Imported
+from wetware.wasm.linking.shared_library import FUNCTION, GLOBAL, I32, LibraryImport
 from wetware.wasm.loading.binary import Buffer, Cursor, leb, signed_leb
 from wetware.wasm.loading.instructions import GrowthFinder, skip_pattern
-from wetware.wasm.loading.merging import STACK
+from wetware.wasm.loading.merging import STACK_POINTER_GLOBAL
 
 if TYPE_CHECKING:
     from wetware.wasm.linking.shared_library import SharedLibrary
 
-__all__ = ["FLOOR", "NO_PARAMETERS_OR_RESULTS", "OVERFLOW", "add_stack_checks", "floor_check"]
+__all__ = [
+    "NO_PARAMETERS_OR_RESULTS",
+    "OVERFLOW_TRAP_BODY",
+    "STACK_FLOOR_GLOBAL",
+    "add_stack_checks",
+    "floor_check",
+]
 
-FLOOR: Final = "ww:stack-floor"
+STACK_FLOOR_GLOBAL: Final = "ww:stack-floor"
 """The name of the interpreter's global that holds the lowest address of the stack."""
-OVERFLOW: Final = b"\0\x41\x7f\x28\2\0\x1a\x00\x0b"
+OVERFLOW_TRAP_BODY: Final = b"\0\x41\x7f\x28\2\0\x1a\x00\x0b"
 """A function body that loads from address -1: the same trap as for a stack that ends at address 0."""
 NO_PARAMETERS_OR_RESULTS: Final = b"\x60\0\0"
 _RED_ZONE_BYTES: Final = 128
@@ -40,10 +46,10 @@ def add_stack_checks(library: SharedLibrary) -> None:
     Raises `MalformedModuleError` or `UnknownInstructionError` if the code is corrupt.
     """
     names = [each.name for each in library.imported(GLOBAL)]
-    if STACK not in names:
+    if STACK_POINTER_GLOBAL not in names:
         return
     floor = len(names)
-    library.imports.append(Imported("env", FLOOR, GLOBAL, bytes((I32, 1))))
+    library.imports.append(LibraryImport("env", STACK_FLOOR_GLOBAL, GLOBAL, bytes((I32, 1))))
     # The new import takes the index of the library's first own global. Moving that one to the end keeps the
     # indices of all others.
     moved = floor + len(library.globals)
@@ -51,9 +57,12 @@ def add_stack_checks(library: SharedLibrary) -> None:
     library.exports |= {
         name: (GLOBAL, moved) for name, at in library.exports.items() if at == (GLOBAL, floor)
     }
-    pointer, overflow = names.index(STACK), len(library.imported(FUNCTION)) + len(library.functions)
+    pointer, overflow = (
+        names.index(STACK_POINTER_GLOBAL),
+        len(library.imported(FUNCTION)) + len(library.functions),
+    )
     rewriter = _Rewriter(pointer, floor, moved, floor_check(pointer, floor, _RED_ZONE_BYTES, overflow))
-    library.bodies = [*(rewriter.rewrite(body, library.name) for body in library.bodies), OVERFLOW]
+    library.bodies = [*(rewriter.rewrite(body, library.name) for body in library.bodies), OVERFLOW_TRAP_BODY]
     library.functions.append(library.type_index(NO_PARAMETERS_OR_RESULTS))
 
 

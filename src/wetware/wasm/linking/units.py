@@ -30,7 +30,7 @@ from wetware.wasm.loading.module import read_module
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
-__all__ = ["Units", "units_of"]
+__all__ = ["CompilationUnits", "split_into_units"]
 
 _MIN_UNIT_BYTES: Final = 32 * 1024
 """The minimum code size for a module other than a library to be compiled as a separate unit."""
@@ -39,7 +39,7 @@ _MODULE_SORT: Final = 0x11
 
 
 @dataclass(frozen=True, slots=True)
-class Units:
+class CompilationUnits:
     """The separately compiled units of an interpreter.
 
     Attributes:
@@ -51,7 +51,7 @@ class Units:
     modules: Mapping[str, bytes]
 
 
-def units_of(component: Buffer) -> Units:
+def split_into_units(component: Buffer) -> CompilationUnits:
     """Split a component into compilation units. Raises the errors of `Cursor` for malformed input."""
     data = view_of(component)
     spaces = IndexSpaces(data)
@@ -70,7 +70,7 @@ def units_of(component: Buffer) -> Units:
     pieces = [data[:8]]
     for place in spaces.sections:
         pieces += replaced.get(place.begin, [data[place.begin : place.end]])
-    return Units(b"".join(pieces), modules)
+    return CompilationUnits(b"".join(pieces), modules)
 
 
 def _is_unit(module: SharedLibrary) -> bool:

@@ -22,9 +22,9 @@ from blake3 import blake3
 from wetware.base.base58 import b58decode, b58encode
 from wetware.errors import LocalError
 
-__all__ = ["CODEC", "DIGEST_SIZE", "MULTIHASH_BLAKE3", "Cid", "CidMismatchError", "InvalidCidError"]
+__all__ = ["DIGEST_SIZE", "MULTIHASH_BLAKE3", "PROGRAM_CODEC", "Cid", "CidMismatchError", "InvalidCidError"]
 
-CODEC = 2020
+PROGRAM_CODEC = 2020
 MULTIHASH_BLAKE3 = 0x1E
 DIGEST_SIZE = 64
 
@@ -142,7 +142,7 @@ def _describe_invalid_cid(binary: bytes) -> str:
     if binary[:1] != b"\x01":
         return "these bytes are not a CID of version 1"
     if binary[1:3] != _PREFIX[1:3]:
-        return f"the CID does not identify a program: its codec is not {CODEC}"
+        return f"the CID does not identify a program: its codec is not {PROGRAM_CODEC}"
     if binary[3:5] != _PREFIX[3:5]:
         return "the CID uses another hash function; programs use 64-byte BLAKE3 digests (multihash 0x1e)"
     return f"the CID's digest has {len(binary) - len(_PREFIX)} bytes instead of {DIGEST_SIZE}"

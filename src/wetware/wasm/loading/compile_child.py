@@ -2,13 +2,14 @@
 
 Compilation can take minutes and gigabytes and cannot be interrupted, so it runs where it can be killed.
 
-Each request on standard input is a header (`REQUEST`: the bytecode's size, the limits on address space and
-CPU seconds with 0 for none, and two lengths), the compiler (`package.module:function`, from bytes to bytes),
-the path of an existing output file, and the bytecode. EOF means that the parent is gone, and this process
-then exits immediately.
+Each request on standard input is a header (`REQUEST_HEADER`: the bytecode's size, the limits on address space
+and CPU seconds with 0 for none, and two lengths), the compiler (`package.module:function`, from bytes to
+bytes), the path of an existing output file, and the bytecode. EOF means that the parent is gone, and this
+process then exits immediately.
 
-Each reply on standard output is a header (`REPLY`: a code and a length) and a message. The code is
-`COMPILED`, or `REFUSED` with the compiler's message. After any other code, no further request is handled.
+Each reply on standard output is a header (`REPLY_HEADER`: a code and a length) and a message. The code is
+`STATUS_COMPILED`, or `STATUS_REFUSED` with the compiler's message. After any other code, no further request
+is handled.
 """
 
 from __future__ import annotations
@@ -28,30 +29,30 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
 __all__ = [
-    "COMPILED",
     "LOW_PRIORITY_ARGUMENT",
     "MAX_MESSAGE_BYTES",
-    "NO_COMPILER",
-    "OUT_OF_MEMORY",
-    "REFUSED",
-    "REPLY",
-    "REQUEST",
+    "REPLY_HEADER",
+    "REQUEST_HEADER",
+    "STATUS_COMPILED",
+    "STATUS_NO_COMPILER",
+    "STATUS_OUT_OF_MEMORY",
+    "STATUS_REFUSED",
     "main",
 ]
 
-REQUEST = struct.Struct("<QQQII")
-REPLY = struct.Struct("<BI")
+REQUEST_HEADER = struct.Struct("<QQQII")
+REPLY_HEADER = struct.Struct("<BI")
 MAX_MESSAGE_BYTES = 64 * 1024
 """The maximum size of a reply's message."""
 
 LOW_PRIORITY_ARGUMENT = "yield"
 """The argument that selects the lowest scheduling priority."""
 
-COMPILED = 0
-REFUSED = 1
-OUT_OF_MEMORY = 3
-PARENT_GONE = 4
-NO_COMPILER = 5
+STATUS_COMPILED = 0
+STATUS_REFUSED = 1
+STATUS_OUT_OF_MEMORY = 3
+STATUS_PARENT_GONE = 4
+STATUS_NO_COMPILER = 5
 
 _Request = tuple[int, int, str, str, bytes]
 
@@ -68,7 +69,7 @@ def main() -> None:
     while True:
         code, message = _handle_request(*requests.get())
         text = message.encode(errors="replace")[:MAX_MESSAGE_BYTES]
-        os.write(replies, REPLY.pack(code, len(text)) + text)
+        os.write(replies, REPLY_HEADER.pack(code, len(text)) + text)
 
 
 def _handle_request(
@@ -78,14 +79,14 @@ def _handle_request(
     try:
         compile_ = _import_function(compiler)
     except (ImportError, AttributeError) as error:
-        return NO_COMPILER, str(error)
+        return STATUS_NO_COMPILER, str(error)
     try:
         Path(output).write_bytes(compile_(bytecode))
     except MemoryError:
-        return OUT_OF_MEMORY, ""
+        return STATUS_OUT_OF_MEMORY, ""
     except Exception as error:  # noqa: BLE001 - whatever the compiler has against the module
-        return REFUSED, str(error)
-    return COMPILED, ""
+        return STATUS_REFUSED, str(error)
+    return STATUS_COMPILED, ""
 
 
 def _set_rlimits(address_bytes: int, cpu_seconds: int) -> None:
@@ -106,13 +107,13 @@ def _set_rlimits(address_bytes: int, cpu_seconds: int) -> None:
 def _receive(requests: SimpleQueue[_Request]) -> None:
     try:
         while True:
-            size, address_bytes, cpu_seconds, *lengths = REQUEST.unpack(_read(REQUEST.size))
+            size, address_bytes, cpu_seconds, *lengths = REQUEST_HEADER.unpack(_read(REQUEST_HEADER.size))
             compiler, output = (os.fsdecode(_read(length)) for length in lengths)
             requests.put((address_bytes, cpu_seconds, compiler, output, _read(size)))
     except MemoryError:
-        os._exit(OUT_OF_MEMORY)
+        os._exit(STATUS_OUT_OF_MEMORY)
     except EOFError:
-        os._exit(PARENT_GONE)
+        os._exit(STATUS_PARENT_GONE)
 
 
 def _read(size: int) -> bytes:

@@ -61,9 +61,9 @@ _T = TypeVar("_T")
 _MAGIC = b"wwcwasm1"
 _MAC_SIZE = 32
 _TRAILER_SIZE = len(_MAGIC) + _MAC_SIZE
-_KEY = re.compile(r"[0-9a-f]{64}")
+_KEY_PATTERN = re.compile(r"[0-9a-f]{64}")
 _SCRATCH_PREFIX = ".new-"
-_SCRATCH_SECONDS = 3600  # no live writer keeps a scratch file this long
+_MAX_SCRATCH_AGE_SECONDS = 3600  # no live writer keeps a scratch file this long
 
 
 def entry_key(digest: bytes, *, engine: str, configuration: str, target: str) -> str:
@@ -211,7 +211,7 @@ class CompiledCache:
         return sum(size for _, size, _ in self._entries())
 
     def _path(self, key: str) -> Path:
-        if not _KEY.fullmatch(key):
+        if not _KEY_PATTERN.fullmatch(key):
             raise ValueError(f"invalid cache key {key!r}: create keys with entry_key()")
         return self.directory / f"{key}.cwasm"
 
@@ -277,7 +277,7 @@ class CompiledCache:
         self._bytes_at_last_listing, self._bytes_since_listing = total, 0
         for path in self.directory.glob(f"{_SCRATCH_PREFIX}*"):
             with contextlib.suppress(OSError):
-                if path.lstat().st_mtime < time.time() - _SCRATCH_SECONDS:
+                if path.lstat().st_mtime < time.time() - _MAX_SCRATCH_AGE_SECONDS:
                     path.unlink()
 
 

@@ -33,13 +33,13 @@ from wetware.errors import BrokenError, ClosedError, LimitError, WetwareError
 from wetware.wasm.engine import InvalidModuleError, compiler_message
 from wetware.wasm.installation import check_installation
 from wetware.wasm.loading.compile_child import (
-    COMPILED,
     LOW_PRIORITY_ARGUMENT,
     MAX_MESSAGE_BYTES,
-    OUT_OF_MEMORY,
-    REFUSED,
-    REPLY,
-    REQUEST,
+    REPLY_HEADER,
+    REQUEST_HEADER,
+    STATUS_COMPILED,
+    STATUS_OUT_OF_MEMORY,
+    STATUS_REFUSED,
 )
 
 __all__ = [
@@ -309,10 +309,10 @@ class _Child:
                 used=allowance.seconds,
                 allowed=allowance.seconds,
             ) from None
-        self.usable = replied and code in (COMPILED, REFUSED)
+        self.usable = replied and code in (STATUS_COMPILED, STATUS_REFUSED)
         if not self.usable:
             raise _failure(code, message, allowance)
-        if code == REFUSED:
+        if code == STATUS_REFUSED:
             raise InvalidModuleError(f"the program cannot be compiled: {compiler_message(message)}")
 
     async def _request(
@@ -328,12 +328,12 @@ class _Child:
         with contextlib.suppress(BrokenPipeError, ConnectionResetError):  # the child's exit code says why
             names = compiler.encode(), os.fsencode(output)
             limits = allowance.memory_bytes, allowance.cpu_seconds
-            stdin.write(REQUEST.pack(len(bytecode), *limits, *map(len, names)) + b"".join(names))
+            stdin.write(REQUEST_HEADER.pack(len(bytecode), *limits, *map(len, names)) + b"".join(names))
             for start in range(0, len(bytecode), _BLOCK_BYTES):
                 stdin.write(bytecode[start : start + _BLOCK_BYTES])
                 await stdin.drain()
         try:
-            code, length = REPLY.unpack(await stdout.readexactly(REPLY.size))
+            code, length = REPLY_HEADER.unpack(await stdout.readexactly(REPLY_HEADER.size))
             return True, code, (await stdout.readexactly(length)).decode(errors="replace")
         except asyncio.IncompleteReadError:
             ended = await self._process.wait()
@@ -367,7 +367,7 @@ def _failure(code: int, message: str, allowance: CompileLimits) -> WetwareError:
             allowed=allowance.cpu_seconds,
         )
     # The compiler aborts if an allocation fails, and the kernel kills a process that uses too much memory.
-    if code in {OUT_OF_MEMORY, -getattr(signal, "SIGKILL", 0)} or "memory allocation" in message:
+    if code in {STATUS_OUT_OF_MEMORY, -getattr(signal, "SIGKILL", 0)} or "memory allocation" in message:
         return CompileLimitError(
             f"compiling the program took more than {allowance.memory_bytes} bytes of memory; "
             "raise the limit, or strip the program",

@@ -13,10 +13,12 @@ if TYPE_CHECKING:
 
     from wetware.wasm.loading.module import Section
 
-__all__ = ["bodies_with"]
+__all__ = ["find_matching_bodies"]
 
 
-def bodies_with(pattern: re.Pattern[bytes], data: Buffer, code: Section) -> Iterator[tuple[int, int, int]]:
+def find_matching_bodies(
+    pattern: re.Pattern[bytes], data: Buffer, code: Section
+) -> Iterator[tuple[int, int, int]]:
     """Find the function bodies that match a byte pattern. A match may span instruction boundaries.
 
     Yields:

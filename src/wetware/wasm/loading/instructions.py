@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "CallFinder",
-    "Growth",
+    "GrowInstruction",
     "GrowthFinder",
     "UnknownInstructionError",
     "skip_expression",
@@ -42,7 +42,7 @@ class UnknownInstructionError(LocalError):
     """The code has an unknown or truncated instruction."""
 
 
-class Growth(NamedTuple):
+class GrowInstruction(NamedTuple):
     """A `memory.grow` or `table.grow` instruction: its position, and the index of the memory or table."""
 
     start: int
@@ -53,40 +53,45 @@ class Growth(NamedTuple):
 
 # The operand patterns. A number is LEB128: 7 bits per byte, at most 10 bytes for 64 bits.
 _CONTINUATION_BYTES = rb"[\x80-\xff]{0,8}[\x00-\x7f]"
-_NUMBER = rb"[\x80-\xff]{0,9}[\x00-\x7f]"
+_NUMBER_PATTERN = rb"[\x80-\xff]{0,9}[\x00-\x7f]"
 _NO_OPERANDS = rb""
-_TWO_NUMBERS_PATTERN = _NUMBER * 2
-_TYPE = rb"(?:[\x63\x64]" + _NUMBER + rb"|[\x00-\x62\x65-\x7f]|[\x80-\xff]" + _CONTINUATION_BYTES + rb")"
+_TWO_NUMBERS_PATTERN = _NUMBER_PATTERN * 2
+_TYPE_PATTERN = (
+    rb"(?:[\x63\x64]" + _NUMBER_PATTERN + rb"|[\x00-\x62\x65-\x7f]|[\x80-\xff]" + _CONTINUATION_BYTES + rb")"
+)
 # Bit 6 of the alignment says that the number of a memory follows it; the offset comes last.
-_MEMORY = (
+_MEMORY_OPERAND_PATTERN = (
     rb"(?:(?:[\x00-\x3f]|[\x80-\xbf]"
     + _CONTINUATION_BYTES
     + rb")|(?:[\x40-\x7f]|[\xc0-\xff]"
     + _CONTINUATION_BYTES
     + rb")"
-    + _NUMBER
+    + _NUMBER_PATTERN
     + rb")"
-) + _NUMBER
+) + _NUMBER_PATTERN
 _BYTE_PATTERNS = {n: rb"[\x00-\xff]{%d}" % n for n in (1, 4, 8, 16)}
-_CAST_PATTERN = _BYTE_PATTERNS[1] + _NUMBER * 3
+_CAST_PATTERN = _BYTE_PATTERNS[1] + _NUMBER_PATTERN * 3
 
 # The most frequent first.
 _PLAIN_OPCODES: list[tuple[bytes, Iterable[int]]] = [
-    (_NUMBER, [*range(0x20, 0x27), 0x41, 0x42, 0x10, 0x0C, 0x0D]),  # variables, constants, call, branches
+    (
+        _NUMBER_PATTERN,
+        [*range(0x20, 0x27), 0x41, 0x42, 0x10, 0x0C, 0x0D],
+    ),  # variables, constants, call, branches
     (
         _NO_OPERANDS,
         [*range(0x45, 0xC5), 0x0B, 0x1A, 0x1B, 0x0F, 0x05, 0x00, 0x01, 0x0A, 0x19, 0xD1, 0xD3, 0xD4],
     ),
-    (_MEMORY, range(0x28, 0x3F)),
-    (_TYPE, [0x02, 0x03, 0x04, 0x06]),  # block, loop, if, try
+    (_MEMORY_OPERAND_PATTERN, range(0x28, 0x3F)),
+    (_TYPE_PATTERN, [0x02, 0x03, 0x04, 0x06]),  # block, loop, if, try
     (_TWO_NUMBERS_PATTERN, [0x11, 0x13]),  # call_indirect, return_call_indirect
     (_BYTE_PATTERNS[8], [0x44]),
     (_BYTE_PATTERNS[4], [0x43]),
-    (_NUMBER, [0x07, 0x08, 0x09, 0x12, 0x14, 0x15, 0x18, 0x3F, 0xD0, 0xD2, 0xD5, 0xD6]),
+    (_NUMBER_PATTERN, [0x07, 0x08, 0x09, 0x12, 0x14, 0x15, 0x18, 0x3F, 0xD0, 0xD2, 0xD5, 0xD6]),
 ]
 _PREFIXED_OPCODES: dict[int, list[tuple[bytes, Iterable[int]]]] = {
     0xFB: [  # garbage collection
-        (_NUMBER, [0, 1, 6, 7, 11, 12, 13, 14, 16, 20, 21, 22, 23]),
+        (_NUMBER_PATTERN, [0, 1, 6, 7, 11, 12, 13, 14, 16, 20, 21, 22, 23]),
         (_TWO_NUMBERS_PATTERN, [2, 3, 4, 5, 8, 9, 10, 17, 18, 19]),
         (_CAST_PATTERN, [24, 25]),
         (_NO_OPERANDS, [15, 26, 27, 28, 29, 30]),
@@ -94,22 +99,22 @@ _PREFIXED_OPCODES: dict[int, list[tuple[bytes, Iterable[int]]]] = {
     0xFC: [  # saturating conversions, bulk memory and tables (15 is table.grow), wide arithmetic
         (_NO_OPERANDS, [*range(8), 19, 20, 21, 22]),
         (_TWO_NUMBERS_PATTERN, [8, 10, 12, 14]),
-        (_NUMBER, [9, 11, 13, 16, 17]),
+        (_NUMBER_PATTERN, [9, 11, 13, 16, 17]),
     ],
     0xFD: [  # SIMD
-        (_MEMORY, [*range(12), 92, 93]),
+        (_MEMORY_OPERAND_PATTERN, [*range(12), 92, 93]),
         (_NO_OPERANDS, [14, *range(15, 21), *range(35, 84), *range(94, 276)]),
         (_BYTE_PATTERNS[16], [12, 13]),
         (_BYTE_PATTERNS[1], range(21, 35)),
-        (_MEMORY + _BYTE_PATTERNS[1], range(84, 92)),
+        (_MEMORY_OPERAND_PATTERN + _BYTE_PATTERNS[1], range(84, 92)),
     ],
     0xFE: [  # threads
-        (_MEMORY, [0, 1, 2, *range(0x10, 0x4F)]),
+        (_MEMORY_OPERAND_PATTERN, [0, 1, 2, *range(0x10, 0x4F)]),
         (_BYTE_PATTERNS[1], [3]),
     ],
 }
 
-_END = 0x0B
+_END_OPCODE = 0x0B
 
 
 def _any_of(codes: Iterable[int]) -> bytes:
@@ -141,7 +146,7 @@ class _Patterns:
         # The bound keeps the matcher's own memory small.
         self.run = re.compile(b"(?:" + one + b"){0,500}", re.DOTALL)
         self.single = re.compile(b"(?:" + one + b")", re.DOTALL)
-        self.type_operand = re.compile(_TYPE, re.DOTALL)
+        self.type_operand = re.compile(_TYPE_PATTERN, re.DOTALL)
         self.operands = {
             (prefix, code): re.compile(operands, re.DOTALL)
             for prefix, shapes in _PREFIXED_OPCODES.items()
@@ -166,7 +171,9 @@ def skip_pattern(besides: frozenset[int]) -> re.Pattern[bytes]:
     parts = []
     for operands, codes in _PLAIN_OPCODES:
         if rest := [code for code in codes if code not in left_out]:
-            parts.append(_any_of(rest) + (rb"[\x40-\x62\x65-\x7f]" if operands is _TYPE else operands))
+            parts.append(
+                _any_of(rest) + (rb"[\x40-\x62\x65-\x7f]" if operands is _TYPE_PATTERN else operands)
+            )
     parts += [
         rb"\xfc[\x00-\x07]",
         *(each for each in _prefixed_opcode_patterns() if each.startswith(rb"\xfd")),
@@ -185,13 +192,13 @@ class GrowthFinder:
     def __init__(self, steps: int = 500_000) -> None:
         self._steps = steps
 
-    def find(self, data: Buffer, start: int, end: int) -> list[Growth]:
+    def find(self, data: Buffer, start: int, end: int) -> list[GrowInstruction]:
         """Return every `memory.grow` and `table.grow` between two offsets.
 
         Raises:
             UnknownInstructionError: An instruction could not be parsed.
         """
-        found: list[Growth] = []
+        found: list[GrowInstruction] = []
         pos, run = start, _patterns().run.match
         while pos < end:
             match = run(data, pos, end)
@@ -221,7 +228,7 @@ class GrowthFinder:
         if self._steps < 0:
             raise UnknownInstructionError("the code has too many instructions that are expensive to decode")
 
-    def _skip_special(self, cursor: Cursor) -> Growth | None:
+    def _skip_special(self, cursor: Cursor) -> GrowInstruction | None:
         """Skip one instruction that the regular expression does not cover."""
         self._spend_steps(1)
         start = cursor.pos
@@ -229,7 +236,7 @@ class GrowthFinder:
         match opcode:
             case 0x40:  # memory.grow
                 target = cursor.unsigned()
-                return Growth(start, cursor.pos, table=False, target=target)
+                return GrowInstruction(start, cursor.pos, table=False, target=target)
             case 0x0E:  # br_table: its labels, and the default one
                 self._labels(cursor, cursor.unsigned() + 1)
             case 0x1C:  # select with its types
@@ -243,7 +250,7 @@ class GrowthFinder:
                 code = cursor.unsigned()
                 if (opcode, code) == (0xFC, 15):  # table.grow
                     target = cursor.unsigned()
-                    return Growth(start, cursor.pos, table=True, target=target)
+                    return GrowInstruction(start, cursor.pos, table=True, target=target)
                 if (opcode, code) not in _patterns().operands:
                     raise UnknownInstructionError(f"unknown instruction 0x{opcode:02x} 0x{code:02x}")
                 _skip_operands(_patterns().operands[opcode, code], cursor)
@@ -306,7 +313,7 @@ class CallFinder(GrowthFinder):
 
 def skip_expression(cursor: Cursor) -> None:
     """Skip a constant expression and its closing `end`."""
-    while cursor.byte() != _END:
+    while cursor.byte() != _END_OPCODE:
         cursor.pos -= 1
         match = _patterns().single.match(cursor.data, cursor.pos, cursor.end)
         if match is None:

@@ -43,7 +43,7 @@ from wetware.wasm.loading.refused_tables import report_refused_table_growth
 from wetware.wasm.loading.runnable import PROVIDED_IMPORTS, check_runnable, module_requirements
 from wetware.wasm.memory_budget import memory_budget
 from wetware.wasm.memory_maps import memory_map_count
-from wetware.wasm.program import CoreProgram, Needs, Program
+from wetware.wasm.program import CoreProgram, ModuleNeeds, Program
 from wetware.wasm.python.bundle import MAIN, BundleError, bundle, is_bundle, unbundle
 
 if TYPE_CHECKING:
@@ -51,7 +51,7 @@ if TYPE_CHECKING:
     from wetware.wasm.isolation.code import WorkerCode, WorkerCodes
     from wetware.wasm.python.interpreters import Interpreters
     from wetware.wasm.python.module_code import ModuleCode, ModuleCompiler
-    from wetware.wasm.python.preloading import IsolatedRunner, Preloading
+    from wetware.wasm.python.preloading import IsolatedRunner, PreloadedPrograms
     from wetware.wasm.python.runner import Runner
 
 __all__ = ["Loader", "NotFoundError", "NotRunnableError", "program_bytes"]
@@ -131,7 +131,7 @@ class Loader:
         """
         self.run_alone: IsolatedRunner | None = None
         """Runs the process that preloads modules. If None, each process imports its own modules."""
-        self._preloading: Preloading | None = None
+        self._preloading: PreloadedPrograms | None = None
 
     @property
     def progress(self) -> float | None:
@@ -161,7 +161,7 @@ class Loader:
             path = os.fspath(source)
             found = _stat(path)
             if not stat.S_ISDIR(found.st_mode):  # a folder's timestamps do not reflect nested changes
-                key = _identity(path, found)
+                key = _file_cache_key(path, found)
                 known = self._by_file.get(key)
                 if known is not None and (program := self._programs.get(known)) is not None:
                     self._programs.move_to_end(known)
@@ -169,7 +169,7 @@ class Loader:
                 settled = max(found.st_mtime, found.st_ctime) + MTIME_GRANULARITY_SECONDS < time.time()
         given, source = source, await program_bytes(source)
         cid = await asyncio.to_thread(Cid.of, source) if len(source) > 1 << 20 else Cid.of(source)
-        program = await self._by_cid(cid, source, on_slow)
+        program = await self._load_by_cid(cid, source, on_slow)
         if short:
             self._by_content[given] = cid
             if len(self._by_content) > MAX_IDLE_PROGRAMS:
@@ -199,18 +199,20 @@ class Loader:
             assert source is not None
             if kind_of(source) is ModuleKind.TEXT:  # the binary form has its own CID
                 return await self.load(source, on_slow=on_slow)
-            return await self._by_cid(cid, source, on_slow)
+            return await self._load_by_cid(cid, source, on_slow)
         finally:
             self._bytecode.unpin(cid)
 
-    async def _by_cid(self, cid: Cid, source: bytes, on_slow: Callable[[], object] | None) -> Program:
+    async def _load_by_cid(self, cid: Cid, source: bytes, on_slow: Callable[[], object] | None) -> Program:
         program = self._programs.get(cid)
         if program is not None:
             self._programs.move_to_end(cid)
             return program
         making = self._pending_loads.get(cid)
         if making is None:
-            making = self._pending_loads[cid] = _PendingLoad(asyncio.ensure_future(self._make(cid, source)))
+            making = self._pending_loads[cid] = _PendingLoad(
+                asyncio.ensure_future(self._make_program(cid, source))
+            )
             making.task.add_done_callback(partial(self._on_load_done, cid))
         making.waiting += 1
         try:
@@ -238,14 +240,14 @@ class Loader:
         if not task.cancelled():
             task.exception()  # marks the error as seen: all callers may be gone, and asyncio would log it
 
-    async def _make(self, cid: Cid, source: bytes) -> Program:
+    async def _make_program(self, cid: Cid, source: bytes) -> Program:
         try:
             if is_bundle(source):
-                program = await self._python(cid, source)
+                program = await self._load_python_program(cid, source)
             elif kind_of(source) is ModuleKind.COMPONENT:
-                program = await self._component(cid, source)
+                program = await self._load_component(cid, source)
             else:
-                program = await self._core(cid, source)
+                program = await self._load_core_module(cid, source)
         except InvalidModuleError as error:
             raise NotRunnableError([error]) from None
         self._programs[cid] = program
@@ -259,7 +261,7 @@ class Loader:
         self._drop_idle()
         return program
 
-    async def _core(self, cid: Cid, source: bytes) -> Program:
+    async def _load_core_module(self, cid: Cid, source: bytes) -> Program:
         try:
             info = await asyncio.to_thread(read_module, source)
         except LocalError as error:
@@ -269,7 +271,7 @@ class Loader:
             raise NotRunnableError(problems)
         return self._program(cid, info, await self.compiler.compile(cid, source, info))
 
-    async def _component(self, cid: Cid, source: bytes) -> Program:
+    async def _load_component(self, cid: Cid, source: bytes) -> Program:
         from wetware.wasm.component.linkage import check_component
         from wetware.wasm.component.program import ComponentProgram
         from wetware.wasm.component.quick_calls import rewrite_with_fast_calls
@@ -312,17 +314,17 @@ class Loader:
 
         Raises `NotRunnableError`.
         """
-        return await self._python(Cid.of(source), source, runner)
+        return await self._load_python_program(Cid.of(source), source, runner)
 
-    async def _python(self, cid: Cid, source: bytes, runner: Runner | None = None) -> Program:
+    async def _load_python_program(self, cid: Cid, source: bytes, runner: Runner | None = None) -> Program:
         from wetware.wasm.python.linked_interpreter import libraries_in
-        from wetware.wasm.python.module_code import COMPILE, ModuleCode, code_key
-        from wetware.wasm.python.preloading import IMPORTS, Preloading, names_in
+        from wetware.wasm.python.module_code import COMPILER_MAIN_SOURCE, ModuleCode, code_key
+        from wetware.wasm.python.preloading import IMPORTS_FILE, PreloadedPrograms, read_imports_file
         from wetware.wasm.python.program import PythonProgram
 
         try:
             files = await asyncio.to_thread(unbundle, source)
-            imports = names_in(files.pop(IMPORTS, b""))
+            imports = read_imports_file(files.pop(IMPORTS_FILE, b""))
         except BundleError as error:
             raise NotRunnableError([error]) from None
         libraries = libraries_in(files)
@@ -337,13 +339,15 @@ class Loader:
         python = partial(PythonProgram, self._bytecode, runner)
         start, module_code = self.start_module_compiler, None
         if start is not None:
-            compiling = python(Cid.of(COMPILE), len(COMPILE), {MAIN: COMPILE})
+            compiling = python(
+                Cid.of(COMPILER_MAIN_SOURCE), len(COMPILER_MAIN_SOURCE), {MAIN: COMPILER_MAIN_SOURCE}
+            )
             cache, key = self.compiler.cache, code_key(cid, runner.cid)
             module_code = partial(ModuleCode, cache, key, partial(start, compiling), self._module_code)
         program = python(cid, len(source), files, module_code)
         if imports and self.run_alone is not None:
             if self._preloading is None:
-                self._preloading = Preloading(self._bytecode, self.run_alone)
+                self._preloading = PreloadedPrograms(self._bytecode, self.run_alone)
             try:
                 await self._preloading.preload(program, imports)
             except LocalError as error:
@@ -377,7 +381,7 @@ class Loader:
             module,
             cid,
             info.size,
-            Needs(
+            ModuleNeeds(
                 frozenset(needs.wasi),
                 needs.exports_memory,
                 defers_start=defers_start(info),
@@ -457,7 +461,7 @@ def _stat(path: str) -> os.stat_result:
         raise UnreadableError(path, error) from None
 
 
-def _identity(path: str, found: os.stat_result) -> tuple[str, int, int, int, int, int]:
+def _file_cache_key(path: str, found: os.stat_result) -> tuple[str, int, int, int, int, int]:
     """Return a cache key for a file, based on its metadata.
 
     The key changes when the content changes, except possibly for a file that was modified moments ago.

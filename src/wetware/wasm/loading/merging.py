@@ -26,12 +26,12 @@ from wetware.wasm.loading.instructions import GrowthFinder, skip_expression, ski
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-__all__ = ["FUNCTION", "Item", "Part", "Shared", "UnmergeableError", "merge"]
+__all__ = ["FUNCTION", "Item", "LinkAddresses", "Part", "UnmergeableError", "merge"]
 
 FUNCTION, TABLE, MEMORY, GLOBAL = range(4)
-STACK: Final = "__stack_pointer"
+STACK_POINTER_GLOBAL: Final = "__stack_pointer"
 _TYPE, _IMPORT, _FUNCTION, _TABLE, _MEMORY, _GLOBAL, _EXPORT, _START, _ELEMENT, _CODE = range(1, 11)
-_MAX_NAME: Final = 100_000
+_MAX_NAME_BYTES: Final = 100_000
 _CALL, _RETURN_CALL, _CALL_INDIRECT, _RETURN_CALL_INDIRECT = 0x10, 0x12, 0x11, 0x13
 _GLOBAL_GET, _GLOBAL_SET, _REF_FUNC, _I32_CONST, _I32_ADD, _END = 0x23, 0x24, 0xD2, 0x41, 0x6A, 0x0B
 _I32: Final = 0x7F
@@ -59,7 +59,7 @@ class Item(NamedTuple):
 
 
 @dataclass(slots=True)
-class Shared:
+class LinkAddresses:
     """The addresses that are needed to link further modules to the merged module (`wasm/linking/`).
 
     If `merge` is given this object, the merged module exports its memory, its table, and every function that
@@ -127,7 +127,7 @@ class Part:
             number, size = cursor.byte(), cursor.unsigned()
             content = Cursor(self.data, cursor.skip(size), cursor.pos, "a section")
             if number == 0:
-                if content.name(_MAX_NAME) == "name":
+                if content.name(_MAX_NAME_BYTES) == "name":
                     self._names(content)
             elif number in readers:
                 for _ in range(content.unsigned()):
@@ -167,7 +167,7 @@ class Part:
         self.tables.append(b"\x70" + self._limits(cursor))
 
     def _import(self, cursor: Cursor) -> None:
-        item = self.given(cursor.name(_MAX_NAME), cursor.name(_MAX_NAME))
+        item = self.given(cursor.name(_MAX_NAME_BYTES), cursor.name(_MAX_NAME_BYTES))
         kind = cursor.byte()
         if kind > GLOBAL:
             raise UnmergeableError("a module has an unsupported kind of import")
@@ -191,7 +191,7 @@ class Part:
         self.globals.append((self._bytes_since(cursor, start), self._expression(cursor)))
 
     def _export(self, cursor: Cursor) -> None:
-        name = cursor.name(_MAX_NAME)
+        name = cursor.name(_MAX_NAME_BYTES)
         self.exports[name] = cursor.byte(), cursor.unsigned()
 
     def _element(self, cursor: Cursor) -> None:
@@ -219,7 +219,7 @@ class Part:
 
 
 def merge(
-    parts: list[Part], exports: dict[str, Item], shared: Shared | None = None
+    parts: list[Part], exports: dict[str, Item], shared: LinkAddresses | None = None
 ) -> tuple[bytes, list[int]]:
     """Merge modules. Return the result, and the numbers of the external functions in import order.
 
@@ -271,7 +271,7 @@ class _ModuleMerger:
     def _type_index(self, part: int, index: int) -> int:
         return self.types.setdefault(self.parts[part].types[index], len(self.types))
 
-    def run(self, exports: dict[str, Item], shared: Shared | None) -> tuple[bytes, list[int]]:
+    def run(self, exports: dict[str, Item], shared: LinkAddresses | None) -> tuple[bytes, list[int]]:
         parts = self.parts
         if sum(len(part.tables) for part in parts) != 1 or sum(len(part.memories) for part in parts) != 1:
             raise UnmergeableError("the modules must define exactly one memory and one table")
@@ -348,7 +348,7 @@ class _ModuleMerger:
             index = 0
         return export_entry(name, kind, index)
 
-    def _share(self, shared: Shared) -> dict[str, Item]:
+    def _share(self, shared: LinkAddresses) -> dict[str, Item]:
         """Fill in `shared`, and return the additional exports that later linking needs.
 
         If several modules export the same name, the last one wins.
@@ -359,7 +359,7 @@ class _ModuleMerger:
             with suppress(LookupError, UnmergeableError):  # the module with the memory has no base
                 base = self._number(part.given("env", "__memory_base"))
             for name, (kind, _) in part.exports.items():
-                if kind != GLOBAL or name == STACK:
+                if kind != GLOBAL or name == STACK_POINTER_GLOBAL:
                     found[name] = Item(number, name)
                 elif ":" not in name:  # names with a colon belong to the linker
                     with suppress(UnmergeableError):  # no address

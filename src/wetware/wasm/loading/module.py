@@ -77,7 +77,7 @@ MAX_ITEM_BYTES = 4 * 1024 * 1024
 
 
 _MAGIC = b"\0asm"
-_KINDS = ("function", "table", "memory", "global", "tag")
+_EXTERNAL_KINDS = ("function", "table", "memory", "global", "tag")
 _SECTION_NAMES = {
     0: "custom",
     1: "type",
@@ -245,11 +245,11 @@ def read_module(
         raise _not_a_module(bytes(data[:SNIFF_BYTES]), len(data), kind)
     info = ModuleInfo(kind, len(data))
     _read_sections(Cursor(data, 8, len(data)), info)
-    to_read = sum(s.end - s.content for s in info.sections if s.id in _READERS)
+    to_read = sum(s.end - s.content for s in info.sections if s.id in _SECTION_READERS)
     if to_read > MAX_ITEM_BYTES:
         raise _too_many_error("declarations", to_read, MAX_ITEM_BYTES, "declaration-bytes")
     for section in info.sections:
-        reader = _READERS.get(section.id)
+        reader = _SECTION_READERS.get(section.id)
         if reader is not None:
             cursor = Cursor(data, section.content, section.end, f"the {_SECTION_NAMES[section.id]} section")
             reader(cursor, info)
@@ -367,7 +367,7 @@ def _read_imports(cursor: Cursor, info: ModuleInfo) -> None:
                 what = str(info.types[_type_index(cursor, info)])
             case _:
                 raise cursor.malformed_error(f"has an import of the unknown kind 0x{kind:02x}")
-        info.imports.append(Import(module, name, _KINDS[kind], what))
+        info.imports.append(Import(module, name, _EXTERNAL_KINDS[kind], what))
     _check_count("tables", len(info.tables), MAX_TABLES)
     _check_count("memories", len(info.memories), MAX_MEMORIES)
 
@@ -407,16 +407,18 @@ def _read_memories(cursor: Cursor, info: ModuleInfo) -> None:
 def _read_exports(cursor: Cursor, info: ModuleInfo) -> None:
     for _ in range(_count(cursor, "exports", MAX_EXPORTS)):
         name, kind, index = cursor.name(MAX_NAME_BYTES), cursor.byte(), cursor.unsigned()
-        if kind >= len(_KINDS):
+        if kind >= len(_EXTERNAL_KINDS):
             raise cursor.malformed_error(f"has an export of the unknown kind 0x{kind:02x}")
-        info.exports.append(Export(name, _KINDS[kind], index, None if kind else info.function_type(index)))
+        info.exports.append(
+            Export(name, _EXTERNAL_KINDS[kind], index, None if kind else info.function_type(index))
+        )
 
 
 def _read_start(cursor: Cursor, info: ModuleInfo) -> None:
     info.start = cursor.unsigned()
 
 
-_READERS = {
+_SECTION_READERS = {
     1: _read_type_section,
     2: _read_imports,
     3: _read_functions,

@@ -24,7 +24,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.loading.binary import Buffer, Cursor, leb, view_of
-from wetware.wasm.loading.function_bodies import bodies_with
+from wetware.wasm.loading.function_bodies import find_matching_bodies
 from wetware.wasm.loading.instructions import CallFinder, UnknownInstructionError
 from wetware.wasm.loading.module import ModuleKind, read_module
 
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from wetware.wasm.loading.module import ModuleInfo
 
 __all__ = [
-    "ALLOWED_OFFSET",
+    "ALLOWED_BYTES_OFFSET",
     "BUFFER_BYTES",
     "BUFFER_MEMORY_EXPORT",
     "CONTENT_OFFSET",
@@ -50,7 +50,7 @@ BUFFER_MEMORY_EXPORT: Final = "ww:written"
 
 Its header has the byte count, a bit mask of the streams that may be buffered, and the current stream.
 """
-ALLOWED_OFFSET: Final = 4
+ALLOWED_BYTES_OFFSET: Final = 4
 STREAM_OFFSET: Final = 8
 CONTENT_OFFSET: Final = 64
 
@@ -69,7 +69,7 @@ _WAT_SOURCE: Final = f"""(module (import "" "" (func $write {_SIGNATURE}))
       (br_if $directly (i32.gt_u (local.get 0) (i32.const 2)))
       (br_if $directly (i32.eqz (memory.size $written)))
       (br_if $directly (i32.eqz (i32.and (i32.const 1) (i32.shr_u
-        (i32.load $written offset={ALLOWED_OFFSET} (i32.const 0)) (local.get 0)))))
+        (i32.load $written offset={ALLOWED_BYTES_OFFSET} (i32.const 0)) (local.get 0)))))
       (local.set $used (i32.load $written (i32.const 0)))
       (br_if $directly (i32.and (i32.ne (local.get $used) (i32.const 0))
         (i32.ne (i32.load $written offset={STREAM_OFFSET} (i32.const 0)) (local.get 0))))
@@ -171,7 +171,7 @@ def _calls(data: Buffer, info: ModuleInfo, functions: list[int]) -> list[_Body]:
     pattern = re.compile(b"\x10(?:" + b"|".join(map(re.escape, numbers)) + b")", re.DOTALL)
     found: list[_Body] = []
     finder = CallFinder()
-    for start, begin, end in bodies_with(pattern, data, code):
+    for start, begin, end in find_matching_bodies(pattern, data, code):
         with suppress(UnknownInstructionError):
             if calls := finder.calls(data, begin, end, pattern):
                 found.append((start, end, calls))

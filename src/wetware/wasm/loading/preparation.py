@@ -20,13 +20,13 @@ from wetware.wasm.loading.types import FuncType
 if TYPE_CHECKING:
     from wetware.wasm.loading.module import ModuleInfo
 
-__all__ = ["REWRITE_VERSION", "START", "UNROLLING_VERSION", "defers_start", "prepare"]
+__all__ = ["REWRITE_VERSION", "START_EXPORT", "UNROLLING_VERSION", "defers_start", "prepare"]
 
 REWRITE_VERSION: Final = "refused-tables-1 deferred-start-1 quick-component-calls-2"
 """The combined version of the module and component rewrites. Changing it invalidates cached code."""
 UNROLLING_VERSION: Final = "unrolled-loops-1"
 """The version of the last rewrite, loop unrolling."""
-START: Final = "ww:start"
+START_EXPORT: Final = "ww:start"
 
 _EXPORTS, _START = 7, 8
 
@@ -50,7 +50,7 @@ def prepare(bytecode: bytes, info: ModuleInfo | None = None, *, epochs: bool = T
     info = info or read_module(bytecode)
     if defers_start(info):
         assert info.start is not None
-        bytecode = _defer_start_function(bytecode, export_entry(START, 0, info.start))
+        bytecode = _defer_start_function(bytecode, export_entry(START_EXPORT, 0, info.start))
     bytecode = report_refused_table_growth(add_output_buffering(bytecode))
     return unroll(bytecode) if epochs else bytecode
 
@@ -62,7 +62,7 @@ def defers_start(info: ModuleInfo) -> bool:
         and info.start is not None
         and info.function_type(info.start) == FuncType()  # the engine rejects any other type
         and info.section(_EXPORTS) is not None
-        and info.export(START) is None
+        and info.export(START_EXPORT) is None
     )
 
 

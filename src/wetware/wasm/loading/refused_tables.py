@@ -21,8 +21,8 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.errors import WetwareError
 from wetware.wasm.loading.binary import Buffer, Cursor, leb, signed_leb, view_of
-from wetware.wasm.loading.function_bodies import bodies_with
-from wetware.wasm.loading.instructions import Growth, GrowthFinder
+from wetware.wasm.loading.function_bodies import find_matching_bodies
+from wetware.wasm.loading.instructions import GrowInstruction, GrowthFinder
 from wetware.wasm.loading.module import MAX_FUNCTIONS, SECTION_ORDER, ModuleInfo, ModuleKind, read_module
 
 if TYPE_CHECKING:
@@ -32,11 +32,11 @@ __all__ = ["report_refused_table_growth"]
 
 _TABLE_GROW_PATTERN: Final = re.compile(rb"\xfc(?:\x0f|\x8f)")
 """The first bytes of a `table.grow`, whose opcode number may have one redundant byte."""
-_CORE_MODULE: Final = 1
+_CORE_MODULE_SECTION: Final = 1
 _TYPES, _FUNCTIONS, _MEMORIES, _CODE = 1, 3, 5, 10
 _I32, _I64 = 0x7F, 0x7E
 
-_Body = tuple[int, int, list[Growth]]  # start (at the size field), end, and growths
+_Body = tuple[int, int, list[GrowInstruction]]  # start (at the size field), end, and growths
 
 
 def report_refused_table_growth(bytecode: bytes) -> bytes:
@@ -52,7 +52,7 @@ def report_refused_table_growth(bytecode: bytes) -> bytes:
         cursor = Cursor(data, 8, len(data))
         while cursor.pos < len(data):
             begin, number, size = cursor.pos, cursor.byte(), cursor.unsigned()
-            content = bytes(data[cursor.skip(size) : cursor.pos]) if number == _CORE_MODULE else b""
+            content = bytes(data[cursor.skip(size) : cursor.pos]) if number == _CORE_MODULE_SECTION else b""
             made = report_refused_table_growth(content)
             parts += [data[begin : cursor.pos]] if made is content else _section(number, [made])
         return b"".join(parts)
@@ -67,7 +67,7 @@ def _rewrite_module(data: Buffer, info: ModuleInfo) -> bytes | None:
         return None
     finder = GrowthFinder()
     found: list[_Body] = []
-    for start, begin, end in bodies_with(_TABLE_GROW_PATTERN, data, code):
+    for start, begin, end in find_matching_bodies(_TABLE_GROW_PATTERN, data, code):
         if growths := [growth for growth in finder.find(data, begin, end) if growth.table]:
             found.append((start, end, growths))
     tables = sorted({growth.target for _, _, growths in found for growth in growths})
@@ -138,7 +138,7 @@ def _function(info: ModuleInfo, table: int) -> bytes:
             b"\x20\0\x20\1\xfc\x0f" + index + b"\x22\2",
             const + b"\x7f" + bytes([equal]),  # is it -1
             b"\x20\1",  # and is the amount at most the maximum minus the size
-            const + _signed(info.tables[table].maximum_elements, 64 if wide else 32),
+            const + _signed_operand(info.tables[table].maximum_elements, 64 if wide else 32),
             b"\xfc\x10" + index + bytes([subtract, at_most]),
             b"\x71\x04\x40",
             b"\x42\x7f\x40" + leb(len(info.memories)) + b"\x1a",  # grow by the largest 64-bit page count
@@ -152,7 +152,7 @@ def _section(number: int, content: list[Buffer]) -> list[Buffer]:
     return [bytes([number]) + leb(sum(map(len, content))), *content]
 
 
-def _signed(value: int, bits: int) -> bytes:
+def _signed_operand(value: int, bits: int) -> bytes:
     """Encode an unsigned value as the signed operand of a `bits`-bit constant."""
     value = min(value, (1 << bits) - 1)
     if value >> (bits - 1):

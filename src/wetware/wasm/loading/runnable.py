@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from wetware.base.records import record
 from wetware.errors import LocalError
 from wetware.wasm.loading.module import FuncType, Import, MemoryType, ModuleInfo, ModuleKind
-from wetware.wasm.wasi.abi import MODULE as PREVIEW1
+from wetware.wasm.wasi.abi import MODULE_NAME as PREVIEW1
 from wetware.wasm.wasi.abi import SIGNATURES
 
 if TYPE_CHECKING:
@@ -23,18 +23,18 @@ __all__ = [
     "ImportTypeError",
     "MissingMemoryError",
     "MissingStartError",
-    "Needs",
     "NotACommandError",
+    "ProgramRequirements",
     "UnknownImportError",
     "check_runnable",
     "module_requirements",
 ]
 
 
-_TYPES = {"i": "i32", "l": "i64"}
+_TYPE_BY_LETTER = {"i": "i32", "l": "i64"}
 PROVIDED_IMPORTS: dict[tuple[str, str], FuncType] = {
     (PREVIEW1, name): FuncType(
-        tuple(_TYPES[letter] for letter in letters), () if name == "proc_exit" else ("i32",)
+        tuple(_TYPE_BY_LETTER[letter] for letter in letters), () if name == "proc_exit" else ("i32",)
     )
     for name, letters in SIGNATURES.items()
 }
@@ -62,7 +62,7 @@ class NotACommandError(LocalError):
 
 
 @record(frozen=True, slots=True)
-class Needs:
+class ProgramRequirements:
     """The requirements of a program.
 
     Attributes:
@@ -80,11 +80,11 @@ class Needs:
     minimum_memory: int
 
 
-def module_requirements(info: ModuleInfo) -> Needs:
+def module_requirements(info: ModuleInfo) -> ProgramRequirements:
     """Return the requirements of a core module."""
     wasi = {i.name for i in info.imports if i.module == PREVIEW1 and i.kind == "function"}
     others = {str(i) for i in info.imports if i.module != PREVIEW1 or i.kind != "function"}
-    return Needs(
+    return ProgramRequirements(
         wasi=tuple(sorted(wasi)),
         others=tuple(sorted(others)),
         has_start=_start_problem(info) is None,
@@ -149,10 +149,10 @@ def _advice(wanted: Import) -> str:
         case "gojs" | "go":
             return "it was built for a browser: build it with GOOS=wasip1 GOARCH=wasm, as `ww build` does"
         case "wbg" | "__wbindgen_placeholder__" | "__wbindgen_externref_xform__":
-            return _NO_WBINDGEN
+            return _WASM_BINDGEN_ADVICE
         case module if module.startswith("./") and module.endswith(".js"):
-            return _NO_WBINDGEN
-        case "env" if _EMSCRIPTEN.match(wanted.name):
+            return _WASM_BINDGEN_ADVICE
+        case "env" if _EMSCRIPTEN_IMPORT_PATTERN.match(wanted.name):
             return (
                 "it was built by Emscripten for a browser: build it for wasm32-wasi, as `ww build` does, or "
                 "with -sSTANDALONE_WASM"
@@ -165,8 +165,8 @@ def _advice(wanted: Import) -> str:
             return "build it without this import"
 
 
-_NO_WBINDGEN = "it was built for a browser: build it for wasm32-wasip1 without wasm-bindgen"
-_EMSCRIPTEN = re.compile(
+_WASM_BINDGEN_ADVICE = "it was built for a browser: build it for wasm32-wasip1 without wasm-bindgen"
+_EMSCRIPTEN_IMPORT_PATTERN = re.compile(
     r"_*emscripten|invoke_|__syscall_|__cxa_|__assert_fail|_abort_js|setTempRet0|_mmap_js|_munmap_js"
 )
 

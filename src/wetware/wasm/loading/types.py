@@ -56,7 +56,7 @@ _HEAP_TYPES = {
     -0x16: "array",
     -0x17: "exn",
 }
-_NOT_REFERENCES = {0x7F, 0x7E, 0x7D, 0x7C, 0x7B}
+_NON_REFERENCE_TYPES = {0x7F, 0x7E, 0x7D, 0x7C, 0x7B}
 
 
 @record(frozen=True, slots=True)
@@ -173,7 +173,7 @@ def read_memory_type(cursor: Cursor) -> MemoryType:
 def read_table_type(cursor: Cursor) -> TableType:
     """Read a table's element type and limits."""
     start = cursor.pos
-    if _peek(cursor) in _NOT_REFERENCES:
+    if _peek(cursor) in _NON_REFERENCE_TYPES:
         raise cursor.malformed_error("has a table whose element type is not a reference type")
     element = read_value_type(cursor)
     binary = bytes(cursor.data[start : cursor.pos])

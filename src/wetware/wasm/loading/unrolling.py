@@ -28,27 +28,27 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.errors import WetwareError
 from wetware.wasm.loading.binary import Buffer, Cursor, leb, view_of
-from wetware.wasm.loading.function_bodies import bodies_with
+from wetware.wasm.loading.function_bodies import find_matching_bodies
 from wetware.wasm.loading.instructions import GrowthFinder, skip_pattern
 from wetware.wasm.loading.module import ModuleKind, read_module
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-__all__ = ["MAX_BODY_BYTES", "MIN_COPIES", "SMALL_MODULE_BYTES", "unroll"]
+__all__ = ["MAX_BODY_BYTES", "MIN_UNROLL_FACTOR", "SMALL_MODULE_BYTES", "unroll"]
 
-MIN_COPIES: Final = 3
+MIN_UNROLL_FACTOR: Final = 3
 """The minimum number of copies of a body. More would grow the code for little gain."""
-MAX_COPIES: Final = 8
+MAX_UNROLL_FACTOR: Final = 8
 """The maximum number of copies of a body. Only tiny loops reach it, and they benefit the most."""
 MAX_BODY_BYTES: Final = 320
 """The maximum size of a loop body that is unrolled. It also bounds the copies of a tiny loop."""
 SMALL_MODULE_BYTES: Final = 2 * 1024
 """The code size up to which a module is left unchanged."""
 
-_CODE: Final = 10
+_CODE_SECTION: Final = 10
 _BLOCK, _LOOP, _IF, _END, _BR, _BR_IF, _BR_TABLE, _TRY_TABLE = 2, 3, 4, 0x0B, 0x0C, 0x0D, 0x0E, 0x1F
-_EMPTY: Final = 0x40
+_EMPTY_BLOCK_TYPE: Final = 0x40
 _LOOP_START_PATTERN: Final = re.compile(rb"\x03\x40")
 _STRUCTURE_OPCODES: Final = frozenset({_BLOCK, _LOOP, _IF, _END})
 _BRANCH_OPCODES: Final = frozenset({_BR, _BR_IF, 0xD5, 0xD6})  # the last two: `br_on_null`, `br_on_non_null`
@@ -61,13 +61,13 @@ _Loop = tuple[int, int, bytes]  # start, end, and the body to copy
 def unroll(bytecode: bytes) -> bytes:
     """Unroll a module's small loops. Raises the errors of `read_module`."""
     info = read_module(bytecode)
-    code = info.section(_CODE)
+    code = info.section(_CODE_SECTION)
     if info.kind is not ModuleKind.CORE or code is None or code.end - code.start <= SMALL_MODULE_BYTES:
         return bytecode
     data = view_of(bytecode)
     reader = GrowthFinder()
     found: list[tuple[int, int, list[_Loop]]] = []
-    for start, begin, end in bodies_with(_LOOP_START_PATTERN, data, code):
+    for start, begin, end in find_matching_bodies(_LOOP_START_PATTERN, data, code):
         with suppress(WetwareError):  # an unknown instruction, or bytes that the engine will reject
             if loops := list(_loops(data, begin, end, reader)):
                 found.append((start, end, loops))
@@ -76,7 +76,7 @@ def unroll(bytecode: bytes) -> bytes:
     cursor = Cursor(data, code.content, code.end)
     content = [leb(cursor.unsigned()), *_bodies(data, cursor.pos, code.end, found)]
     return b"".join(
-        [data[: code.start], bytes([_CODE]), leb(sum(map(len, content))), *content, data[code.end :]]
+        [data[: code.start], bytes([_CODE_SECTION]), leb(sum(map(len, content))), *content, data[code.end :]]
     )
 
 
@@ -117,7 +117,7 @@ def _skip_block_type(cursor: Cursor) -> bool:
     if first in {0x63, 0x64}:  # a reference, whose type follows
         cursor.pos += 1
     cursor.signed()
-    return first == _EMPTY
+    return first == _EMPTY_BLOCK_TYPE
 
 
 def _body_for_copying(data: Buffer, begin: int, end: int) -> bytes | None:
@@ -168,9 +168,9 @@ def _bodies(
         cursor.unsigned()
         pieces: list[Buffer] = []
         for begin, after, copied in loops:
-            copy = bytes([_BLOCK, _EMPTY]) + copied + bytes([_BR, 2, _END])
-            pieces += [data[cursor.pos : begin], bytes([_BLOCK, _EMPTY, _LOOP, _EMPTY])]
-            pieces += [copy] * min(MAX_COPIES, max(MIN_COPIES, MAX_BODY_BYTES // len(copy)))
+            copy = bytes([_BLOCK, _EMPTY_BLOCK_TYPE]) + copied + bytes([_BR, 2, _END])
+            pieces += [data[cursor.pos : begin], bytes([_BLOCK, _EMPTY_BLOCK_TYPE, _LOOP, _EMPTY_BLOCK_TYPE])]
+            pieces += [copy] * min(MAX_UNROLL_FACTOR, max(MIN_UNROLL_FACTOR, MAX_BODY_BYTES // len(copy)))
             pieces.append(bytes([_BR, 0, _END, _END]))
             cursor.pos = after
         pieces.append(data[cursor.pos : body_end])

@@ -2,8 +2,8 @@
 
 Invariants:
 
-1. This applies only to the packages in `WITHOUT_NATIVE_CODE`, which are known to work. Others would fail at
-   run time, so they are refused (`fetch.py`).
+1. This applies only to the packages in `PACKAGES_WITH_PURE_FALLBACK`, which are known to work. Others would
+   fail at run time, so they are refused (`fetch.py`).
 2. No package code is run: the platform wheel is repacked without its native files.
 3. The wheel for one fixed platform is used on every host, and repacking is deterministic.
 """
@@ -13,15 +13,21 @@ from __future__ import annotations
 import zipfile
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.python.wheels import PYTHON, is_native, normalized
+from wetware.wasm.python.wheels import PYTHON_VERSION, is_native, normalize_package_name
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
     from pathlib import Path
 
-__all__ = ["PIP_PLATFORM_ARGUMENTS", "PYTHONS", "WITHOUT_NATIVE_CODE", "newest_of", "without_native_code"]
+__all__ = [
+    "PACKAGES_WITH_PURE_FALLBACK",
+    "PIP_PLATFORM_ARGUMENTS",
+    "PYTHON_VERSIONS",
+    "find_newest_wheel",
+    "without_native_code",
+]
 
-WITHOUT_NATIVE_CODE: Final = frozenset(
+PACKAGES_WITH_PURE_FALLBACK: Final = frozenset(
     {"frozenlist", "markupsafe", "msgpack", "multidict", "propcache", "pyyaml", "tornado", "wrapt", "yarl"}
 )
 """Packages that import their native module inside a `try`, and have a pure-Python fallback."""
@@ -35,10 +41,10 @@ PIP_PLATFORM_ARGUMENTS: Final = [
     ),
 ]
 """The pip arguments that select the wheel for one fixed platform."""
-PYTHONS: Final = (PYTHON, "3.13", "3.12", "3.11")
+PYTHON_VERSIONS: Final = (PYTHON_VERSION, "3.13", "3.12", "3.11")
 """The Python versions whose wheels are tried, in order. Without native code, they are equivalent."""
 
-_EPOCH: Final = (1980, 1, 1, 0, 0, 0)
+_ZIP_EPOCH: Final = (1980, 1, 1, 0, 0, 0)
 
 
 def without_native_code(wheel: Path, into: Path) -> Path:
@@ -52,12 +58,12 @@ def without_native_code(wheel: Path, into: Path) -> Path:
     with zipfile.ZipFile(wheel) as old, zipfile.ZipFile(path, "w") as new:
         for inner in sorted(old.namelist()):
             if not inner.endswith("/") and not is_native(inner):
-                new.writestr(zipfile.ZipInfo(inner, _EPOCH), old.read(inner))
+                new.writestr(zipfile.ZipInfo(inner, _ZIP_EPOCH), old.read(inner))
     return path
 
 
-def newest_of(name: str, places: Iterable[Path]) -> Path | None:
+def find_newest_wheel(name: str, places: Iterable[Path]) -> Path | None:
     """Search the given wheels and directories for a package, and return the wheel whose name sorts last."""
     found = [wheel for place in places for wheel in ([place] if place.is_file() else place.glob("*.whl"))]
-    mine = [wheel for wheel in found if normalized(wheel.name.split("-")[0]) == name]
+    mine = [wheel for wheel in found if normalize_package_name(wheel.name.split("-")[0]) == name]
     return max(mine, key=lambda wheel: wheel.name, default=None)

@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING
 from wetware.base.package_extras import COMPRESSION, EXTRAS
 from wetware.wasm.python import data_package
 from wetware.wasm.python.bundle import BundleError, collect, pack
-from wetware.wasm.python.compression import is_mentioned
+from wetware.wasm.python.compression import mentions_compression
 from wetware.wasm.python.declared import read_dependencies
 from wetware.wasm.python.fetch import fetch, how_to_install
-from wetware.wasm.python.wheels import Wheel, is_library, merge, normalized, read_wheel
+from wetware.wasm.python.wheels import Wheel, is_library, merge, normalize_package_name, read_wheel
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -82,7 +82,11 @@ def build(
     if compression is None and required:
         raise BundleError(f"{COMPRESSION} is not installed; {how_to_install([EXTRAS[COMPRESSION]])}")
     wanted = required or (compression is not None and not places and _may_need_compression(program, wheels))
-    if wanted and compression is not None and COMPRESSION not in {normalized(each.name) for each in wheels}:
+    if (
+        wanted
+        and compression is not None
+        and COMPRESSION not in {normalize_package_name(each.name) for each in wheels}
+    ):
         wheels.append(read_wheel(compression))
     wheels.sort(key=lambda wheel: wheel.name.lower())
     files = merge(program, wheels) | dict(more or {})
@@ -97,4 +101,4 @@ def _may_need_compression(program: Mapping[str, bytes], wheels: Sequence[Wheel])
     """
     sources = (content.decode("latin-1") for name, content in program.items() if name.endswith(".py"))
     native = any(is_library(name, content) for wheel in wheels for name, content in wheel.files.items())
-    return native or any(map(is_mentioned, (*program, *sources)))
+    return native or any(map(mentions_compression, (*program, *sources)))

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "MAIN",
-    "MAX_BYTES",
+    "MAX_BUNDLE_BYTES",
     "MAX_FILES",
     "BundleError",
     "bundle",
@@ -38,11 +38,11 @@ __all__ = [
 
 MAIN: Final = "__main__.py"
 MAX_FILES: Final = 20_000
-MAX_BYTES: Final = 192 * 1024 * 1024
+MAX_BUNDLE_BYTES: Final = 192 * 1024 * 1024
 """The maximum size of a program. pandas with numpy and plotly takes 75 MiB."""
-MAX_INFLATED: Final = 64 * 1024 * 1024
+MAX_INFLATED_BYTES: Final = 64 * 1024 * 1024
 """The maximum unpacked size of a compressed archive, because nodes account for a program by archive size."""
-MAX_NAME: Final = 1_000
+MAX_NAME_LENGTH: Final = 1_000
 
 _EXCLUDED_DIRS: Final = frozenset({"__pycache__", "node_modules", "venv"})
 _EXCLUDED_TOP_LEVEL_DIRS: Final = frozenset({"build", "dist", "tests"})
@@ -52,7 +52,7 @@ _EXCLUDED_SUFFIXES: Final = (
     ".whl",
 )  # build products, and packages, which must be included unpacked
 _COMMON_MAIN_NAMES: Final = ("app.py", "main.py", "run.py", "cli.py")
-_EPOCH: Final = (1980, 1, 1, 0, 0, 0)
+_ZIP_EPOCH: Final = (1980, 1, 1, 0, 0, 0)
 _ZIP_SYSTEM_UNIX: Final = 3  # the creator system recorded in every archive, on any host
 
 
@@ -78,7 +78,7 @@ def collect(path: str | os.PathLike[str]) -> dict[str, bytes]:
 
     Raises:
         BundleError: The folder has no `__main__.py`, or a file cannot be read.
-        LimitError: There are more than `MAX_FILES` files or `MAX_BYTES` bytes.
+        LimitError: There are more than `MAX_FILES` files or `MAX_BUNDLE_BYTES` bytes.
     """
     root = Path(path)
     try:
@@ -115,7 +115,7 @@ def pack(files: Mapping[str, bytes]) -> bytes:
     """Create a reproducible archive from files by name.
 
     Raises:
-        LimitError: There are more than `MAX_FILES` files or `MAX_BYTES` bytes.
+        LimitError: There are more than `MAX_FILES` files or `MAX_BUNDLE_BYTES` bytes.
     """
     import zipfile
 
@@ -123,7 +123,7 @@ def pack(files: Mapping[str, bytes]) -> bytes:
     out = io.BytesIO()
     with zipfile.ZipFile(out, "w", zipfile.ZIP_STORED) as archive:
         for name in sorted(files):
-            entry = zipfile.ZipInfo(name, _EPOCH)
+            entry = zipfile.ZipInfo(name, _ZIP_EPOCH)
             entry.create_system = _ZIP_SYSTEM_UNIX
             archive.writestr(entry, files[name])
     return out.getvalue()
@@ -145,7 +145,7 @@ def _folder(root: Path) -> dict[str, Path]:
     return found
 
 
-def _check(files: int, size: int, max_bytes: int = MAX_BYTES) -> None:
+def _check(files: int, size: int, max_bytes: int = MAX_BUNDLE_BYTES) -> None:
     for what, used, allowed in (("files", files, MAX_FILES), ("bytes", size, max_bytes)):
         if used > allowed:
             raise LimitError(
@@ -166,7 +166,7 @@ def unbundle(source: bytes) -> dict[str, bytes]:
     """
     import zipfile
 
-    max_bytes = min(max(len(source), MAX_INFLATED), MAX_BYTES)
+    max_bytes = min(max(len(source), MAX_INFLATED_BYTES), MAX_BUNDLE_BYTES)
     try:
         with zipfile.ZipFile(io.BytesIO(source)) as archive:
             entries = [entry for entry in archive.infolist() if not entry.is_dir()]
@@ -190,7 +190,7 @@ def unbundle(source: bytes) -> dict[str, bytes]:
 def check_name(name: str) -> None:
     """Raise `BundleError` if a file name would lead outside its archive."""
     parts = name.split("/")
-    if len(name) > MAX_NAME or not all(parts) or {".", ".."} & set(parts):
+    if len(name) > MAX_NAME_LENGTH or not all(parts) or {".", ".."} & set(parts):
         raise BundleError(
             f"the archive has a file {name[:80]!r}, whose name is not a safe relative path; rebuild it"
         )

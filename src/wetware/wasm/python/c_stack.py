@@ -26,9 +26,14 @@ from typing import Final
 
 from wetware.errors import BrokenError
 from wetware.wasm.linking.shared_library import GLOBAL
-from wetware.wasm.linking.stack_checks import FLOOR, NO_PARAMETERS_OR_RESULTS, OVERFLOW, floor_check
+from wetware.wasm.linking.stack_checks import (
+    NO_PARAMETERS_OR_RESULTS,
+    OVERFLOW_TRAP_BODY,
+    STACK_FLOOR_GLOBAL,
+    floor_check,
+)
 from wetware.wasm.loading.binary import Cursor, export_entry, leb, signed_leb
-from wetware.wasm.loading.merging import STACK
+from wetware.wasm.loading.merging import STACK_POINTER_GLOBAL
 from wetware.wasm.python.core_module import CoreModule, assemble
 
 __all__ = ["MAX_SEGMENTS", "SEGMENT_BYTES", "make_stack_growable"]
@@ -45,12 +50,12 @@ _TOP, _SOFT_LIMIT, _HARD_LIMIT = 708, 712, 716
 _MARGIN_BYTES: Final = 8192
 """The distance from the end of a stack to the hard limit, and from there to the soft limit."""
 _EVAL_FRAME_EXPORT: Final = "_PyEval_EvalFrameDefault"
-_INITIALIZE_LIMITS: Final = "_Py_InitializeRecursionLimits"
+_INITIALIZE_LIMITS_EXPORT: Final = "_Py_InitializeRecursionLimits"
 
 _GLOBAL_GET, _GLOBAL_SET, _I32_CONST = b"\x23", b"\x24", b"\x41"
-_LEB: Final = rb"[\x80-\xff]{0,4}[\x00-\x7f]"
+_LEB_PATTERN: Final = rb"[\x80-\xff]{0,4}[\x00-\x7f]"
 
-_CONTINUE_ON_SEGMENT: Final = f"""
+_CONTINUE_ON_SEGMENT_WAT: Final = f"""
     (param $state i32) (param $frame i32) (param $throw i32) (result i32)
     (local $segment i32) (local $pointer i32) (local $floor i32) (local $spare i32)
     (local $top i32) (local $limits i64) (local $result i32)
@@ -88,7 +93,7 @@ _EVAL_FRAME_PROLOGUE_WAT: Final = f"""
         (then (return (call {{continue_on_segment}} (local.get 0) (local.get 1) (local.get 2)))))))"""
 
 # CPython calls this function when a thread starts, and finds the thread's stack there.
-_INITIALIZE_FLOOR: Final = f"""
+_INITIALIZE_FLOOR_WAT: Final = f"""
     (param $state i32) (local $floor i32)
     (call {{original}} (local.get $state))
     (local.set $floor
@@ -113,27 +118,27 @@ def make_stack_growable(module: CoreModule) -> None:
 
 def _rewrite(module: CoreModule) -> None:
     exported, bodies = module.exported, module.bodies
-    evaluate, initialize = exported[_EVAL_FRAME_EXPORT], exported[_INITIALIZE_LIMITS]
+    evaluate, initialize = exported[_EVAL_FRAME_EXPORT], exported[_INITIALIZE_LIMITS_EXPORT]
     initializer = bodies[initialize - module.first]
     if any(_I32_CONST + signed_leb(at) not in initializer for at in (_TOP, _SOFT_LIMIT, _HARD_LIMIT)):
         raise ValueError("the thread state has a different layout")
     indices = {
-        "pointer": exported[STACK],
+        "pointer": exported[STACK_POINTER_GLOBAL],
         "floor": module.add_global(_mutable_global(0)),
         "spare": module.add_global(_mutable_global(MAX_SEGMENTS)),
         "malloc": exported["malloc"],
         "free": exported["free"],
         "evaluate": evaluate,
     }
-    module.add_export(export_entry(FLOOR, GLOBAL, indices["floor"]))
-    overflow = module.add_function(module.interface.types.index(NO_PARAMETERS_OR_RESULTS), OVERFLOW)
+    module.add_export(export_entry(STACK_FLOOR_GLOBAL, GLOBAL, indices["floor"]))
+    overflow = module.add_function(module.interface.types.index(NO_PARAMETERS_OR_RESULTS), OVERFLOW_TRAP_BODY)
     bodies[:] = map(_FrameChecks(indices["pointer"], indices["floor"], overflow).checked, bodies)
     indices["continue_on_segment"] = module.add_function(
-        module.type_of(evaluate), assemble(_CONTINUE_ON_SEGMENT.format(**indices))
+        module.type_of(evaluate), assemble(_CONTINUE_ON_SEGMENT_WAT.format(**indices))
     )
     prologue = assemble(_EVAL_FRAME_PROLOGUE_WAT.format(**indices))[1:-1]
     bodies[evaluate - module.first] = _prepend(bodies[evaluate - module.first], prologue)
-    module.wrap(initialize, _INITIALIZE_FLOOR, indices)
+    module.wrap(initialize, _INITIALIZE_FLOOR_WAT, indices)
 
 
 def _mutable_global(value: int) -> bytes:
@@ -151,7 +156,7 @@ class _FrameChecks:
         self._read, self._write = _GLOBAL_GET + leb(pointer), _GLOBAL_SET + leb(pointer)
         self._check = partial(floor_check, pointer, floor, overflow=overflow)
         # The two prologues that LLVM emits: `i32.const SIZE; i32.sub`, or `local.set` if there is no frame.
-        self._prologue = re.compile(re.escape(self._read) + rb"(?:\x41(" + _LEB + rb")\x6b|\x21)")
+        self._prologue = re.compile(re.escape(self._read) + rb"(?:\x41(" + _LEB_PATTERN + rb")\x6b|\x21)")
 
     def checked(self, body: bytes) -> bytes:
         """Return a function body with a stack overflow check added, if the function uses the stack."""

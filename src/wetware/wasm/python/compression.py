@@ -16,20 +16,23 @@ from typing import Final, TypeVar
 
 from wetware.base.package_extras import COMPRESSION
 
-__all__ = ["is_mentioned", "with_compression"]
+__all__ = ["mentions_compression", "with_compression"]
 
 _Package = TypeVar("_Package")
 
-_WORDS: Final = re.compile(
+_COMPRESSION_WORD_PATTERN: Final = re.compile(
     r"\b(?:bz2|lzma|t?xz|tbz2?|bztar|xztar|tarfile|unpack_archive|ZIP_BZIP2|ZIP_LZMA)\b"
 )
-_PARTS: Final = ("bz", "lzma", "xz", "tarfile", "unpack_archive", "ZIP_")
+_COMPRESSION_SUBSTRINGS: Final = ("bz", "lzma", "xz", "tarfile", "unpack_archive", "ZIP_")
 
 
-def is_mentioned(text: str) -> bool:
+def mentions_compression(text: str) -> bool:
     """Return whether source code or a file name suggests that bzip2 or xz data will be handled."""
     # Every run calls this, and substring searches are much faster than the regular expression.
-    return any(part in text for part in _PARTS) and _WORDS.search(text) is not None
+    return (
+        any(part in text for part in _COMPRESSION_SUBSTRINGS)
+        and _COMPRESSION_WORD_PATTERN.search(text) is not None
+    )
 
 
 def with_compression(packages: Iterable[_Package]) -> list[_Package | str]:

@@ -19,7 +19,7 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.python.wheels import WASI, normalized
+from wetware.wasm.python.wheels import WASI_PLATFORM_TAGS, normalize_package_name
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -29,7 +29,7 @@ __all__ = [
     "CODE",
     "INDEX",
     "LINKING",
-    "NAME",
+    "PACKAGE_NAME",
     "WHEELS",
     "folder",
     "folders",
@@ -39,14 +39,14 @@ __all__ = [
     "wheels",
 ]
 
-NAME: Final = "wetware_data"
+PACKAGE_NAME: Final = "wetware_data"
 WHEELS: Final = "wheels"
 INDEX: Final = "index"
 LINKING: Final = "linking"
 CODE: Final = "code"
 BYTECODE: Final = "bytecode"
 
-_SIMPLE_REQUIREMENT: Final = re.compile(r"\s*([\w.-]+)\s*(?:>=\s*(\d+(?:\.\d+)*)\s*)?", re.ASCII)
+_SIMPLE_REQUIREMENT_PATTERN: Final = re.compile(r"\s*([\w.-]+)\s*(?:>=\s*(\d+(?:\.\d+)*)\s*)?", re.ASCII)
 
 
 def folders(kind: str) -> list[Path]:
@@ -54,7 +54,7 @@ def folders(kind: str) -> list[Path]:
 
     There can be several such folders, because extras can be installed in different locations.
     """
-    found = find_spec(NAME)
+    found = find_spec(PACKAGE_NAME)
     roots = () if found is None else found.submodule_search_locations or ()
     return [path for root in roots if (path := Path(root, kind)).is_dir()]
 
@@ -66,18 +66,18 @@ def folder() -> Path | None:
 
 def name_of(requirement: str) -> str:
     """Return the normalized name of the package that a requirement asks for."""
-    return normalized(re.split(r"[^A-Za-z0-9._-]", requirement.strip(), maxsplit=1)[0])
+    return normalize_package_name(re.split(r"[^A-Za-z0-9._-]", requirement.strip(), maxsplit=1)[0])
 
 
 def wheels() -> dict[str, Path]:
     """Return the installed guest wheels, by normalized package name."""
     paths = [path for place in reversed(folders(WHEELS)) for path in sorted(place.glob("*.whl"))]
-    return {normalized(path.name.partition("-")[0]): path for path in paths}
+    return {normalize_package_name(path.name.partition("-")[0]): path for path in paths}
 
 
 def is_native_wheel(path: Path) -> bool:
     """Return whether a wheel's file name says that it has native modules for guests."""
-    return path.stem.endswith(WASI)
+    return path.stem.endswith(WASI_PLATFORM_TAGS)
 
 
 def resolve(requirements: Iterable[str]) -> list[Path] | None:
@@ -90,8 +90,8 @@ def resolve(requirements: Iterable[str]) -> list[Path] | None:
     chosen: dict[str, Path] = {}
     pending = list(requirements)
     while pending:
-        simple = _SIMPLE_REQUIREMENT.fullmatch(pending.pop())
-        path = None if simple is None else installed.get(normalized(simple[1]))
+        simple = _SIMPLE_REQUIREMENT_PATTERN.fullmatch(pending.pop())
+        path = None if simple is None else installed.get(normalize_package_name(simple[1]))
         if simple is None or path is None or path.name not in dependencies:
             return None
         if simple[2] and not _is_at_least(path.name.split("-")[1], simple[2]):

@@ -24,30 +24,32 @@ from wetware.wasm.python.bundle import BundleError
 from wetware.wasm.python.poetry import requirements_of
 
 __all__ = [
-    "WHEELS",
+    "WHEELS_FOLDER",
     "DeclaredDependencies",
     "is_index_requirement",
     "read_dependencies",
     "script_requirements",
 ]
 
-WHEELS: Final = "wheels"
+WHEELS_FOLDER: Final = "wheels"
 
-_REQUIREMENTS: Final = "requirements.txt"
-_PROJECT: Final = "pyproject.toml"
+_REQUIREMENTS_FILE: Final = "requirements.txt"
+_PROJECT_FILE: Final = "pyproject.toml"
 _UNSUPPORTED_FILES: Final = ("Pipfile", "setup.cfg", "setup.py", "environment.yml", "requirements.in")
-_INCLUDE_OPTION: Final = re.compile(r"(?:-r|--requirement)[\s=]*(.+)")
-_EDITABLE: Final = re.compile(r"(-e|--editable)\b")
+_INCLUDE_OPTION_PATTERN: Final = re.compile(r"(?:-r|--requirement)[\s=]*(.+)")
+_EDITABLE_OPTION_PATTERN: Final = re.compile(r"(-e|--editable)\b")
 # The regular expression from PEP 723, extended to allow trailing whitespace.
-_SCRIPT: Final = re.compile(
+_SCRIPT_BLOCK_PATTERN: Final = re.compile(
     r"^#[ \t]*///[ \t]*script[ \t]*\n(?P<content>(?:^#.*\n)*?)^#[ \t]*///[ \t]*$", re.MULTILINE
 )
-_INDEX_REQUIREMENT: Final = re.compile(
+_INDEX_REQUIREMENT_PATTERN: Final = re.compile(
     r"[A-Za-z0-9](?:[\w.-]*[A-Za-z0-9])?\s*(?:\[[\w\s.,-]*\])?\s*\(?\s*"
     r"(?:(?:~=|===?|!=|<=?|>=?)\s*[\w.*+!-]+\s*,?\s*)*\)?",
     re.ASCII,
 )
-_ARCHIVE: Final = re.compile(r"\.(?:zip|whl|tar|t[gbx]z|tlz|tar\.\w+)\s*(?:\[[^\]]*\])?\s*$", re.IGNORECASE)
+_ARCHIVE_SUFFIX_PATTERN: Final = re.compile(
+    r"\.(?:zip|whl|tar|t[gbx]z|tlz|tar\.\w+)\s*(?:\[[^\]]*\])?\s*$", re.IGNORECASE
+)
 """The suffixes that make pip treat a name as a file rather than a package."""
 _SCRIPT_BLOCK_START: Final = re.compile(r"^#[ \t]*///[ \t]*script[ \t]*$", re.MULTILINE)
 
@@ -75,8 +77,8 @@ def is_index_requirement(requirement: str) -> bool:
     """Return whether a requirement is a package from an index such as PyPI, not a URL, file or option."""
     named, _, marker = requirement.partition(";")
     return (
-        not _ARCHIVE.search(named)
-        and _INDEX_REQUIREMENT.fullmatch(named.strip()) is not None
+        not _ARCHIVE_SUFFIX_PATTERN.search(named)
+        and _INDEX_REQUIREMENT_PATTERN.fullmatch(named.strip()) is not None
         and "\n" not in marker
     )
 
@@ -88,25 +90,25 @@ def read_dependencies(path: Path) -> DeclaredDependencies:
         BundleError: the declaring file cannot be read, or names a package that cannot be part of a program.
     """
     folder = path if path.is_dir() else path.parent
-    wheels = tuple(sorted((path / WHEELS).glob("*.whl"))) if path.is_dir() else ()
+    wheels = tuple(sorted((path / WHEELS_FOLDER).glob("*.whl"))) if path.is_dir() else ()
     source = path
     ignored: tuple[str, ...] = ()
     try:
         if not path.is_dir():
             requirements = script_requirements(_text(path))
-        elif (source := path / _REQUIREMENTS).is_file():
+        elif (source := path / _REQUIREMENTS_FILE).is_file():
             # pip reads the file itself: the lines are only checked here
             said = _lines(source, set())
             for line in said:
                 _check_is_package(line, source, folder)
             return DeclaredDependencies(source if said else None, folder, (), wheels)
-        elif (source := path / _PROJECT).is_file():
+        elif (source := path / _PROJECT_FILE).is_file():
             requirements, ignored = _project_dependencies(parse_toml(_text(source)))
         else:
             requirements = ()
         if path.is_dir() and not requirements:
             ignored += tuple(
-                f"{name} is not read: name packages in {_REQUIREMENTS} or {_PROJECT}"
+                f"{name} is not read: name packages in {_REQUIREMENTS_FILE} or {_PROJECT_FILE}"
                 for name in _UNSUPPORTED_FILES
                 if (path / name).is_file()
             )
@@ -131,7 +133,7 @@ def _lines(path: Path, seen: set[Path]) -> list[str]:
     found = []
     for line in _text(path).replace("\\\n", " ").splitlines():
         text = re.sub(r"(^|\s)#.*$", "", line).strip()
-        included = _INCLUDE_OPTION.match(text)
+        included = _INCLUDE_OPTION_PATTERN.match(text)
         if included is not None:
             found += _lines(path.parent / included[1].strip(), seen)
         elif text:
@@ -143,13 +145,13 @@ def _check_is_package(requirement: str, source: Path, folder: Path) -> None:
     """Raise `BundleError` for a package that pip would have to build. Options are left for pip to check."""
     named = re.split(r"\s--|;", requirement, maxsplit=1)[0].strip()
     if named.startswith("-"):
-        wrong = _EDITABLE.match(named) is not None
+        wrong = _EDITABLE_OPTION_PATTERN.match(named) is not None
     else:
         place = named.partition("@")[2].strip() or named
-        if ":" in place or "/" in place or place.startswith(".") or _ARCHIVE.search(place):
+        if ":" in place or "/" in place or place.startswith(".") or _ARCHIVE_SUFFIX_PATTERN.search(place):
             wrong = not re.search(r"\.whl(#|$)", place)
         else:
-            wrong = (folder / place).is_dir() and (folder / place / _PROJECT).exists()
+            wrong = (folder / place).is_dir() and (folder / place / _PROJECT_FILE).exists()
     if wrong:
         raise BundleError(
             f"{source.name} names {named}, which is not a wheel, and building a wheel would run the "
@@ -167,13 +169,13 @@ def _project_dependencies(tree: dict[str, Any]) -> tuple[tuple[str, ...], tuple[
     ignored = []
     if "dependencies" in project.get("dynamic", ()):
         ignored.append(
-            f"the dependencies of {_PROJECT} are dynamic, so they are ignored: list them explicitly"
+            f"the dependencies of {_PROJECT_FILE} are dynamic, so they are ignored: list them explicitly"
         )
     groups = [*_table(tree, "dependency-groups"), *_table(poetry, "group")]
     groups += ["dev"] if "dev-dependencies" in poetry else []
     for what, names in (("groups", groups), ("extras", [*_table(project, "optional-dependencies")])):
         if names:
-            ignored.append(f"the {what} of {_PROJECT} are ignored: {', '.join(names)}")
+            ignored.append(f"the {what} of {_PROJECT_FILE} are ignored: {', '.join(names)}")
     return found, tuple(ignored)
 
 
@@ -193,7 +195,7 @@ def _strings(table: object) -> tuple[str, ...]:
 
 def script_requirements(text: str) -> tuple[str, ...]:
     """Return the requirements in a script's PEP 723 metadata. Raises `ValueError` if it is invalid."""
-    found = _SCRIPT.search(text + "\n")
+    found = _SCRIPT_BLOCK_PATTERN.search(text + "\n")
     if found is None:
         if _SCRIPT_BLOCK_START.search(text):
             raise ValueError("its '# /// script' block is not closed by a '# ///' line")

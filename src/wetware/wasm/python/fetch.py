@@ -32,21 +32,21 @@ from wetware.base.process_group import process_group
 from wetware.errors import BrokenError
 from wetware.wasm.python import data_package, guest_pip
 from wetware.wasm.python.accelerated import (
+    PACKAGES_WITH_PURE_FALLBACK,
     PIP_PLATFORM_ARGUMENTS,
-    PYTHONS,
-    WITHOUT_NATIVE_CODE,
-    newest_of,
+    PYTHON_VERSIONS,
+    find_newest_wheel,
     without_native_code,
 )
 from wetware.wasm.python.bundle import BundleError
 from wetware.wasm.python.pip_output import PipOutput
 from wetware.wasm.python.wheels import (
     NATIVE_CODE_EXPLANATION,
-    PYTHON,
-    WASI,
+    PYTHON_VERSION,
+    WASI_PLATFORM_TAGS,
     NativeCodeError,
     native_tag,
-    normalized,
+    normalize_package_name,
 )
 
 if TYPE_CHECKING:
@@ -56,18 +56,18 @@ if TYPE_CHECKING:
 
 __all__ = ["MissingPipError", "fetch", "how_to_install"]
 
-_TARGET: Final = [
-    *("--python-version", PYTHON, "--implementation", "cp"),
-    *(part for abi in (f"cp{PYTHON.replace('.', '')}", "abi3", "none") for part in ("--abi", abi)),
-    *(part for platform in (*WASI, "any") for part in ("--platform", platform)),
+_TARGET_ARGUMENTS: Final = [
+    *("--python-version", PYTHON_VERSION, "--implementation", "cp"),
+    *(part for abi in (f"cp{PYTHON_VERSION.replace('.', '')}", "abi3", "none") for part in ("--abi", abi)),
+    *(part for platform in (*WASI_PLATFORM_TAGS, "any") for part in ("--platform", platform)),
 ]
-_NOT_FOUND: Final = re.compile(r"No matching distribution found for (\S+)")
-_UNREACHABLE: Final = re.compile(
+_NOT_FOUND_PATTERN: Final = re.compile(r"No matching distribution found for (\S+)")
+_UNREACHABLE_PATTERN: Final = re.compile(
     r"Failed to establish a new connection|Temporary failure in name resolution|Connection refused"
     r"|Connection timed out|Network is unreachable|Read timed out|ProxyError|SSLError|Max retries exceeded"
 )
 _MAX_MESSAGE_LENGTH: Final = 2_000
-_RETRIES: Final = "2"  # at least one: only retry messages reveal an unreachable index
+_PIP_RETRIES: Final = "2"  # at least one: only retry messages reveal an unreachable index
 _PIP_LOOKUP_TIMEOUT_SECONDS: Final = 60.0  # for looking up one package, to explain why it was rejected
 
 
@@ -99,7 +99,7 @@ def fetch(
         BrokenError: The package index is unreachable.
     """
     # A package of that name in the index would not be ours.
-    options = [f"{guest_pip.LOCAL}{COMPRESSION}", *[guest_pip.INDEX_ONLY] * index_only]
+    options = [f"{guest_pip.LOCAL_PROJECTS_OPTION}{COMPRESSION}", *[guest_pip.INDEX_ONLY_OPTION] * index_only]
     installed = {} if links else data_package.wheels()
     if installed:
         if (resolved := data_package.resolve(needed.requirements)) is not None:
@@ -112,7 +112,7 @@ def fetch(
             with tempfile.NamedTemporaryFile("w", encoding="utf-8", suffix=".txt") as pins:
                 pins.writelines(f"{name}=={path.name.split('-')[1]}\n" for name, path in native.items())
                 pins.flush()
-                local = ["--constraint", pins.name, f"{guest_pip.LOCAL}{','.join(native)}"]
+                local = ["--constraint", pins.name, f"{guest_pip.LOCAL_PROJECTS_OPTION}{','.join(native)}"]
                 found = _fetch(needed, into, links, said.append, [*options, *local])
         except BundleError:  # the program needs versions other than the precompiled ones
             for path in into.glob("*.whl"):
@@ -140,7 +140,7 @@ def _fetch(
     wanted = list(needed.requirements)
     if needed.source is not None and not wanted:
         wanted = ["--requirement", str(needed.source.resolve())]
-    where = ["--no-index", *_find_links_arguments(links)] if links else ["--retries", _RETRIES]
+    where = ["--no-index", *_find_links_arguments(links)] if links else ["--retries", _PIP_RETRIES]
     where += more
     known: set[str] = set()
     with tempfile.TemporaryDirectory(prefix="ww-build-") as scratch:
@@ -148,13 +148,22 @@ def _fetch(
         pure.mkdir()
         once = _MessageFilter(say, str(pure))
         while True:
-            output = PipOutput(once, WITHOUT_NATIVE_CODE - known)
-            command = ["download", "-vv", "--dest", str(into), "--only-binary", ":all:", *_TARGET, *where]
+            output = PipOutput(once, PACKAGES_WITH_PURE_FALLBACK - known)
+            command = [
+                "download",
+                "-vv",
+                "--dest",
+                str(into),
+                "--only-binary",
+                ":all:",
+                *_TARGET_ARGUMENTS,
+                *where,
+            ]
             code, said = _pip([*command, *_find_links_arguments([pure]), *wanted], needed.folder, output)
             found = sorted(into.glob("*.whl"))
             taken = [(name, version) for name, version, *_ in (path.name.split("-") for path in found)]
             native = output.native(taken)
-            lacking = [name for name in native if name in WITHOUT_NATIVE_CODE and name not in known]
+            lacking = [name for name in native if name in PACKAGES_WITH_PURE_FALLBACK and name not in known]
             known.update(lacking)
             made = [
                 name for name in lacking if _repack_as_pure_wheel(name, said, links, pure, needed.folder, say)
@@ -203,11 +212,11 @@ def _repack_as_pure_wheel(
 ) -> bool:
     """Repack a package without its optional native code. Return True if a pure wheel now exists."""
     if not links:
-        missing = _NOT_FOUND.search(said)
+        missing = _NOT_FOUND_PATTERN.search(said)
         wanted = missing[1] if missing is not None and data_package.name_of(missing[1]) == name else name
         machine = into.parent / "machine"
         command = ["download", "--no-deps", "--dest", str(machine), "--only-binary", ":all:", wanted]
-        for python in PYTHONS:  # an old release has no wheels for newer Pythons
+        for python in PYTHON_VERSIONS:  # an old release has no wheels for newer Pythons
             code, _ = _pip(
                 [*command, *PIP_PLATFORM_ARGUMENTS, "--python-version", python],
                 folder,
@@ -216,7 +225,7 @@ def _repack_as_pure_wheel(
             if not code:
                 break
         links = [machine]
-    wheel = newest_of(name, links)
+    wheel = find_newest_wheel(name, links)
     if wheel is None:
         return False
     with contextlib.suppress(OSError, zipfile.BadZipFile):
@@ -273,12 +282,12 @@ def _error_for_pip_failure(
     said: str, links: Sequence[Path], folder: Path, passed_over: Sequence[str]
 ) -> Exception:
     """Convert a pip failure to an error. `passed_over` lists packages whose native wheels it skipped."""
-    if _UNREACHABLE.search(said):
+    if _UNREACHABLE_PATTERN.search(said):
         return BrokenError(
             "the package index is out of reach; try again, or put the wheels into a folder wheels/ beside "
             "the program"
         )
-    missing = _NOT_FOUND.search(said)
+    missing = _NOT_FOUND_PATTERN.search(said)
     if missing is None and passed_over:
         names = ", ".join(passed_over)
         return NativeCodeError(f"the program needs {names}, which has native code: {_advice(passed_over)}")
@@ -300,8 +309,9 @@ def _error_for_pip_failure(
             f"(pip download {wanted})"
         )
     return BundleError(
-        f"there is no wheel of {wanted} in pure Python for Python {PYTHON}: look for its name and version "
-        "in the index, or make a wheel of it (pip wheel) and put it into a folder wheels/ beside the program"
+        f"there is no wheel of {wanted} in pure Python for Python {PYTHON_VERSION}: "
+        "look for its name and version in the index, or make a wheel of it (pip wheel) and put it into a "
+        "folder wheels/ beside the program"
     )
 
 
@@ -332,7 +342,7 @@ def _native_wheel(name: str, wanted: str, links: Sequence[Path], folder: Path) -
     for link in links:
         for path in [link] if link.is_file() else sorted(link.glob("*.whl")):
             with contextlib.suppress(BundleError):
-                if normalized(path.name.split("-")[0]) == name and native_tag(path):
+                if normalize_package_name(path.name.split("-")[0]) == name and native_tag(path):
                     return path.name
     return None
 

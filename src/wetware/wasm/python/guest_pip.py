@@ -21,12 +21,12 @@ import sys
 from pathlib import Path
 from typing import Any, Final
 
-INDEX_ONLY: Final = "--index-only"
+INDEX_ONLY_OPTION: Final = "--index-only"
 """The argument that rejects all requirements given as URLs, even wheels."""
-LOCAL: Final = "--local-projects="
+LOCAL_PROJECTS_OPTION: Final = "--local-projects="
 """The prefix of an argument that lists packages which are not looked up in the index."""
 
-ENVIRONMENT: Final = {
+GUEST_ENVIRONMENT_MARKERS: Final = {
     "implementation_name": "cpython",
     "implementation_version": "3.14.0",
     "os_name": "posix",
@@ -44,13 +44,20 @@ ENVIRONMENT: Final = {
 
 def run() -> None:
     """Patch pip for guests, and run it with this program's arguments."""
-    index_only = INDEX_ONLY in sys.argv
-    local = {name for word in sys.argv if word.startswith(LOCAL) for name in word[len(LOCAL) :].split(",")}
-    sys.argv = [word for word in sys.argv if word != INDEX_ONLY and not word.startswith(LOCAL)]
+    index_only = INDEX_ONLY_OPTION in sys.argv
+    local = {
+        name
+        for word in sys.argv
+        if word.startswith(LOCAL_PROJECTS_OPTION)
+        for name in word[len(LOCAL_PROJECTS_OPTION) :].split(",")
+    }
+    sys.argv = [
+        word for word in sys.argv if word != INDEX_ONLY_OPTION and not word.startswith(LOCAL_PROJECTS_OPTION)
+    ]
     with contextlib.suppress(ImportError):
         markers: Any = importlib.import_module("pip._vendor.packaging.markers")
         if hasattr(markers, "default_environment"):
-            markers.default_environment = ENVIRONMENT.copy
+            markers.default_environment = GUEST_ENVIRONMENT_MARKERS.copy
     _refuse_sources(index_only=index_only)
     _accept_all_supported_encodings()
     _allow_prereleases()

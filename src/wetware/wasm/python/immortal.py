@@ -12,11 +12,11 @@ from __future__ import annotations
 import struct
 from typing import Final
 
-__all__ = ["IMMORTAL", "MARK", "make_immortal"]
+__all__ = ["IMMORTAL_REFCOUNT", "OBJECT_LIST_MARKER", "make_immortal"]
 
-IMMORTAL: Final = 5 << 28
+IMMORTAL_REFCOUNT: Final = 5 << 28
 """The reference count that marks an object as immortal. It is the object's first field."""
-MARK: Final = b"wetware's lasting objects\n"
+OBJECT_LIST_MARKER: Final = b"wetware's lasting objects\n"
 _MAX_MORTAL_REFCOUNT: Final = 1 << 24
 """Objects with a reference count of at least this value are already immortal."""
 
@@ -29,10 +29,10 @@ def make_immortal(memory: bytearray) -> int:
     That list also contains bytecode instructions. If those instructions are not found in the memory, nothing
     is changed, because a wrong list would corrupt the interpreter.
     """
-    at = memory.find(MARK)
+    at = memory.find(OBJECT_LIST_MARKER)
     if at < 0:
         return 0
-    at += len(MARK)
+    at += len(OBJECT_LIST_MARKER)
     objects, instructions, old, new = struct.unpack_from("<4I", memory, at)
     places = struct.unpack_from(f"<{objects + instructions}I", memory, at + 16)
     if any(memory[place] != old for place in places[objects:]):
@@ -43,6 +43,6 @@ def make_immortal(memory: bytearray) -> int:
     for place in places[:objects]:
         (references,) = struct.unpack_from("<I", memory, place)
         if 0 < references < _MAX_MORTAL_REFCOUNT:
-            struct.pack_into("<I", memory, place, IMMORTAL)
+            struct.pack_into("<I", memory, place, IMMORTAL_REFCOUNT)
             changed += 1
     return changed

@@ -25,17 +25,17 @@ from typing import Final, NamedTuple
 __all__ = ["InterpreterAddresses", "find_gil", "find_interpreter_addresses"]
 
 _DEBUG_OFFSETS_COOKIE: Final = b"xdebugpy"
-_OFFSETS: Final = struct.Struct("<94Q")
+_DEBUG_OFFSETS_LAYOUT: Final = struct.Struct("<94Q")
 _VERSION, _FREE_THREADED, _RUNTIME_SIZE, _INTERPRETERS, _THREADS, _BREAKER = 0, 1, 2, 4, 8, 88
 _GIL, _GIL_LOCKED = 15, 17
-_PYTHON: Final = 0x030E
-_SIGNALS: Final = 65
+_PYTHON_VERSION: Final = 0x030E
+_SIGNAL_COUNT: Final = 65
 _SIGNAL_TABLE_ENTRY: Final = struct.Struct("<iI")
 """An entry in the signal table: whether the signal is pending, and the address of its handler."""
 _BYTES_AFTER_SIGNAL_TABLE: Final = struct.pack("<iii", -1, 1, 0)
 """The bytes that follow the signal table: no wakeup descriptor, warn when full, no signal pending."""
 _ANY_PENDING_OFFSET: Final = 8
-_SIGNALS_PENDING: Final = 1 << 1
+_SIGNALS_PENDING_BIT: Final = 1 << 1
 """The bit of `eval_breaker` that indicates a pending signal."""
 _OUTPUT_MARKER: Final = b"wetware's printed bytes\n"
 _OUTPUT_BUFFER_BYTES: Final = 16384
@@ -84,13 +84,15 @@ class InterpreterAddresses(NamedTuple):
 
     def raise_signal(self, memory: int, signal: int) -> None:
         """Trigger a signal's handler in the process whose memory starts at the host address `memory`."""
-        if not 0 < signal < _SIGNALS:
+        if not 0 < signal < _SIGNAL_COUNT:
             return
         word = ctypes.c_uint32.from_address
         word(memory + self.handlers + _SIGNAL_TABLE_ENTRY.size * signal).value = 1
-        word(memory + self.handlers + _SIGNAL_TABLE_ENTRY.size * _SIGNALS + _ANY_PENDING_OFFSET).value = 1
+        word(
+            memory + self.handlers + _SIGNAL_TABLE_ENTRY.size * _SIGNAL_COUNT + _ANY_PENDING_OFFSET
+        ).value = 1
         # Write only one byte: the upper ones hold a version that the running guest may be changing.
-        ctypes.c_uint8.from_address(memory + self.breaker).value |= _SIGNALS_PENDING
+        ctypes.c_uint8.from_address(memory + self.breaker).value |= _SIGNALS_PENDING_BIT
 
 
 def find_gil(image: bytes | bytearray) -> tuple[int, int, int]:
@@ -99,7 +101,7 @@ def find_gil(image: bytes | bytearray) -> tuple[int, int, int]:
     `find_interpreter_addresses` must already have succeeded for this image.
     """
     runtime = image.find(_DEBUG_OFFSETS_COOKIE)
-    table = _OFFSETS.unpack_from(image, runtime + len(_DEBUG_OFFSETS_COOKIE))
+    table = _DEBUG_OFFSETS_LAYOUT.unpack_from(image, runtime + len(_DEBUG_OFFSETS_COOKIE))
     (interpreter,) = struct.unpack_from("<I", image, runtime + table[_INTERPRETERS])
     return interpreter + table[_GIL], interpreter + table[_GIL_LOCKED], table[_BREAKER]
 
@@ -113,20 +115,20 @@ def find_interpreter_addresses(image: bytes | bytearray) -> InterpreterAddresses
     if runtime < 0 or not _OUTPUT_MARKER_OFFSET <= printed <= len(image) - _OUTPUT_BUFFER_BYTES:
         return None
     try:
-        table = _OFFSETS.unpack_from(image, runtime + len(_DEBUG_OFFSETS_COOKIE))
-        if table[_VERSION] >> 16 != _PYTHON or table[_FREE_THREADED]:
+        table = _DEBUG_OFFSETS_LAYOUT.unpack_from(image, runtime + len(_DEBUG_OFFSETS_COOKIE))
+        if table[_VERSION] >> 16 != _PYTHON_VERSION or table[_FREE_THREADED]:
             return None
         (interpreter,) = struct.unpack_from("<I", image, runtime + table[_INTERPRETERS])
         (thread,) = struct.unpack_from("<I", image, interpreter + table[_THREADS])
         behind = image.find(_BYTES_AFTER_SIGNAL_TABLE, runtime, runtime + table[_RUNTIME_SIZE])
-        handlers = behind - _SIGNAL_TABLE_ENTRY.size * _SIGNALS
+        handlers = behind - _SIGNAL_TABLE_ENTRY.size * _SIGNAL_COUNT
         if handlers < runtime or thread + table[_BREAKER] + 4 > len(image):
             return None
         came, known = zip(*_SIGNAL_TABLE_ENTRY.iter_unpack(image[handlers:behind]), strict=True)
         (default,) = struct.unpack_from("<I", image, behind + len(_BYTES_AFTER_SIGNAL_TABLE))
     except struct.error:
         return None
-    if any(came) or known.count(default) < _SIGNALS // 3:
+    if any(came) or known.count(default) < _SIGNAL_COUNT // 3:
         return None
     found = InterpreterAddresses(handlers, thread + table[_BREAKER], printed - _OUTPUT_MARKER_OFFSET)
     return found.with_native_modules(image)

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.errors import BrokenError, LocalError
 from wetware.wasm.component.fusing import fuse
-from wetware.wasm.component.image import without_data
+from wetware.wasm.component.image import split_data_segments
 from wetware.wasm.component.numbered_handles import number_handles
 from wetware.wasm.component.pthreads import GilLayout
 from wetware.wasm.component.quick_calls import rewrite_with_fast_calls
@@ -29,9 +29,9 @@ from wetware.wasm.image_memory import MemoryImage
 from wetware.wasm.linking.layout import Interpreter
 from wetware.wasm.linking.linked_component import link, main_module
 from wetware.wasm.linking.shared_library import SharedLibrary
-from wetware.wasm.linking.units import Units, units_of
+from wetware.wasm.linking.units import CompilationUnits, split_into_units
 from wetware.wasm.loading.cid import Cid
-from wetware.wasm.loading.merging import Shared
+from wetware.wasm.loading.merging import LinkAddresses
 from wetware.wasm.loading.types import MemoryType, TableType
 from wetware.wasm.python import data_package
 from wetware.wasm.python.c_stack import make_stack_growable
@@ -47,15 +47,15 @@ from wetware.wasm.python.sqlite_corrections import correct_sqlite_functions, use
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-__all__ = ["SUFFIXES", "Parts", "read_parts", "write_linked", "write_parts"]
+__all__ = ["SUFFIXES", "InterpreterParts", "read_parts", "write_linked", "write_parts"]
 
 SUFFIXES: Final = (".wasm", ".image", ".symbols", ".json")
 """The suffixes of an interpreter's files."""
-_PAGE: Final = 65536
+_WASM_PAGE_BYTES: Final = 65536
 
 
 @dataclass(frozen=True, slots=True)
-class Parts:
+class InterpreterParts:
     """The parts of an interpreter other than its native code.
 
     Attributes:
@@ -88,7 +88,9 @@ def write_atomically(path: Path, content: bytes | bytearray) -> None:
             raise
 
 
-def write_parts(path: Path, built: bytes, optimize: Callable[[bytes], bytes] | None = None) -> Units:
+def write_parts(
+    path: Path, built: bytes, optimize: Callable[[bytes], bytes] | None = None
+) -> CompilationUnits:
     """Write the files of a built interpreter, and return the units to compile.
 
     `optimize` transforms the component into an equivalent one.
@@ -97,7 +99,7 @@ def write_parts(path: Path, built: bytes, optimize: Callable[[bytes], bytes] | N
         OSError: The files cannot be written.
         BrokenError: The builder produced a component of an unknown structure.
     """
-    taken_apart = without_data(built)
+    taken_apart = split_data_segments(built)
     if taken_apart is None:
         raise BrokenError("componentize-py has built an interpreter of an unknown kind")
     code, content = taken_apart
@@ -106,7 +108,7 @@ def write_parts(path: Path, built: bytes, optimize: Callable[[bytes], bytes] | N
         raise BrokenError("componentize-py has built a Python whose memory is laid out in an unknown way")
     make_immortal(content)
     use_posix_locks(content)
-    shared = Shared()
+    shared = LinkAddresses()
     module = CoreModule(fuse(code, shared, GilLayout(*find_gil(content))))
     correct_sqlite_functions(module)
     make_stack_growable(module)
@@ -126,8 +128,8 @@ def _write_metadata(
     memories: list[MemoryType],
     tables: list[TableType],
     landmarks: InterpreterAddresses,
-) -> Units:
-    units = units_of(source)
+) -> CompilationUnits:
+    units = split_into_units(source)
     write_atomically(path, source)
     note = {
         "code": str(Cid.of(units.component)),
@@ -140,7 +142,7 @@ def _write_metadata(
     return units
 
 
-def write_linked(path: Path, base: Path, libraries: Mapping[str, bytes]) -> Units:
+def write_linked(path: Path, base: Path, libraries: Mapping[str, bytes]) -> CompilationUnits:
     """Link native modules to the interpreter at `base`, write the files, and return the units to compile.
 
     The modules are keyed by path.
@@ -160,9 +162,9 @@ def write_linked(path: Path, base: Path, libraries: Mapping[str, bytes]) -> Unit
     )
     linked = link(source, interpreter, libraries, data_package.folders(data_package.LINKING))
     content = bytearray(base.with_suffix(".image").read_bytes()) + linked.memory
-    content.extend(bytes(-len(content) % _PAGE))
+    content.extend(bytes(-len(content) % _WASM_PAGE_BYTES))
     write_atomically(path.with_suffix(".image"), content)
-    memories = [MemoryType(len(content) // _PAGE, None), *parts.memories[1:]]
+    memories = [MemoryType(len(content) // _WASM_PAGE_BYTES, None), *parts.memories[1:]]
     tables = [
         TableType("funcref", linked.table, table.maximum) if table is largest else table
         for table in parts.tables
@@ -176,7 +178,7 @@ def _range(low: object, high: object) -> tuple[int, int | None]:
     return int(str(low)), None if high is None else int(str(high))
 
 
-def read_parts(path: Path) -> Parts | None:
+def read_parts(path: Path) -> InterpreterParts | None:
     """Read the parts of an interpreter. Return None if any is missing."""
     try:
         note = json.loads(path.with_suffix(".json").read_bytes())
@@ -187,6 +189,8 @@ def read_parts(path: Path) -> Parts | None:
         if image.size != memories[0].minimum_bytes:  # the image is corrupt
             return None
         landmarks = InterpreterAddresses(*note["landmarks"])
-        return Parts(Cid.parse(note["code"]), memories, tables, image, landmarks, OwnedFile(path), modules)
+        return InterpreterParts(
+            Cid.parse(note["code"]), memories, tables, image, landmarks, OwnedFile(path), modules
+        )
     except (OSError, ValueError, KeyError, TypeError, AttributeError, LocalError):
         return None

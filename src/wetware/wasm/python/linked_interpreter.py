@@ -21,7 +21,7 @@ from blake3 import blake3
 
 from wetware.errors import LocalError
 from wetware.wasm.linking.linked_component import linker_digest
-from wetware.wasm.linking.units import units_of
+from wetware.wasm.linking.units import split_into_units
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.python import runner
 from wetware.wasm.python.interpreter_files import read_parts, write_linked
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from wetware.wasm.component.linkage import ComponentLinkage
-    from wetware.wasm.linking.units import Units
+    from wetware.wasm.linking.units import CompilationUnits
     from wetware.wasm.loading.compiler import Compiler
     from wetware.wasm.python.runner import Runner
 
@@ -72,11 +72,11 @@ def _name(base: Path, libraries: Mapping[str, bytes]) -> Cid:
     return Cid.of(hasher.digest())
 
 
-async def _link(base: Path, libraries: Mapping[str, bytes], path: Path) -> Units:
+async def _link(base: Path, libraries: Mapping[str, bytes], path: Path) -> CompilationUnits:
     """Write the files of an interpreter with native modules, and return the parts to compile."""
     if read_parts(path) is not None:
         with contextlib.suppress(OSError, ValueError, LookupError, LocalError):  # a corrupt file
-            return await asyncio.to_thread(lambda: units_of(path.read_bytes()))
+            return await asyncio.to_thread(lambda: split_into_units(path.read_bytes()))
     named = {f"/{name}": libraries[name] for name in sorted(libraries)}
     return await asyncio.to_thread(write_linked, path, base, named)
 

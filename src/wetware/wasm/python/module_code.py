@@ -41,18 +41,25 @@ if TYPE_CHECKING:
     from wetware.wasm.loading.cid import Cid
     from wetware.wasm.loading.compiled_cache import CompiledCache
 
-__all__ = ["COMPILE", "CPU_SECONDS", "ModuleCode", "ModuleCompiler", "code_key", "encode_packaged"]
+__all__ = [
+    "COMPILER_MAIN_SOURCE",
+    "MAX_COMPILE_CPU_SECONDS",
+    "ModuleCode",
+    "ModuleCompiler",
+    "code_key",
+    "encode_packaged",
+]
 
-COMPILE: Final = b"from wetware.guest.runner.module_compiler import main\nmain()\n"
+COMPILER_MAIN_SOURCE: Final = b"from wetware.guest.runner.module_compiler import main\nmain()\n"
 """The main module of a compiler process."""
-CPU_SECONDS: Final = 60.0
+MAX_COMPILE_CPU_SECONDS: Final = 60.0
 """The CPU limit for compiling one program's modules. The largest known package needs a sixth."""
-MAX_BYTES: Final = 128 * 1024 * 1024
+MAX_CODE_BYTES: Final = 128 * 1024 * 1024
 """The maximum total size of one program's code."""
 IDLE_SECONDS: Final = 1.0
 """How long a compiler process waits for another module before it exits and its code is written to disk."""
 
-_FORMAT: Final = "python code 1"
+_CACHE_FORMAT: Final = "python code 1"
 _INDEX_LENGTH_BYTES: Final = 8  # the first bytes of an entry: the length of its index
 
 
@@ -85,7 +92,7 @@ class ModuleCompiler(Protocol):
 
 def code_key(program: Cid, interpreter: Cid) -> str:
     """Return the key of a program's entry in the cache of compiled programs."""
-    return entry_key(program.digest, engine=str(interpreter), configuration=_FORMAT, target="")
+    return entry_key(program.digest, engine=str(interpreter), configuration=_CACHE_FORMAT, target="")
 
 
 class ModuleCode:
@@ -126,7 +133,7 @@ class ModuleCode:
         self._waiting: dict[str, dict[Waker, None]] = {}
         self._request_event = asyncio.Event()
         self._opened = False
-        self._cpu_left = CPU_SECONDS
+        self._cpu_left = MAX_COMPILE_CPU_SECONDS
         self._compiler: ModuleCompiler | None = None
         self._work: asyncio.Task[None] | None = None
 
@@ -220,7 +227,7 @@ class ModuleCode:
 
     def _keep(self, path: str, code: bytes) -> None:
         size = self._unsaved_bytes + len(code) + (0 if self._cache_entry is None else self._cache_entry.size)
-        if size > MAX_BYTES:
+        if size > MAX_CODE_BYTES:
             self._cpu_left = 0
             return
         self._unsaved_code[path] = code

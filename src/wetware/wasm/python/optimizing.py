@@ -19,7 +19,7 @@ __all__ = ["optimize"]
 
 _log = logging.getLogger(__name__)
 
-_FEATURES: Final = (
+_ALLOWED_WASM_FEATURES: Final = (
     "bulk-memory",
     "mutable-globals",
     "nontrapping-float-to-int",
@@ -39,7 +39,14 @@ def optimize(component: bytes) -> bytes:
     with tempfile.TemporaryDirectory(prefix="ww-optimize-") as folder:
         before, after = Path(folder, "before.wasm"), Path(folder, "after.wasm")
         before.write_bytes(component[place.start : place.end])
-        command = [tool, "-O3", *(f"--enable-{name}" for name in _FEATURES), str(before), "-o", str(after)]
+        command = [
+            tool,
+            "-O3",
+            *(f"--enable-{name}" for name in _ALLOWED_WASM_FEATURES),
+            str(before),
+            "-o",
+            str(after),
+        ]
         done = subprocess.run(command, capture_output=True, text=True, check=False)  # noqa: S603 - the tool found above, with arguments of this file
         if done.returncode:
             _log.warning("the interpreter is not optimised: %s", done.stderr.strip()[:500])

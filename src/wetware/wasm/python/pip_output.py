@@ -15,16 +15,18 @@ import re
 from typing import TYPE_CHECKING, Final
 from urllib.parse import unquote
 
-from wetware.wasm.python.wheels import normalized
+from wetware.wasm.python.wheels import normalize_package_name
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable
 
 __all__ = ["PipOutput"]
 
-_WHEEL: Final = r"([^/\s]+?)-([^/\s-]+)-[^/\s]+\.whl"
-_DOWNLOADED_WHEEL_PATTERN: Final = re.compile(rf"(?:Downloading|Processing) \S*?{_WHEEL}")
-_SKIPPED_WHEEL_PATTERN: Final = re.compile(rf"Skipping link: none of the wheel's tags .*?/?{_WHEEL}")
+_WHEEL_NAME_PATTERN: Final = r"([^/\s]+?)-([^/\s-]+)-[^/\s]+\.whl"
+_DOWNLOADED_WHEEL_PATTERN: Final = re.compile(rf"(?:Downloading|Processing) \S*?{_WHEEL_NAME_PATTERN}")
+_SKIPPED_WHEEL_PATTERN: Final = re.compile(
+    rf"Skipping link: none of the wheel's tags .*?/?{_WHEEL_NAME_PATTERN}"
+)
 _RELEASE_NUMBER_PATTERN: Final = re.compile(r"[0-9]+(\.[0-9]+)*")
 
 
@@ -51,7 +53,7 @@ class PipOutput:
         """Read one line of pip's output."""
         line = line.strip()
         if (tried := _DOWNLOADED_WHEEL_PATTERN.match(line)) is not None:
-            name, version = normalized(tried[1]), unquote(tried[2])
+            name, version = normalize_package_name(tried[1]), unquote(tried[2])
             versions = self._tried.setdefault(name, [])
             if not versions:
                 self._say(line.partition(" (from ")[0])
@@ -61,9 +63,9 @@ class PipOutput:
                 self._say(f"looking for an older {name} that can be used")
             versions.append(version)
         elif (skipped := _SKIPPED_WHEEL_PATTERN.search(line)) is not None:
-            self._native.setdefault(normalized(skipped[1]), []).append(unquote(skipped[2]))
+            self._native.setdefault(normalize_package_name(skipped[1]), []).append(unquote(skipped[2]))
         elif line.startswith("Collecting "):
-            name, wanted = normalized(_first_word(line)), line.partition(" (from ")[0]
+            name, wanted = normalize_package_name(_first_word(line)), line.partition(" (from ")[0]
             if "==" in wanted:
                 self._pinned.add(name)
             if name not in self._tried:
@@ -76,11 +78,12 @@ class PipOutput:
         """
         versions = {name: list(tried) for name, tried in self._tried.items()}
         for name, version in taken:
-            versions.setdefault(normalized(name), []).append(version)
+            versions.setdefault(normalize_package_name(name), []).append(version)
         return sorted(
             name
             for name, native in self._native.items()
-            if _order(_newest(native)) > _order(_newest(versions.get(name, [])))
+            if _version_sort_key(_newest_version(native))
+            > _version_sort_key(_newest_version(versions.get(name, [])))
         )
 
     def downgrades(self, taken: Iterable[tuple[str, str]]) -> list[str]:
@@ -88,18 +91,21 @@ class PipOutput:
 
         `taken` holds the (name, version) pairs that pip chose.
         """
-        versions = {normalized(name): version for name, version in taken}
+        versions = {normalize_package_name(name): version for name, version in taken}
         missing = sorted(set(self._native) - set(versions))
         said = []
         for name, version in versions.items():
             if name in self._pinned:
                 continue
-            native, tried = _newest(self._native.get(name, [])), _newest(self._tried.get(name, []))
+            native, tried = (
+                _newest_version(self._native.get(name, [])),
+                _newest_version(self._tried.get(name, [])),
+            )
             number = _RELEASE_NUMBER_PATTERN.match(version)  # a pre-release counts as its release
-            order = _order(number[0]) if number else ()
-            if _order(native) > max(order, _order(tried)):
+            order = _version_sort_key(number[0]) if number else ()
+            if _version_sort_key(native) > max(order, _version_sort_key(tried)):
                 said.append(f"{name} {version} is used instead of {native}, which has native code")
-            elif _order(tried) > order:
+            elif _version_sort_key(tried) > order:
                 why = f", which needs {' or '.join(missing)}, and that has native code" if missing else ""
                 said.append(f"{name} {version} is used instead of {tried}{why}")
         return said
@@ -109,10 +115,10 @@ def _first_word(line: str) -> str:
     return re.split(r"[^A-Za-z0-9._-]", line.split()[1], maxsplit=1)[0]
 
 
-def _newest(versions: Iterable[str]) -> str:
-    return max(versions, key=_order, default="")
+def _newest_version(versions: Iterable[str]) -> str:
+    return max(versions, key=_version_sort_key, default="")
 
 
-def _order(version: str) -> tuple[int, ...]:
+def _version_sort_key(version: str) -> tuple[int, ...]:
     """Return a sort key for a release number. Other versions get an empty key, so they sort first."""
     return tuple(map(int, version.split("."))) if _RELEASE_NUMBER_PATTERN.fullmatch(version) else ()

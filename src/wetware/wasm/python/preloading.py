@@ -38,17 +38,24 @@ if TYPE_CHECKING:
     from wetware.wasm.loading.bytecode import BytecodeCache
     from wetware.wasm.program import Program
 
-__all__ = ["IMPORTS", "NAME", "IsolatedRunner", "Preloading", "imports_file", "names_in"]
+__all__ = [
+    "IMPORTS_FILE",
+    "PROCESS_NAME",
+    "IsolatedRunner",
+    "PreloadedPrograms",
+    "imports_file",
+    "read_imports_file",
+]
 
-IMPORTS: Final = ".imports"
+IMPORTS_FILE: Final = ".imports"
 """The file in a bundle that lists the modules to preload, one per line."""
-NAME: Final = "python"
+PROCESS_NAME: Final = "python"
 """The name (argument 0) of processes that start from such an image, and of the images' folder."""
 MAX_IMPORTS: Final = 200
 MAX_IMAGES: Final = 16
 """The maximum number of images. Each takes 50 to 200 MB."""
 
-_MODULE: Final = re.compile(r"[^\W\d]\w*(\.[^\W\d]\w*)*")
+_MODULE_NAME_PATTERN: Final = re.compile(r"[^\W\d]\w*(\.[^\W\d]\w*)*")
 _log = logging.getLogger(__name__)
 
 
@@ -60,12 +67,12 @@ class IsolatedRunner(Protocol):
 
 
 def imports_file(names: Iterable[str]) -> bytes:
-    """Encode the `IMPORTS` file. Raises `LocalError` for an invalid module name."""
+    """Encode the `IMPORTS_FILE` file. Raises `LocalError` for an invalid module name."""
     if isinstance(names, str):
         raise LocalError(f'imports must be a list, such as ["{names}"]')
     found = sorted({str(name) for name in names})
     for name in found:
-        if not _MODULE.fullmatch(name):
+        if not _MODULE_NAME_PATTERN.fullmatch(name):
             raise LocalError(
                 f'{name[:80]!r} is not a module name: write it as in an import, such as "email.mime"'
             )
@@ -74,15 +81,15 @@ def imports_file(names: Iterable[str]) -> bytes:
     return "\n".join(found).encode()
 
 
-def names_in(content: bytes) -> bytes:
-    """Validate and return the `IMPORTS` file of an untrusted bundle. Raises `BundleError`."""
+def read_imports_file(content: bytes) -> bytes:
+    """Validate and return the `IMPORTS_FILE` file of an untrusted bundle. Raises `BundleError`."""
     try:
         return imports_file(content.decode().split())
     except (LocalError, UnicodeDecodeError) as error:
-        raise BundleError(f"the archive's {IMPORTS} file is invalid: {error}") from None
+        raise BundleError(f"the archive's {IMPORTS_FILE} file is invalid: {error}") from None
 
 
-class Preloading:
+class PreloadedPrograms:
     """The programs of one node that start with preloaded modules.
 
     Args:
@@ -111,7 +118,7 @@ class Preloading:
             problem = "" if kept.exists() else await self._import(program, imports, kept)
             if not problem:
                 try:
-                    program.set_start_image(NAME, MemoryImage(kept))
+                    program.set_start_image(PROCESS_NAME, MemoryImage(kept))
                 except OSError as error:
                     problem = f"{error.strerror}"
             if problem:
@@ -121,12 +128,14 @@ class Preloading:
                 await asyncio.to_thread(prune, directory, kept, ".image", MAX_IMAGES)
         self._programs.append(program)
         if len(self._programs) > MAX_IMAGES:
-            self._programs.popleft().set_start_image(NAME, None)
+            self._programs.popleft().set_start_image(PROCESS_NAME, None)
 
     async def _import(self, program: PythonProgram, imports: bytes, path: Path) -> str:
         """Import modules, and write the process's memory to a file. Return an error message, or ""."""
         try:
-            reason, said = await self._run(_PreloaderProgram(self._bytecode, program, imports, path), NAME)
+            reason, said = await self._run(
+                _PreloaderProgram(self._bytecode, program, imports, path), PROCESS_NAME
+            )
         except LimitError as error:
             return str(error)
         if "cannot be imported ahead" in said:
@@ -143,7 +152,7 @@ class _PreloaderProgram(PythonProgram):
 
     def __init__(self, bytecode: BytecodeCache, program: PythonProgram, imports: bytes, path: Path) -> None:
         super().__init__(bytecode, program.runner, program.cid, program.size, {})
-        self.encoded = [*program.encoded, (IMPORTS.encode(), imports)]
+        self.encoded = [*program.encoded, (IMPORTS_FILE.encode(), imports)]
         if program.modules is not None:
             self.set_module_source(program.modules)
         self._path = path

@@ -33,7 +33,7 @@ from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, LimitError, LocalError
 from wetware.wasm import capi
 from wetware.wasm.installation import check_installation
-from wetware.wasm.linking.units import units_of
+from wetware.wasm.linking.units import split_into_units
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.module import read_module
 from wetware.wasm.loading.preparation import REWRITE_VERSION
@@ -45,9 +45,9 @@ if TYPE_CHECKING:
 
     from wetware.wasm.component.linkage import ComponentLinkage
     from wetware.wasm.engine import Component, Module
-    from wetware.wasm.linking.units import Units
+    from wetware.wasm.linking.units import CompilationUnits
     from wetware.wasm.loading.compiler import Compiler
-    from wetware.wasm.python.interpreter_files import Parts
+    from wetware.wasm.python.interpreter_files import InterpreterParts
 
 __all__ = [
     "PACKAGED",
@@ -71,7 +71,7 @@ __all__ = [
 
 _log = logging.getLogger(__name__)
 
-BUILD_SECONDS: Final = 300.0
+BUILD_TIMEOUT_SECONDS: Final = 300.0
 MAX_BUILD_DISK_BYTES: Final = 1 << 30
 """The maximum size of the builder's directory, to which code from linked libraries can write."""
 MAX_BUILD_MEMORY_BYTES: Final = 4 << 30
@@ -90,8 +90,8 @@ script()
 """
 _LOCK_POLL_SECONDS: Final = 0.2
 _SIZE_POLL_SECONDS: Final = 2.0
-_PACKAGE: Final = Path(__file__).parent.parent.parent
-_RUNNER: Final = _PACKAGE / "guest" / "runner"
+_PACKAGE_DIRECTORY: Final = Path(__file__).parent.parent.parent
+_RUNNER_DIRECTORY: Final = _PACKAGE_DIRECTORY / "guest" / "runner"
 _GUEST_SOURCE_PATHS: Final = (
     *("guest", "capnp", "raft", "schema", "base", "spawn"),
     *("services/capstore", "services/channels", "serving/wire"),
@@ -100,8 +100,8 @@ _GUEST_SOURCE_PATHS: Final = (
     *("kv/core/__init__.py", "kv/core/transaction.py"),
     *("services/blobs/core/__init__.py", "services/blobs/core/blob_cid.py"),
 )
-_BUILDER: Final = "componentize-py"
-_SERIES: Final = "0.25"
+_BUILDER_PACKAGE: Final = "componentize-py"
+_BUILDER_SERIES: Final = "0.25"
 _MAX_MESSAGE_LENGTH: Final = 2_000
 _LAYOUT_VERSION: Final = "units-1 immortal-2 network-1 stack-3 threads-2 files-3 sqlite-1"
 """The version of the file layout. It is part of the runner's name, so older files are ignored."""
@@ -134,7 +134,7 @@ class Runner:
         linkage: ComponentLinkage,
         component: Component,
         modules: Mapping[str, Module],
-        parts: Parts,
+        parts: InterpreterParts,
     ) -> None:
         self.cid = cid
         self.parts = parts
@@ -164,10 +164,14 @@ def is_cached() -> bool:
 def how_to_install_builder() -> str:
     """Return the command that installs the builder, or "" if it is installed."""
     try:
-        installed = metadata.version(_BUILDER)
+        installed = metadata.version(_BUILDER_PACKAGE)
     except metadata.PackageNotFoundError:
         installed = ""
-    return "" if installed.startswith(f"{_SERIES}.") else install_command(f"{_BUILDER}=={_SERIES}.*")
+    return (
+        ""
+        if installed.startswith(f"{_BUILDER_SERIES}.")
+        else install_command(f"{_BUILDER_PACKAGE}=={_BUILDER_SERIES}.*")
+    )
 
 
 def is_building() -> bool:
@@ -233,7 +237,7 @@ async def make(
     linkage: ComponentLinkage,
     cid: Cid,
     path: Path | None,
-    write: Callable[[Path], Awaitable[Units]],
+    write: Callable[[Path], Awaitable[CompilationUnits]],
 ) -> Runner:
     """Load a guest interpreter from the cache, or create it.
 
@@ -305,7 +309,7 @@ async def _cached_module(compiler: Compiler, code: Cid) -> Module | None:
 
 
 async def compiled(
-    compiler: Compiler, linkage: ComponentLinkage, cid: Cid, parts: Parts, units: Units
+    compiler: Compiler, linkage: ComponentLinkage, cid: Cid, parts: InterpreterParts, units: CompilationUnits
 ) -> Runner:
     """Return the guest interpreter, compiling any native code that is not cached."""
     component = await compiler.compile_component(parts.code, units.component)
@@ -319,11 +323,11 @@ async def compiled(
     return Runner(cid, linkage, component, modules, parts)
 
 
-async def _write_runner_files(files: Mapping[str, bytes], path: Path) -> Units:
+async def _write_runner_files(files: Mapping[str, bytes], path: Path) -> CompilationUnits:
     """Build the guest interpreter from these sources and write its files, unless the files exist."""
     if read_parts(path) is not None:
         with contextlib.suppress(OSError, ValueError, LookupError, LocalError):  # a corrupt file
-            return await asyncio.to_thread(lambda: units_of(path.read_bytes()))
+            return await asyncio.to_thread(lambda: split_into_units(path.read_bytes()))
     return await asyncio.to_thread(write_parts, path, await _build(files))
 
 
@@ -340,26 +344,30 @@ async def _build_lock(kept: Path | None) -> AsyncIterator[None]:
 
 
 @contextlib.asynccontextmanager
-async def cached_units(cid: Cid) -> AsyncIterator[Units | None]:
+async def cached_units(cid: Cid) -> AsyncIterator[CompilationUnits | None]:
     """Hold the build lock, and yield an interpreter's compilation units, or None if it is not cached."""
     folders = PACKAGED, cache_root() / "runners", cache_root() / "linked"
     async with _build_lock(cache_root() / "runners" / f"{cid}-workers"):
         found = next((path for folder in folders if (path := folder / f"{cid}.wasm").is_file()), None)
-        yield None if found is None else await asyncio.to_thread(lambda: units_of(found.read_bytes()))
+        yield None if found is None else await asyncio.to_thread(lambda: split_into_units(found.read_bytes()))
 
 
 # --- the source ---
 def sources() -> dict[str, bytes]:
     """Return the guest interpreter's source files, keyed by their paths in the builder's directory."""
     check_installation()
-    found = {"app.py": _RUNNER / "app.py", "guest.wit": _RUNNER / "guest.wit"}
-    for path in (_PACKAGE / "__init__.py", _PACKAGE / "_moved.py", _PACKAGE / "errors.py"):
+    found = {"app.py": _RUNNER_DIRECTORY / "app.py", "guest.wit": _RUNNER_DIRECTORY / "guest.wit"}
+    for path in (
+        _PACKAGE_DIRECTORY / "__init__.py",
+        _PACKAGE_DIRECTORY / "_moved.py",
+        _PACKAGE_DIRECTORY / "errors.py",
+    ):
         found[f"wetware/{path.name}"] = path
     for room in _GUEST_SOURCE_PATHS:
-        place = _PACKAGE / room
+        place = _PACKAGE_DIRECTORY / room
         for path in place.rglob("*.py") if place.is_dir() else (place,):
-            if path != _RUNNER / "app.py" and "__pycache__" not in path.parts:
-                found[f"wetware/{path.relative_to(_PACKAGE).as_posix()}"] = path
+            if path != _RUNNER_DIRECTORY / "app.py" and "__pycache__" not in path.parts:
+                found[f"wetware/{path.relative_to(_PACKAGE_DIRECTORY).as_posix()}"] = path
     return {f"source/{name}": found[name].read_bytes() for name in sorted(found)}
 
 
@@ -367,7 +375,7 @@ def cid_of(files: Mapping[str, bytes]) -> Cid:
     """Return the CID of the interpreter that the installed builder would produce from these files."""
     hasher = blake3()
     for part in (
-        f"{_BUILDER} {_SERIES} {REWRITE_VERSION} {_LAYOUT_VERSION}".encode(),
+        f"{_BUILDER_PACKAGE} {_BUILDER_SERIES} {REWRITE_VERSION} {_LAYOUT_VERSION}".encode(),
         *(p for n, c in files.items() for p in (n.encode(), c)),
     ):
         hasher.update(len(part).to_bytes(8, "little") + part)
@@ -389,8 +397,8 @@ async def build() -> tuple[Cid, bytes]:
 async def _build(files: Mapping[str, bytes]) -> bytes:
     if command := how_to_install_builder():
         raise MissingBuilderError(
-            f"the interpreter for Python programs must be built once by the package {_BUILDER} {_SERIES}, "
-            f"but that package is not installed: {command}"
+            f"the interpreter for Python programs must be built once by the package "
+            f"{_BUILDER_PACKAGE} {_BUILDER_SERIES}, but that package is not installed: {command}"
         )
     with tempfile.TemporaryDirectory(prefix="ww-runner-") as scratch:
         await asyncio.to_thread(_write_files, Path(scratch), files)
@@ -399,7 +407,7 @@ async def _build(files: Mapping[str, bytes]) -> bytes:
         try:
             return await asyncio.to_thread(output.read_bytes)
         except OSError:
-            raise BrokenError(f"{_BUILDER} produced no output, and reported no error") from None
+            raise BrokenError(f"{_BUILDER_PACKAGE} produced no output, and reported no error") from None
 
 
 def _write_files(directory: Path, files: Mapping[str, bytes]) -> None:
@@ -432,20 +440,21 @@ async def _run_builder(directory: Path, output: Path) -> None:
         # Cancelling the start would leak a running process.
         child = await uninterrupted(starting, unwanted.append)
     except OSError as error:
-        raise BrokenError(f"{_BUILDER} could not be started: {error.strerror or error}") from None
+        raise BrokenError(f"{_BUILDER_PACKAGE} could not be started: {error.strerror or error}") from None
     finally:
         for process in unwanted:
             await _end(process)
     watching = asyncio.create_task(_watch_size(child, directory))
     try:
-        async with asyncio.timeout(BUILD_SECONDS):
+        async with asyncio.timeout(BUILD_TIMEOUT_SECONDS):
             _, said = await child.communicate()
     except TimeoutError:
         raise LimitError(
-            f"{_BUILDER} took longer than {BUILD_SECONDS:g} seconds; try again when the machine is less busy",
+            f"{_BUILDER_PACKAGE} took longer than {BUILD_TIMEOUT_SECONDS:g} seconds; "
+            "try again when the machine is less busy",
             limit="build-seconds",
-            used=BUILD_SECONDS,
-            allowed=BUILD_SECONDS,
+            used=BUILD_TIMEOUT_SECONDS,
+            allowed=BUILD_TIMEOUT_SECONDS,
         ) from None
     finally:
         watching.cancel()
@@ -454,12 +463,12 @@ async def _run_builder(directory: Path, output: Path) -> None:
         raise watching.result()
     if child.returncode:
         text = said.decode(errors="replace").strip()[:_MAX_MESSAGE_LENGTH]
-        raise BrokenError(f"{_BUILDER} failed with exit code {child.returncode}: {text}")
+        raise BrokenError(f"{_BUILDER_PACKAGE} failed with exit code {child.returncode}: {text}")
 
 
 async def _watch_size(child: asyncio.subprocess.Process, directory: Path) -> LimitError:
     """Kill the builder process once it exceeds `MAX_BUILD_DISK_BYTES`, and return a `LimitError`."""
-    while (used := await asyncio.to_thread(_size, directory)) <= MAX_BUILD_DISK_BYTES:  # noqa: ASYNC110 - as above
+    while (used := await asyncio.to_thread(_directory_size, directory)) <= MAX_BUILD_DISK_BYTES:  # noqa: ASYNC110 - as above
         await asyncio.sleep(_SIZE_POLL_SECONDS)
     child.kill()
     return LimitError(
@@ -470,7 +479,7 @@ async def _watch_size(child: asyncio.subprocess.Process, directory: Path) -> Lim
     )
 
 
-def _size(directory: Path) -> int:
+def _directory_size(directory: Path) -> int:
     """Return the total size of the files below a directory, ignoring files that vanish."""
     size = 0
     for folder, _, files in os.walk(directory):

@@ -22,23 +22,23 @@ from wetware.wasm.component.index_spaces import UnknownDefinitionError
 from wetware.wasm.component.linkage import check_component
 from wetware.wasm.component.reader import read_component
 from wetware.wasm.engine import InvalidModuleError
-from wetware.wasm.linking.units import units_of
+from wetware.wasm.linking.units import split_into_units
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.types import MemoryType
 from wetware.wasm.memory_image import MemoryImage
 from wetware.wasm.python.interpreter_addresses import find_interpreter_addresses
-from wetware.wasm.python.interpreter_files import Parts
+from wetware.wasm.python.interpreter_files import InterpreterParts
 from wetware.wasm.python.runner import Runner, compiled
 
 if TYPE_CHECKING:
     from wetware.wasm.component.linkage import ComponentLinkage
     from wetware.wasm.dirty_pages import OwnedFile
-    from wetware.wasm.linking.units import Units
+    from wetware.wasm.linking.units import CompilationUnits
     from wetware.wasm.loading.compiler import Compiler
 
 __all__ = ["InvalidInterpreterError", "make_runner"]
 
-PAGE: Final = 65536
+WASM_PAGE_BYTES: Final = 65536
 
 
 class InvalidInterpreterError(LocalError):
@@ -61,11 +61,11 @@ async def make_runner(
         raise InvalidInterpreterError(f"the session's interpreter cannot be compiled: {error}") from None
 
 
-def _read(component: OwnedFile, image: OwnedFile) -> tuple[Cid, Units, Parts]:
+def _read(component: OwnedFile, image: OwnedFile) -> tuple[Cid, CompilationUnits, InterpreterParts]:
     """Return the interpreter's name, the units to compile, and its parts."""
     source = os.pread(component.descriptor, os.fstat(component.descriptor).st_size, 0)
     try:
-        info, units = read_component(source), units_of(source)
+        info, units = read_component(source), split_into_units(source)
         if problems := check_component(info, runs="go-on", threads=True):
             raise problems[0]
         with mmap.mmap(image.descriptor, 0, access=mmap.ACCESS_READ) as content:
@@ -75,11 +75,16 @@ def _read(component: OwnedFile, image: OwnedFile) -> tuple[Cid, Units, Parts]:
             size = len(content)
     except (LocalError, ValueError, LookupError, UnknownDefinitionError) as error:
         raise InvalidInterpreterError(f"the session has no interpreter that can run here: {error}") from None
-    if landmarks is None or not info.memories or size < info.memories[0].minimum_bytes or size % PAGE:
+    if (
+        landmarks is None
+        or not info.memories
+        or size < info.memories[0].minimum_bytes
+        or size % WASM_PAGE_BYTES
+    ):
         raise InvalidInterpreterError("the session has an interpreter of an unknown kind")
     made = MemoryImage(image)
     # Native modules are placed after the interpreter's own memory.
-    memories = [MemoryType(size // PAGE, None), *info.memories[1:]]
+    memories = [MemoryType(size // WASM_PAGE_BYTES, None), *info.memories[1:]]
     modules = {name: Cid.of(module) for name, module in units.modules.items()}
     code = Cid.of(units.component)
-    return name, units, Parts(code, memories, info.tables, made, landmarks, component, modules)
+    return name, units, InterpreterParts(code, memories, info.tables, made, landmarks, component, modules)

@@ -23,38 +23,38 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LimitError, WetwareError
-from wetware.wasm.python.bundle import MAX_BYTES, MAX_FILES, BundleError, check_name
+from wetware.wasm.python.bundle import MAX_BUNDLE_BYTES, MAX_FILES, BundleError, check_name
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
 __all__ = [
-    "LIBRARIES",
-    "PYTHON",
-    "WASI",
+    "LIBRARY_SUFFIXES",
+    "PYTHON_VERSION",
+    "WASI_PLATFORM_TAGS",
     "NativeCodeError",
     "Wheel",
     "is_library",
     "is_native",
     "merge",
     "native_tag",
-    "normalized",
+    "normalize_package_name",
     "read_wheel",
 ]
 
-PYTHON: Final = "3.14"
+PYTHON_VERSION: Final = "3.14"
 """The Python version of guests."""
 
-WASI: Final = ("wasi_0_0_0_wasm32", "wasm32_wasi", "pyemscripten_2026_0_wasm32")
+WASI_PLATFORM_TAGS: Final = ("wasi_0_0_0_wasm32", "wasm32_wasi", "pyemscripten_2026_0_wasm32")
 """The platform tags of wheels for the sandbox: two spellings of WASI, and the tag from PEP 783."""
-LIBRARIES: Final = (".cpython-314-wasm32-wasi.so", ".abi3.so")
+LIBRARY_SUFFIXES: Final = (".cpython-314-wasm32-wasi.so", ".abi3.so")
 """The suffixes of native modules that can be linked."""
 _EMSCRIPTEN_SUFFIX: Final = ".cpython-314-wasm32-emscripten.so"
-"""The suffix of native modules in PEP 783 wheels. It is replaced by the first entry of `LIBRARIES`."""
+"""The suffix of native modules in PEP 783 wheels. It is replaced by the first entry of `LIBRARY_SUFFIXES`."""
 _BUILD_AND_TEST_FILES: Final = re.compile(r"(^|/)tests/|\.(pyi|h|hpp|pxd|pyx|a|c|cpp)$")
 """Files in index wheels that are only for building or testing the package. They are half of numpy."""
 
-_WASM: Final = b"\0asm"
+_WASM_MAGIC: Final = b"\0asm"
 _NATIVE_SUFFIX: Final = re.compile(r"\.(so|pyd|dylib|dll|a|o)(\.\d+)*$")
 _OMITTED_METADATA_FILES: Final = frozenset(
     {"RECORD", "RECORD.jws", "RECORD.p7s", "INSTALLER", "REQUESTED", "direct_url.json"}
@@ -89,7 +89,7 @@ class Wheel:
         return f"{self.name} {self.version}"
 
 
-def normalized(name: str) -> str:
+def normalize_package_name(name: str) -> str:
     """Return the normalized form of a package name."""
     return re.sub(r"[-_.]+", "-", name).lower()
 
@@ -101,10 +101,10 @@ def is_native(file: str) -> bool:
 
 def is_library(name: str, content: bytes) -> bool:
     """Return whether a file is a native module that can be linked."""
-    return name.endswith(LIBRARIES) and content.startswith(_WASM)
+    return name.endswith(LIBRARY_SUFFIXES) and content.startswith(_WASM_MAGIC)
 
 
-def _parts(path: Path) -> tuple[str, str, str, str, str]:
+def _split_wheel_name(path: Path) -> tuple[str, str, str, str, str]:
     parts = path.name.removesuffix(".whl").split("-")
     if not path.name.endswith(".whl") or len(parts) not in {5, 6}:
         raise BundleError(
@@ -115,8 +115,8 @@ def _parts(path: Path) -> tuple[str, str, str, str, str]:
 
 def native_tag(path: Path) -> str:
     """Return the platform tag in a wheel's file name, or "" for a pure-Python or WASI wheel."""
-    _, _, _, abi, platform = _parts(path)
-    if platform in WASI:
+    _, _, _, abi, platform = _split_wheel_name(path)
+    if platform in WASI_PLATFORM_TAGS:
         return ""
     return "" if platform == "any" and abi == "none" else platform if platform != "any" else abi
 
@@ -129,12 +129,14 @@ def read_wheel(path: Path) -> Wheel:
         BundleError: The wheel cannot be read, or is for another Python version.
         LimitError: The wheel exceeds the maximum size of a bundle.
     """
-    name, version, python, _, _ = _parts(path)
+    name, version, python, _, _ = _split_wheel_name(path)
     tag = native_tag(path)
     if tag:
         raise NativeCodeError(f"{name} {version} has native code (for {tag}): {NATIVE_CODE_EXPLANATION}")
     if not any(each.startswith(("py3", "cp3")) for each in python.split(".")):
-        raise BundleError(f"{name} {version} is for Python 2 ({path.name}); programs run in Python {PYTHON}")
+        raise BundleError(
+            f"{name} {version} is for Python 2 ({path.name}); programs run in Python {PYTHON_VERSION}"
+        )
     try:
         content = path.read_bytes()
         files = _unpack(content)
@@ -147,7 +149,7 @@ def read_wheel(path: Path) -> Wheel:
     if any(inner.endswith(_EMSCRIPTEN_SUFFIX) for inner in files):
         files = {
             inner.removesuffix(_EMSCRIPTEN_SUFFIX)
-            + LIBRARIES[0] * inner.endswith(_EMSCRIPTEN_SUFFIX): content
+            + LIBRARY_SUFFIXES[0] * inner.endswith(_EMSCRIPTEN_SUFFIX): content
             for inner, content in files.items()
             if not _BUILD_AND_TEST_FILES.search(inner)
         }
@@ -163,13 +165,13 @@ def _unpack(content: bytes) -> dict[str, bytes]:
     with zipfile.ZipFile(io.BytesIO(content)) as archive:
         entries = [entry for entry in archive.infolist() if not entry.is_dir()]
         size = sum(entry.file_size for entry in entries)
-        if len(entries) > MAX_FILES or size > MAX_BYTES:
+        if len(entries) > MAX_FILES or size > MAX_BUNDLE_BYTES:
             raise LimitError(
                 f"a wheel holds {len(entries)} files and {size} bytes; a bundle may have at most "
-                f"{MAX_FILES} files and {MAX_BYTES} bytes",
+                f"{MAX_FILES} files and {MAX_BUNDLE_BYTES} bytes",
                 limit="bundle-bytes",
                 used=size,
-                allowed=MAX_BYTES,
+                allowed=MAX_BUNDLE_BYTES,
             )
         for entry in entries:
             check_name(entry.filename)
@@ -200,7 +202,7 @@ def merge(program: Mapping[str, bytes], wheels: Iterable[Wheel]) -> dict[str, by
     files = dict(program)
     own = {module for name in program if (module := _module(name)) not in {None, "__main__"}}
     owner: dict[str, Wheel] = {}
-    for wheel in sorted(wheels, key=lambda each: normalized(each.name)):
+    for wheel in sorted(wheels, key=lambda each: normalize_package_name(each.name)):
         for name, content in wheel.files.items():
             hidden = _module(name)
             if hidden in own:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Final
 
-MODULE: Final = "wasi_snapshot_preview1"
+MODULE_NAME: Final = "wasi_snapshot_preview1"
 
 # errno
 SUCCESS: Final = 0
@@ -38,7 +38,7 @@ EROFS: Final = 69
 ESPIPE: Final = 70
 EXDEV: Final = 75
 ENOTCAPABLE: Final = 76
-NOT_READ: Final = 79  # not in WASI: asks the router to read the directory again
+DIRECTORY_NOT_READ: Final = 79  # not in WASI: asks the router to read the directory again
 
 # filetype
 FILETYPE_UNKNOWN: Final = 0
@@ -136,7 +136,7 @@ REQUESTS: Final = -1
 ACCEPTED_CONNECTION: Final = 1 << 20
 
 # The functions that wasmtime implements natively. None of them blocks, or reaches outside the store.
-NATIVE: Final = frozenset(
+NATIVE_FUNCTIONS: Final = frozenset(
     {
         "args_get",
         "args_sizes_get",

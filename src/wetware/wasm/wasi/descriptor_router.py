@@ -31,7 +31,7 @@ from typing import Final
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import MAX_LISTING_BYTES
 
-__all__ = ["FILES", "REFUSED_DESCRIPTORS", "ROUTED", "modules"]
+__all__ = ["FILE_FUNCTIONS", "REFUSED_DESCRIPTORS", "ROUTED", "modules"]
 
 REFUSED_DESCRIPTORS: Final = b"ww:refused-descriptors"
 
@@ -39,7 +39,7 @@ ROUTED: Final = frozenset(name for name in abi.SIGNATURES if name.startswith(("f
     "path_open"
 }
 """The functions that go through the router in a process with directories."""
-FILES: Final = ROUTED | frozenset(name for name in abi.SIGNATURES if name.startswith("path_"))
+FILE_FUNCTIONS: Final = ROUTED | frozenset(name for name in abi.SIGNATURES if name.startswith("path_"))
 """The functions that wasmtime handles for a process with directories, via the router or directly."""
 
 # Directories have no flags, so a guest that sets flags on descriptor 3 is about to accept there, as Go does.
@@ -47,9 +47,9 @@ _CHANNEL_FUNCTIONS: Final = frozenset(
     {"fd_fdstat_set_flags", "fd_read", "fd_write", "sock_accept", "sock_recv", "sock_send"}
 )
 _DIRECTORY_FUNCTIONS: Final = frozenset({"fd_prestat_dir_name", "fd_prestat_get"})
-_BITS: Final = 64
+_STREAM_MASK_BITS: Final = 64
 """The number of bits in the `$ours` mask. Streams must have descriptors below this number."""
-_TYPES: Final = {"i": "i32", "l": "i64"}
+_TYPE_BY_LETTER: Final = {"i": "i32", "l": "i64"}
 
 
 def modules(
@@ -67,7 +67,7 @@ def modules(
     """
     names = sorted(imported)
     reads = "fd_readdir" in imported
-    trampolines = [f'(module {_LIST * reads} (table (export "t") {len(names)} {len(names)} funcref)']
+    trampolines = [f'(module {_LISTING_WAT * reads} (table (export "t") {len(names)} {len(names)} funcref)']
     router = [
         '(module (import "guest" "memory" (memory 0))',
         f'(import "trampolines" "t" (table {len(names)} {len(names)} funcref))',
@@ -77,41 +77,41 @@ def modules(
         f"(global $open (mut i32) (i32.const {streams + directories}))",
         f"(global $ours (mut i64) (i64.const {(1 << streams) - 1}))",
         f"(global $late (mut i32) (i32.const {int(late)}))",
-        _STREAMS,
+        _STREAM_MASK_WAT,
         f'(global $refused (export "{REFUSED_DESCRIPTORS.decode()}") (mut i32) (i32.const 0))',
     ]
     for index, name in enumerate(names):
-        kinds = " ".join(_TYPES[p] for p in abi.SIGNATURES[name])
+        kinds = " ".join(_TYPE_BY_LETTER[p] for p in abi.SIGNATURES[name])
         signature = f"(param {kinds}) (result i32)"
         arguments = " ".join(f"(local.get {i})" for i in range(len(abi.SIGNATURES[name])))
         trampolines.append(
             f'(func (export "{name}") {signature}'
             f" (call_indirect {signature} {arguments} (i32.const {index})))"
         )
-        router.append(f'(import "{abi.MODULE}" "{name}" (func $wasi_{name} {signature}))')
+        router.append(f'(import "{abi.MODULE_NAME}" "{name}" (func $wasi_{name} {signature}))')
         if name != "path_open":
             router.append(f'(import "ww" "{name}" (func $ours_{name} {signature}))')
         bodies.append(f"(func ${name} {signature} {_body(name, arguments, limit)})")
         if name == "fd_renumber" and "fd_close" not in imported:
             router.append(
-                f'(import "{abi.MODULE}" "fd_close" (func $wasi_fd_close (param i32) (result i32)))'
+                f'(import "{abi.MODULE_NAME}" "fd_close" (func $wasi_fd_close (param i32) (result i32)))'
             )
             router.append('(import "ww" "fd_close" (func $ours_fd_close (param i32) (result i32)))')
     if reads:
-        kinds = " ".join(_TYPES[p] for p in abi.SIGNATURES["fd_readdir"])
+        kinds = " ".join(_TYPE_BY_LETTER[p] for p in abi.SIGNATURES["fd_readdir"])
         router.append(f'(import "ww" "listed" (func $listed (param {kinds}) (result i32)))')
         router.append('(import "trampolines" "list" (func $list (param i32 i64) (result i32)))')
     if "path_open" in imported:
         stat = "(param i32 i32 i32 i32 i32) (result i32)"
-        router.append(f'(import "{abi.MODULE}" "path_filestat_get" (func $stat {stat}))')
+        router.append(f'(import "{abi.MODULE_NAME}" "path_filestat_get" (func $stat {stat}))')
         bodies.append(_may_open())
     bodies.append(f"(elem (i32.const 0) {' '.join(f'${name}' for name in names)})")
     return "\n".join(trampolines) + ")", "\n".join([*router, *bodies]) + ")"
 
 
-_STREAMS: Final = f"""
+_STREAM_MASK_WAT: Final = f"""
     (func $is_ours (param $fd i32) (result i32)
-      (if (result i32) (i32.lt_u (local.get $fd) (i32.const {_BITS}))
+      (if (result i32) (i32.lt_u (local.get $fd) (i32.const {_STREAM_MASK_BITS}))
         (then (i32.wrap_i64 (i64.and (i64.const 1)
           (i64.shr_u (global.get $ours) (i64.extend_i32_u (local.get $fd))))))
         (else (i32.ge_u (local.get $fd) (i32.const {abi.ACCEPTED_CONNECTION})))))
@@ -141,11 +141,11 @@ def _body(name: str, arguments: str, limit: int) -> str:
               (then (global.set $open (i32.add (global.get $open) (i32.const 1)))))
             (local.get $errno)"""
     if name == "fd_close":
-        return _CLOSE
+        return _CLOSE_WAT
     if name == "fd_readdir":
         return _readdir(ours, theirs, arguments)
     if name == "fd_renumber":
-        return _RENUMBER
+        return _RENUMBER_WAT
     is_ours = "(call $is_ours (local.get 0))"
     if name in _DIRECTORY_FUNCTIONS:
         is_ours = f"(i32.and {is_ours} (i32.eqz (call $is_late (local.get 0))))"
@@ -162,20 +162,22 @@ def _readdir(ours: str, theirs: str, arguments: str) -> str:
     """
     return f"""(local $errno i32)
         (local.set $errno {ours})
-        (if (i32.ne (local.get $errno) (i32.const {abi.NOT_READ})) (then (return (local.get $errno))))
+        (if (i32.ne (local.get $errno) (i32.const {abi.DIRECTORY_NOT_READ}))
+          (then (return (local.get $errno))))
         (local.set $errno (call $list (local.get 0) (local.get 3)))
         (if (i32.eqz (local.get $errno)) (then (local.set $errno (call $listed {arguments}))))
-        (if (i32.eq (local.get $errno) (i32.const {abi.NOT_READ})) (then (return {theirs})))
+        (if (i32.eq (local.get $errno) (i32.const {abi.DIRECTORY_NOT_READ}))
+          (then (return {theirs})))
         (local.get $errno)"""
 
 
-LISTING_DATA: Final = 65536
+LISTING_ADDRESS: Final = 65536
 """The address of the entries in the trampolines' memory. Their total length is stored at address 0."""
 _LISTING_PAGES: Final = (1 + (1 << 20) // 65536, 1 + MAX_LISTING_BYTES // 65536)
 """The memory's initial page count, which is enough for most directories, and its maximum."""
 
-_LIST: Final = f"""
-    (import "{abi.MODULE}" "fd_readdir" (func $readdir (param i32 i32 i32 i64 i32) (result i32)))
+_LISTING_WAT: Final = f"""
+    (import "{abi.MODULE_NAME}" "fd_readdir" (func $readdir (param i32 i32 i32 i64 i32) (result i32)))
     (memory (export "memory") 0 {_LISTING_PAGES[1]})
     (func (export "list") (param $fd i32) (param $cookie i64) (result i32)
       (local $pages i32) (local $errno i32) (local $room i32)
@@ -183,9 +185,9 @@ _LIST: Final = f"""
       (loop $again
         (if (i32.lt_u (memory.size) (local.get $pages))
           (then (drop (memory.grow (i32.sub (local.get $pages) (memory.size))))))
-        (if (i32.lt_u (memory.size) (i32.const 2)) (then (return (i32.const {abi.NOT_READ}))))
+        (if (i32.lt_u (memory.size) (i32.const 2)) (then (return (i32.const {abi.DIRECTORY_NOT_READ}))))
         (local.set $room (i32.mul (i32.sub (memory.size) (i32.const 1)) (i32.const 65536)))
-        (local.set $errno (call $readdir (local.get $fd) (i32.const {LISTING_DATA}) (local.get $room)
+        (local.set $errno (call $readdir (local.get $fd) (i32.const {LISTING_ADDRESS}) (local.get $room)
           (local.get $cookie) (i32.const 0)))
         (if (local.get $errno) (then (return (local.get $errno))))
         (if (i32.and (i32.eq (i32.load (i32.const 0)) (local.get $room))
@@ -193,10 +195,10 @@ _LIST: Final = f"""
           (then (local.set $pages (i32.const {_LISTING_PAGES[1]})) (br $again))))
       (i32.const 0))"""
 
-_CLOSE: Final = f"""(local $errno i32)
+_CLOSE_WAT: Final = f"""(local $errno i32)
     (if (call $is_ours (local.get 0)) (then
       (local.set $errno (call $ours_fd_close (local.get 0)))
-      (if (i32.or (local.get $errno) (i32.ge_u (local.get 0) (i32.const {_BITS})))
+      (if (i32.or (local.get $errno) (i32.ge_u (local.get 0) (i32.const {_STREAM_MASK_BITS})))
         (then (return (local.get $errno))))
       (call $set_theirs (local.get 0))
       (if (call $is_late (local.get 0)) ;; the directory is there again
@@ -206,7 +208,8 @@ _CLOSE: Final = f"""(local $errno i32)
     (if (i32.eqz (local.get $errno)) (then (call $one_fewer)))
     (local.get $errno)"""
 
-_RENUMBER: Final = f"""(local $errno i32) (local $from_ours i32) (local $to_ours i32) (local $any_ours i32)
+_RENUMBER_WAT: Final = f"""(local $errno i32) (local $from_ours i32) (local $to_ours i32)
+    (local $any_ours i32)
     (local.set $from_ours (call $is_ours (local.get 0)))
     (local.set $to_ours (call $is_ours (local.get 1)))
     (local.set $any_ours (i32.or (local.get $from_ours) (local.get $to_ours)))
@@ -215,13 +218,15 @@ _RENUMBER: Final = f"""(local $errno i32) (local $from_ours i32) (local $to_ours
         (then (call $ours_fd_renumber (local.get 0) (local.get 1)))
         (else (call $wasi_fd_renumber (local.get 0) (local.get 1)))))))
     (if (i32.and (local.get $any_ours) (i32.or
-          (i32.or (i32.ge_u (local.get 0) (i32.const {_BITS})) (i32.ge_u (local.get 1) (i32.const {_BITS})))
+          (i32.or (i32.ge_u (local.get 0) (i32.const {_STREAM_MASK_BITS}))
+            (i32.ge_u (local.get 1) (i32.const {_STREAM_MASK_BITS})))
           (i32.or (call $is_late (local.get 0)) (call $is_late (local.get 1)))))
       (then ;; a number that only one of both sides knows
         (if (i32.eqz (i32.and (local.get $from_ours) (local.get $to_ours)))
           (then (return (i32.const {abi.ENOTSUP}))))
         (local.set $errno (call $ours_fd_renumber (local.get 0) (local.get 1)))
-        (if (i32.and (i32.eqz (local.get $errno)) (i32.lt_u (local.get 0) (i32.const {_BITS}))) (then
+        (if (i32.and (i32.eqz (local.get $errno))
+            (i32.lt_u (local.get 0) (i32.const {_STREAM_MASK_BITS}))) (then
           (call $set_theirs (local.get 0))
           (if (call $is_late (local.get 0))
             (then (global.set $late (i32.const 0)))

@@ -29,13 +29,13 @@ if TYPE_CHECKING:
 __all__ = ["EndOfProcess", "copy_entries_to_guest", "errno_of", "host_functions", "put"]
 
 MAX_VECTORS: Final = 1024
-MAX_TRANSFER: Final = 256 * 1024
+MAX_TRANSFER_BYTES: Final = 256 * 1024
 """The maximum number of bytes per read or write. The guest's libc calls again for the rest."""
 
 CHANNEL_NAME: Final = b"ww:host"
 """The name reported to programs that mistake the channel for a preopened directory."""
 
-_ERRNO: Final = {
+_WASI_ERRNO_BY_HOST_ERRNO: Final = {
     host_errno.EPIPE: abi.EPIPE,
     host_errno.ENOSPC: abi.ENOSPC,
     host_errno.EDQUOT: abi.ENOSPC,
@@ -46,7 +46,7 @@ _ERRNO: Final = {
 
 def errno_of(error: OSError) -> int:
     """Convert a host error to a WASI errno. Unlisted errors become EIO."""
-    return _ERRNO.get(error.errno or 0, abi.EIO)
+    return _WASI_ERRNO_BY_HOST_ERRNO.get(error.errno or 0, abi.EIO)
 
 
 class EndOfProcess(Exception):  # noqa: N818 - control flow, internal to this package
@@ -106,9 +106,9 @@ def fd_write(caller: Caller, fd: int, vectors: int, count: int, written: int) ->
         return errno_of(error)
     if count == 1:  # the usual case, which needs no list
         pointer, length = struct.unpack("<II", read_memory(caller, vectors, 8))
-        content = read_memory(caller, pointer, min(length, MAX_TRANSFER))
+        content = read_memory(caller, pointer, min(length, MAX_TRANSFER_BYTES))
     else:
-        parts, left = [], MAX_TRANSFER
+        parts, left = [], MAX_TRANSFER_BYTES
         for pointer, length in _vectors(caller, vectors, count):
             parts.append(read_memory(caller, pointer, min(length, left)))
             left -= len(parts[-1])
@@ -132,7 +132,7 @@ def fd_read(caller: Caller, fd: int, vectors: int, count: int, taken: int) -> in
     if source is None:
         return abi.EBADF
     buffers = _vectors(caller, vectors, count)
-    wanted = min(sum(length for _, length in buffers), MAX_TRANSFER)
+    wanted = min(sum(length for _, length in buffers), MAX_TRANSFER_BYTES)
     for pointer, length in buffers:
         if pointer + length > caller.size:
             return abi.EFAULT
@@ -240,23 +240,25 @@ def fd_prestat_dir_name(caller: Caller, fd: int, pointer: int, length: int) -> i
 
 
 def fd_readdir(caller: Caller, fd: int, pointer: int, length: int, cookie: int, used: int) -> int | None:
-    """Copy the next directory entries to the guest, or return `NOT_READ` to have the router read them."""
+    """Copy the next entries to the guest, or return `DIRECTORY_NOT_READ` to have the router read them."""
     if _is_open(caller, fd) and (fd != abi.CHANNEL or caller.streams > abi.CHANNEL):
         return abi.ENOTSUP
     if caller.keep is None:  # no router, and so no directories
         return abi.EBADF
-    return copy_entries_to_guest(caller, fd, pointer, length, cookie, used) if cookie else abi.NOT_READ
+    return (
+        copy_entries_to_guest(caller, fd, pointer, length, cookie, used) if cookie else abi.DIRECTORY_NOT_READ
+    )
 
 
 def copy_entries_to_guest(
     caller: Caller, fd: int, pointer: int, length: int, cookie: int, used: int
 ) -> int | None:
-    """Copy entries from a cached listing to the guest. Return `NOT_READ` if they are not cached."""
+    """Copy entries from a cached listing to the guest, or return `DIRECTORY_NOT_READ` if there is none."""
     if pointer + length > caller.size:
         return abi.EFAULT
     chunk = caller.keep.listings.read_chunk(fd, cookie, length)
     if chunk is None:
-        return abi.NOT_READ
+        return abi.DIRECTORY_NOT_READ
     write_memory(caller, pointer, chunk)
     write_memory(caller, used, len(chunk).to_bytes(4, "little"))
     return abi.SUCCESS
@@ -371,7 +373,7 @@ def host_functions(*, inline: bool = False) -> dict[str, HostFunction]:
     other = _unsupported_on_streams(abi.ENOTSUP)
     return {
         name: HostFunction(
-            abi.MODULE,
+            abi.MODULE_NAME,
             name,
             parameters,
             returns=name != "proc_exit",
@@ -379,5 +381,5 @@ def host_functions(*, inline: bool = False) -> dict[str, HostFunction]:
             inline=inline,
         )
         for name, parameters in abi.SIGNATURES.items()
-        if name not in abi.NATIVE
+        if name not in abi.NATIVE_FUNCTIONS
     }

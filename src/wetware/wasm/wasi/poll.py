@@ -19,15 +19,15 @@ if TYPE_CHECKING:
 __all__ = ["poll_oneoff"]
 
 MAX_SUBSCRIPTIONS: Final = 1024
-WRITABLE: Final = 4096
+REPORTED_WRITABLE_BYTES: Final = 4096
 """The size that is reported for a writable stream. A write may still accept fewer bytes."""
 
 _NO_CLOCK: Final = -(1 << 80)
 """The marker for a clock without a deadline: a CPU time clock, or an unknown one."""
 
 _SUBSCRIPTION_HEADER: Final = struct.Struct("<QB")
-_CLOCK: Final = struct.Struct("<I4xQQH")
-_EVENT: Final = struct.Struct("<QHB5xQH6x")
+_CLOCK_SUBSCRIPTION_LAYOUT: Final = struct.Struct("<I4xQQH")
+_EVENT_LAYOUT: Final = struct.Struct("<QHB5xQH6x")
 
 # a subscription: userdata, type, and an absolute deadline (monotonic, ns) or a descriptor
 _Subscription = tuple[int, int, int]
@@ -40,7 +40,7 @@ def _parse(caller: Caller, pointer: int, count: int) -> list[_Subscription]:
     for offset in range(0, len(raw), 48):
         userdata, tag = _SUBSCRIPTION_HEADER.unpack_from(raw, offset)
         if tag == abi.EVENTTYPE_CLOCK:
-            clock, timeout, _precision, flags = _CLOCK.unpack_from(raw, offset + 16)
+            clock, timeout, _precision, flags = _CLOCK_SUBSCRIPTION_LAYOUT.unpack_from(raw, offset + 16)
             if clock not in (abi.CLOCK_REALTIME, abi.CLOCK_MONOTONIC):
                 deadline = _NO_CLOCK
             elif not flags & abi.SUBCLOCK_ABSTIME:
@@ -61,28 +61,32 @@ def _events(caller: Caller, subscriptions: list[_Subscription]) -> list[bytes]:
     for userdata, tag, target in subscriptions:
         if tag == abi.EVENTTYPE_CLOCK:
             if target == _NO_CLOCK:
-                events.append(_EVENT.pack(userdata, abi.EINVAL, tag, 0, 0))
+                events.append(_EVENT_LAYOUT.pack(userdata, abi.EINVAL, tag, 0, 0))
             elif target <= now:
-                events.append(_EVENT.pack(userdata, abi.SUCCESS, tag, 0, 0))
+                events.append(_EVENT_LAYOUT.pack(userdata, abi.SUCCESS, tag, 0, 0))
         elif tag == abi.EVENTTYPE_FD_READ and target in caller.inputs:
             available = caller.inputs[target].available(caller)
             if available is not None:
                 hangup = abi.EVENT_HANGUP if available == 0 else 0
-                events.append(_EVENT.pack(userdata, abi.SUCCESS, tag, available, hangup))
+                events.append(_EVENT_LAYOUT.pack(userdata, abi.SUCCESS, tag, available, hangup))
         elif tag == abi.EVENTTYPE_FD_WRITE and target in caller.outputs:
             try:
                 if caller.outputs[target].writable(caller):
-                    events.append(_EVENT.pack(userdata, abi.SUCCESS, tag, WRITABLE, 0))
+                    events.append(_EVENT_LAYOUT.pack(userdata, abi.SUCCESS, tag, REPORTED_WRITABLE_BYTES, 0))
             except OSError:
-                events.append(_EVENT.pack(userdata, abi.SUCCESS, tag, WRITABLE, abi.EVENT_HANGUP))
+                events.append(
+                    _EVENT_LAYOUT.pack(userdata, abi.SUCCESS, tag, REPORTED_WRITABLE_BYTES, abi.EVENT_HANGUP)
+                )
         elif (
             tag in (abi.EVENTTYPE_FD_READ, abi.EVENTTYPE_FD_WRITE)
             and caller.has_files
             and not caller.is_stream(target)
         ):
-            events.append(_EVENT.pack(userdata, abi.SUCCESS, tag, WRITABLE, 0))  # files are always ready
+            events.append(
+                _EVENT_LAYOUT.pack(userdata, abi.SUCCESS, tag, REPORTED_WRITABLE_BYTES, 0)
+            )  # files are always ready
         else:
-            events.append(_EVENT.pack(userdata, abi.EBADF, tag, 0, 0))
+            events.append(_EVENT_LAYOUT.pack(userdata, abi.EBADF, tag, 0, 0))
     return events
 
 

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 __all__ = ["MONOTONIC", "WALL"]
 
-NANOSECONDS: Final = 1_000_000_000
+NANOSECONDS_PER_SECOND: Final = 1_000_000_000
 FAR_FUTURE_NS: Final = 1 << 62
 """A time that is never reached. Later times are clamped to it."""
 
@@ -40,8 +40,8 @@ def _subscribe_duration(_caller: Caller, duration: int) -> Deadline:
     return Deadline(min(time.monotonic_ns() + duration, FAR_FUTURE_NS))
 
 
-def _wall(_caller: Caller) -> tuple[int, int]:
-    return divmod(time.time_ns(), NANOSECONDS)
+def _wall_clock_now(_caller: Caller) -> tuple[int, int]:
+    return divmod(time.time_ns(), NANOSECONDS_PER_SECOND)
 
 
 def _wall_resolution(_caller: Caller) -> tuple[int, int]:
@@ -57,6 +57,6 @@ MONOTONIC: Final[dict[str, ComponentFunction | QuickFunction]] = {
     "subscribe-duration": ComponentFunction(_subscribe_duration, owned_resource(POLLABLE)),
 }
 WALL: Final = {
-    "now": ComponentFunction(_wall, _datetime_shape),
+    "now": ComponentFunction(_wall_clock_now, _datetime_shape),
     "resolution": ComponentFunction(_wall_resolution, _datetime_shape),
 }

@@ -3,7 +3,7 @@
 Only libc can map a descriptor or a path to a WASI resource. So a guest passes a command as a path to
 `readlink`, whose result is the reply, or to `open` for the commands that create a descriptor:
 
-    [PATH/]MARKER COMMAND ARGUMENT...
+    [PATH/]COMMAND_PREFIX COMMAND ARGUMENT...
 
 Without a path, the command applies to the descriptor itself. Numbers are hexadecimal. The senders are
 `guest/runner/file_control.py` and `component/libc_corrections.py`.
@@ -30,15 +30,15 @@ from wetware.wasm.wasi2.local_time import local_time
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
 
-__all__ = ["MARKER", "MODE_TAG", "is_command", "open_special", "run"]
+__all__ = ["COMMAND_PREFIX", "MODE_TAG", "is_command", "open_special", "run"]
 
-MARKER: Final = "\x01" * 256
+COMMAND_PREFIX: Final = "\x01" * 256
 MODE_TAG: Final = 0x6D6F6465
 """Marks the upper half of a `metadata-hash-value` as permission bits. Other hosts put a hash there."""
 
-_NUMBER: Final = re.compile("[0-9a-f]{1,16}")
+_HEX_NUMBER_PATTERN: Final = re.compile("[0-9a-f]{1,16}")
 _MAX_OFFSET: Final = (1 << 63) - 1
-_DONE: Final = "ok"
+_SUCCESS_REPLY: Final = "ok"
 _REQUIRED_FLAG: Final = {READ_LOCK: "read", WRITE_LOCK: "write"}
 
 
@@ -47,18 +47,18 @@ def is_command(caller: Caller, path: str) -> bool:
 
     Only Python programs can send such commands, because only they have an in-memory file tree.
     """
-    return MARKER in path and caller.handles.tree is not None
+    return COMMAND_PREFIX in path and caller.handles.tree is not None
 
 
 def _number(text: str, maximum: int) -> int:
-    if not _NUMBER.fullmatch(text) or int(text, 16) > maximum:
+    if not _HEX_NUMBER_PATTERN.fullmatch(text) or int(text, 16) > maximum:
         raise FileError(abi.EINVAL)
     return int(text, 16)
 
 
 def run(caller: Caller, at: Descriptor, request: str) -> str:
     """Run a command, and return its reply. Raises `FileError`."""
-    before, _, command = request.partition(MARKER)
+    before, _, command = request.partition(COMMAND_PREFIX)
     path = before.removesuffix("/") or None
     files, number = at.files, at.number
     match command.split(" ", 4):
@@ -91,7 +91,7 @@ def run(caller: Caller, at: Descriptor, request: str) -> str:
             return "{} {:d} {}".format(*local_time(" ".join(zone), seconds))
         case _:
             raise FileError(abi.EINVAL)
-    return _DONE
+    return _SUCCESS_REPLY
 
 
 def _describe(at: Descriptor) -> str:
@@ -109,7 +109,7 @@ def _describe(at: Descriptor) -> str:
 def open_special(caller: Caller, at: Descriptor, request: str) -> Descriptor:
     """Run a command that creates a descriptor. Raises `FileError`."""
     tree: FileTree = caller.handles.tree
-    match request.removeprefix(MARKER):
+    match request.removeprefix(COMMAND_PREFIX):
         case "pipe":
             return Descriptor(tree, tree.open_pipe(), frozenset({"read"}))
         case "write-end" if isinstance(at.files, FileTree):

@@ -30,7 +30,7 @@ __all__ = [
     "time_zones",
 ]
 
-_DEVICE: Final = 1 << 40
+_IN_MEMORY_DEVICE_NUMBER: Final = 1 << 40
 """The device number of all in-memory files. No real disk has this number."""
 PROGRAM_MTIME_NS: Final = 315_532_800 * 1_000_000_000
 """The modification time of all files that come with a program: 1980-01-01, as in zip archives."""
@@ -126,7 +126,9 @@ class Node:
 
     def stat(self) -> Stat:
         times = self.accessed, self.modified, self.changed
-        return Stat((_DEVICE, self.inode, self.kind, self.names, self.size, *times, self.mode))
+        return Stat(
+            (_IN_MEMORY_DEVICE_NUMBER, self.inode, self.kind, self.names, self.size, *times, self.mode)
+        )
 
     def saved(self, path: str) -> SavedFile:
         """Return the node's entry in a snapshot."""
@@ -192,10 +194,16 @@ def _devices() -> Node:
     """Build the folder `/dev`."""
     read: dict[str, Callable[[int], bytes]] = {"null": lambda _: b"", "zero": bytes, "urandom": os.urandom}
     devices = {
-        name: Node(SYSTEM_SPACE, _DEVICE + number, abi.FILETYPE_CHARACTER_DEVICE, content, PROGRAM_MTIME_NS)
+        name: Node(
+            SYSTEM_SPACE,
+            _IN_MEMORY_DEVICE_NUMBER + number,
+            abi.FILETYPE_CHARACTER_DEVICE,
+            content,
+            PROGRAM_MTIME_NS,
+        )
         for number, (name, content) in enumerate(read.items(), 1)
     }
-    return Node(SYSTEM_SPACE, _DEVICE, abi.FILETYPE_DIRECTORY, devices, PROGRAM_MTIME_NS)
+    return Node(SYSTEM_SPACE, _IN_MEMORY_DEVICE_NUMBER, abi.FILETYPE_DIRECTORY, devices, PROGRAM_MTIME_NS)
 
 
 class _TimeZones(dict[str, Node]):

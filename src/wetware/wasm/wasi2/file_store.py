@@ -10,7 +10,7 @@ Invariants:
    checked first.
 3. At most `limits.descriptors` are open at a time, including streams. Further opens are refused and counted,
    and are then reported as the cause of an abnormal exit.
-4. One call transfers at most `TRANSFER` bytes, which the store converts to or from text, or reads at most
+4. One call transfers at most `MAX_TRANSFER_BYTES`, which the store converts to or from text, or reads at most
    `MAX_LISTING_BYTES` bytes of directory entries. Unused memory costs only address space.
 """
 
@@ -31,8 +31,8 @@ from wetware.wasm.wasi.listing import MAX_LISTING_BYTES
 from wetware.wasm.wasi2.file_types import (
     DEFAULT_UMASK,
     ENOLCK,
-    MAX_PATH,
-    TRANSFER,
+    MAX_PATH_BYTES,
+    MAX_TRANSFER_BYTES,
     UNLOCKED,
     WRITE_LOCK,
     FileError,
@@ -49,29 +49,29 @@ if TYPE_CHECKING:
 
 __all__ = ["FileStore", "FileStores"]
 
-_LOCK: Final = ".lock"
+_LOCK_SUFFIX: Final = ".lock"
 _MAX_LOCKS: Final = 1024
 _SQLITE_MAGIC: Final = b"SQLite format 3\0"
 _SQLITE_LOCK_BYTES: Final = 1 << 30, 512
 """The start and length of the range that SQLite locks."""
-_CREATE: Final = 1
+_CREATE_FLAG: Final = 1
 _FIRST_DIRECTORY_FD: Final = 3  # the descriptor of the first granted directory
 _OUT: Final = 0  # results, up to 64 bytes
 _PATH: Final = 4096
-_PATH2: Final = _PATH + MAX_PATH
-_VECTOR: Final = _PATH2 + MAX_PATH
+_PATH2: Final = _PATH + MAX_PATH_BYTES
+_VECTOR: Final = _PATH2 + MAX_PATH_BYTES
 _DATA: Final = 65536
 _TEXT: Final = _DATA + (1 << 20)
 """The address of content that is passed as text (`bytes_as_text.py`)."""
-_PAGES: Final = 1 + MAX_LISTING_BYTES // 65536
+_MEMORY_PAGES: Final = 1 + MAX_LISTING_BYTES // 65536
 
-_STAT: Final = struct.Struct("<QQBxxxxxxxQQQQQ")
+_STAT_LAYOUT: Final = struct.Struct("<QQBxxxxxxxQQQQQ")
 _STAT_REUSE_NS: Final = 1_000_000
 """How long `identity` may reuse the metadata from the previous call."""
-_ERRNO: Final = struct.Struct("<I")
+_ERRNO_LAYOUT: Final = struct.Struct("<I")
 _NO_DEADLINE: Final = 1 << 62
 
-_FUNCTIONS: Final = (
+_WASI_FUNCTIONS: Final = (
     *(
         "fd_close",
         "fd_datasync",
@@ -85,11 +85,11 @@ _FUNCTIONS: Final = (
     *("path_filestat_set_times", "path_link", "path_open", "path_readlink", "path_remove_directory"),
     *("path_rename", "path_symlink", "path_unlink_file"),
 )
-_TYPES: Final = {"i": "i32", "l": "i64"}
-_ARGUMENTS: Final = {
+_TYPE_BY_LETTER: Final = {"i": "i32", "l": "i64"}
+_ARGUMENT_LAYOUTS: Final = {
     name: struct.Struct("<" + "".join("I12x" if kind == "i" else "Q8x" for kind in kinds))
     for name, kinds in {
-        **{name: abi.SIGNATURES[name] for name in _FUNCTIONS},
+        **{name: abi.SIGNATURES[name] for name in _WASI_FUNCTIONS},
         "read_text": "iil",
         "write_text": "iil",
     }.items()
@@ -99,13 +99,13 @@ _ARGUMENTS: Final = {
 
 def _wrappers() -> bytes:
     imports, functions = [], []
-    for name in _FUNCTIONS:
-        kinds = [_TYPES[kind] for kind in abi.SIGNATURES[name]]
+    for name in _WASI_FUNCTIONS:
+        kinds = [_TYPE_BY_LETTER[kind] for kind in abi.SIGNATURES[name]]
         signature = f"(param {' '.join(kinds)}) (result i32)"
         arguments = " ".join(f"(local.get {index})" for index in range(len(kinds)))
-        imports.append(f'(import "{abi.MODULE}" "{name}" (func ${name} {signature}))')
+        imports.append(f'(import "{abi.MODULE_NAME}" "{name}" (func ${name} {signature}))')
         functions.append(f'(func (export "{name}") {signature} (call ${name} {arguments}))')
-    imports.append(f'(memory $all (export "memory") {_PAGES})')
+    imports.append(f'(memory $all (export "memory") {_MEMORY_PAGES})')
     return f"(module {' '.join(imports)} {' '.join(functions)} {_TEXT_FUNCTIONS})".encode()
 
 
@@ -236,7 +236,7 @@ class FileStore:
         self._at = ctypes.addressof(self._values)
         self._trap = ctypes.c_size_t()
         self._last_stat: tuple[int, tuple[int, int | None, str | None], Stat] | None = None
-        self._exports = {name: self._export(instance, name) for name in _ARGUMENTS}
+        self._exports = {name: self._export(instance, name) for name in _ARGUMENT_LAYOUTS}
         self._functions = {name: ctypes.addressof(export) + 8 for name, export in self._exports.items()}
         memory = self._export(instance, "memory")
         self._base = capi.memory_data(context, ctypes.addressof(memory) + 8)
@@ -252,7 +252,7 @@ class FileStore:
     def _call(self, name: str, *arguments: int) -> None:
         self._last_stat = None
         values = self._values
-        _ARGUMENTS[name].pack_into(values, 0, *arguments)
+        _ARGUMENT_LAYOUTS[name].pack_into(values, 0, *arguments)
         trap = self._trap
         error = capi.func_call_unchecked(
             self._context, self._functions[name], self._at, len(arguments), ctypes.addressof(trap)
@@ -260,18 +260,18 @@ class FileStore:
         capi.check(error)
         if trap.value:
             raise InternalError(f"wasmtime: {capi.take_trap(trap.value)[1]}")
-        (errno,) = _ERRNO.unpack_from(values)
+        (errno,) = _ERRNO_LAYOUT.unpack_from(values)
         if errno:
             raise FileError(errno)
 
     def _put_path(self, path: str, at: int = _PATH) -> tuple[int, int]:
         encoded = path.encode(errors="replace")
-        if len(encoded) > MAX_PATH:
+        if len(encoded) > MAX_PATH_BYTES:
             raise FileError(37)
         ctypes.memmove(self._base + at, encoded, len(encoded))
         return at, len(encoded)
 
-    def _number(self, size: int = 4) -> int:
+    def _number_result(self, size: int = 4) -> int:
         return int.from_bytes(ctypes.string_at(self._base + _OUT, size), "little")
 
     # --- descriptors ---
@@ -284,7 +284,7 @@ class FileStore:
         try:
             kind = self.stat_at(directory, lookup, path).filetype
         except FileError:
-            creates = bool(flags & _CREATE)  # otherwise `path_open` reports the error
+            creates = bool(flags & _CREATE_FLAG)  # otherwise `path_open` reports the error
         else:
             allowed = (abi.FILETYPE_DIRECTORY, abi.FILETYPE_REGULAR, abi.FILETYPE_SYMBOLIC_LINK)
             if kind not in allowed:
@@ -292,7 +292,7 @@ class FileStore:
         rights = (abi.RIGHT_FD_READ if read else 0) | (abi.RIGHT_FD_WRITE if write else 0)
         self._call("path_open", directory, lookup, *self._put_path(path), flags, rights, rights, 0, _OUT)
         self._free -= 1
-        number = self._number()
+        number = self._number_result()
         self._paths[number] = directory, path
         self._host.open(number, directory, path, write=write)
         if kind == abi.FILETYPE_DIRECTORY:
@@ -338,7 +338,7 @@ class FileStore:
         return self._read_stat_result(directory, lookup, path)
 
     def _read_stat_result(self, descriptor: int, lookup: int, path: str | None) -> Stat:
-        fields = _STAT.unpack(ctypes.string_at(self._base + _OUT, 64))
+        fields = _STAT_LAYOUT.unpack(ctypes.string_at(self._base + _OUT, 64))
         if path is None:
             mode = self._host.verify(descriptor, fields[1])
         else:
@@ -371,27 +371,27 @@ class FileStore:
 
     def read(self, descriptor: int, length: int, offset: int) -> bytes:
         """Read at most `length` bytes at an offset. Return b"" at EOF."""
-        self._call("fd_pread", descriptor, *self._vector(min(length, TRANSFER)), offset, _OUT)
-        return ctypes.string_at(self._base + _DATA, self._number())
+        self._call("fd_pread", descriptor, *self._vector(min(length, MAX_TRANSFER_BYTES)), offset, _OUT)
+        return ctypes.string_at(self._base + _DATA, self._number_result())
 
     def write(self, descriptor: int, content: bytes, offset: int) -> int:
         """Write at an offset, and return the number of bytes written."""
-        length = min(len(content), TRANSFER)
+        length = min(len(content), MAX_TRANSFER_BYTES)
         ctypes.memmove(self._base + _DATA, content, length)
         self._call("fd_pwrite", descriptor, *self._vector(length), offset, _OUT)
-        return self._number()
+        return self._number_result()
 
     def read_text(self, descriptor: int, length: int, offset: int) -> bytes:
         """Like `read`, but return the bytes encoded as text."""
-        self._call("read_text", descriptor, min(length, TRANSFER), offset)
+        self._call("read_text", descriptor, min(length, MAX_TRANSFER_BYTES), offset)
         length = int.from_bytes(ctypes.string_at(self._base + _OUT + 4, 4), "little")
         return ctypes.string_at(self._base + _TEXT, length)
 
     def write_text(self, descriptor: int, text: bytes, offset: int) -> int:
-        """Like `write`, for bytes encoded as text of at most twice `TRANSFER` characters."""
+        """Like `write`, for bytes encoded as text of at most twice `MAX_TRANSFER_BYTES` characters."""
         ctypes.memmove(self._base + _TEXT, text, len(text))
         self._call("write_text", descriptor, len(text), offset)
-        return self._number()
+        return self._number_result()
 
     def append(self, descriptor: int, content: bytes, *, as_text: bool) -> int:
         """Like `write` or `write_text`, but at the file's end, even with concurrent writers."""
@@ -419,7 +419,7 @@ class FileStore:
         return self._host
 
     @contextlib.contextmanager
-    def _opened(self, directory: int, path: str | None) -> Iterator[int]:
+    def _open_temporarily(self, directory: int, path: str | None) -> Iterator[int]:
         """Open the file at a path for the duration of one call. Without a path, yield `directory` itself."""
         if path is None:
             yield directory
@@ -436,7 +436,7 @@ class FileStore:
 
     def set_mode(self, descriptor: int, mode: int, path: str | None = None) -> None:
         """Change the permission bits of an open file, or of a file at a path relative to it."""
-        with self._opened(descriptor, path) as file:
+        with self._open_temporarily(descriptor, path) as file:
             self._host_file(file, abi.ENOTSUP).set_mode(file, mode)
 
     def set_creation_mode(self, descriptor: int, mode: int, path: str | None = None) -> None:
@@ -444,7 +444,7 @@ class FileStore:
         if path is None and descriptor not in self._created:
             return
         # As on Linux, creating a file succeeds on a file system without permission bits.
-        with contextlib.suppress(FileError), self._opened(descriptor, path) as file:
+        with contextlib.suppress(FileError), self._open_temporarily(descriptor, path) as file:
             allowed = self.stat(file).mode or 0  # what the node's umask left of 666 or 777
             allowed |= (allowed & 0o444) >> 2
             self.set_mode(file, mode & allowed & ~(0 if self.umask == DEFAULT_UMASK else self.umask))
@@ -472,7 +472,7 @@ class FileStore:
         Also return whether the entries reach the end of the directory.
         """
         self._call("fd_readdir", descriptor, _DATA, MAX_LISTING_BYTES, cookie, _OUT)
-        raw = ctypes.string_at(self._base + _DATA, self._number())
+        raw = ctypes.string_at(self._base + _DATA, self._number_result())
         return raw, len(raw) < MAX_LISTING_BYTES
 
     def set_times_at(
@@ -502,9 +502,9 @@ class FileStore:
 
         SQLite uses lock directories in other WASI programs, and in sessions saved by earlier versions.
         """
-        if self._uses_lock_directories and path.endswith(_LOCK) and directory in self.roots:
+        if self._uses_lock_directories and path.endswith(_LOCK_SUFFIX) and directory in self.roots:
             for descriptor, opened in self._paths.items():
-                if opened == (directory, path.removesuffix(_LOCK)) and len(self._locks) < _MAX_LOCKS:
+                if opened == (directory, path.removesuffix(_LOCK_SUFFIX)) and len(self._locks) < _MAX_LOCKS:
                     with contextlib.suppress(FileError):
                         if self.read(descriptor, len(_SQLITE_MAGIC), 0) in (_SQLITE_MAGIC, b""):
                             return descriptor
@@ -523,8 +523,8 @@ class FileStore:
         return True
 
     def read_link(self, directory: int, path: str) -> str:
-        self._call("path_readlink", directory, *self._put_path(path), _DATA, MAX_PATH, _OUT)
-        return ctypes.string_at(self._base + _DATA, self._number()).decode(errors="replace")
+        self._call("path_readlink", directory, *self._put_path(path), _DATA, MAX_PATH_BYTES, _OUT)
+        return ctypes.string_at(self._base + _DATA, self._number_result()).decode(errors="replace")
 
     def link(self, directory: int, lookup: int, path: str, other: int, new: str) -> None:
         self._call("path_link", directory, lookup, *self._put_path(path), other, *self._put_path(new, _PATH2))

@@ -26,7 +26,7 @@ from wetware.wasm.wasi2.file_nodes import Node, OpenFile, SavedFile, Space
 from wetware.wasm.wasi2.file_types import (
     DEFAULT_UMASK,
     FILETYPE_FIFO,
-    TRANSFER,
+    MAX_TRANSFER_BYTES,
     UNLOCKED,
     WRITE_LOCK,
     FileError,
@@ -45,9 +45,9 @@ ENTRY_BYTES: Final = 512
 """The memory charged for each directory entry, in addition to the file's content."""
 MAX_OPEN_FILES: Final = 1024
 """The maximum number of descriptors that a process can have open in its tree."""
-MAX_NAME: Final = 255
+MAX_NAME_BYTES: Final = 255
 
-_ROOT: Final = 3
+_ROOT_FD: Final = 3
 _CREATE, _DIRECTORY, _EXCLUSIVE, _TRUNCATE = 1, 2, 4, 8
 _ATIM, _ATIM_NOW, _MTIM, _MTIM_NOW = 1, 2, 4, 8
 
@@ -76,17 +76,17 @@ class FileTree:
     )
 
     def __init__(self, space: Space, reserve: Callable[[int], bool]) -> None:
-        self.roots = range(_ROOT, _ROOT + 1)
+        self.roots = range(_ROOT_FD, _ROOT_FD + 1)
         self.places = [("/", space.writable)]
         self.umask = DEFAULT_UMASK
         self.pipes = Pipes(reserve)
         self._reserve = reserve
         self._inodes = 1
-        self._next = _ROOT + 1
+        self._next = _ROOT_FD + 1
         self._changes = 0
         self._reported_versions: dict[str, tuple[int, int]] = {}
         self._top = Node(space, 1, abi.FILETYPE_DIRECTORY, {}, time.time_ns())
-        self._open = {_ROOT: OpenFile(self._top, [])}
+        self._open = {_ROOT_FD: OpenFile(self._top, [])}
 
     # --- the whole tree
     def new_folder(self, space: Space) -> Node:
@@ -108,7 +108,7 @@ class FileTree:
             above = found
         above.content[name] = node
         if node.space.writable:
-            self.roots = range(_ROOT, self.open(_ROOT, 0, path, 0, read=True, write=False) + 1)
+            self.roots = range(_ROOT_FD, self.open(_ROOT_FD, 0, path, 0, read=True, write=False) + 1)
             self.places.append((f"/{path}", True))
 
     def put(self, path: str, content: bytes) -> None:
@@ -149,12 +149,12 @@ class FileTree:
             first = paths.setdefault((each.inode, each.content), each.path)
             with contextlib.suppress(FileError):  # a forged snapshot gets a separate file
                 if first != each.path and each.content is not None:
-                    self.link(_ROOT, 0, first, _ROOT, each.path)
+                    self.link(_ROOT_FD, 0, first, _ROOT_FD, each.path)
                     self._reported_versions[each.path] = 0, 0
                     continue
             self._put(each.path, each.modified, each.content)
         for each in saved:  # set the times again: adding files changed those of the folders
-            node = self._existing_node(_ROOT, each.path, 0)
+            node = self._existing_node(_ROOT_FD, each.path, 0)
             if not node.space.writable:  # a forged path must not change what all processes share
                 continue
             node.inode, node.modified = each.inode, each.modified
@@ -171,7 +171,7 @@ class FileTree:
 
     def space_at(self, path: str) -> Space:
         """Return the `Space` (mounted part of the tree) that contains a path. Raises `FileError`."""
-        return self._existing_node(_ROOT, path, 1).space
+        return self._existing_node(_ROOT_FD, path, 1).space
 
     def path_of(self, descriptor: int) -> str:
         """Return the path of an open file, or "" if the file is not in this tree.
@@ -220,7 +220,7 @@ class FileTree:
 
     def _add(self, above: Node, name: str, kind: int, content: Any) -> Node:
         _check_writable(above)
-        if len(name.encode(errors="replace")) > MAX_NAME:
+        if len(name.encode(errors="replace")) > MAX_NAME_BYTES:
             raise FileError(abi.ENAMETOOLONG)
         self._charge(above.space, 0, 1)
         self._inodes += 1
@@ -362,7 +362,7 @@ class FileTree:
     def read(self, descriptor: int, length: int, offset: int) -> bytes:
         """Read at most `length` bytes at an offset. Return b"" at EOF."""
         node = self._file(descriptor)
-        length = min(length, TRANSFER)
+        length = min(length, MAX_TRANSFER_BYTES)
         if node.kind == abi.FILETYPE_CHARACTER_DEVICE:
             content: bytes = node.content(length)
             return content
@@ -515,7 +515,7 @@ class FileTree:
 
     def link(self, directory: int, lookup: int, path: str, other: int, new: str) -> None:
         node = self._existing_node(directory, path, lookup)
-        above, name = self._new_name(other, new)
+        above, name = self._resolve_new_link(other, new)
         if node.is_folder:
             raise FileError(abi.EPERM)
         if node.space is not above[-1].space:
@@ -528,10 +528,10 @@ class FileTree:
         self._changes += 1
 
     def symlink(self, target: str, directory: int, path: str) -> None:
-        above, name = self._new_name(directory, path)
+        above, name = self._resolve_new_link(directory, path)
         self._add(above[-1], name, abi.FILETYPE_SYMBOLIC_LINK, target)
 
-    def _new_name(self, directory: int, path: str) -> tuple[list[Node], str]:
+    def _resolve_new_link(self, directory: int, path: str) -> tuple[list[Node], str]:
         """Resolve the path of a link that is to be created, and return its parent folders and its name."""
         above, name, node = self._find_entry(directory, path)
         if node is not None or path.endswith("/"):

@@ -10,18 +10,18 @@ __all__ = [
     "ENOLCK",
     "ENXIO",
     "FILETYPE_FIFO",
-    "MAX_PATH",
+    "MAX_PATH_BYTES",
+    "MAX_TRANSFER_BYTES",
     "READ_LOCK",
-    "TRANSFER",
     "UNLOCKED",
     "WRITE_LOCK",
     "FileError",
     "Stat",
 ]
 
-TRANSFER: Final = 256 * 1024
+MAX_TRANSFER_BYTES: Final = 256 * 1024
 """The maximum number of bytes that one call reads or writes."""
-MAX_PATH: Final = 4096
+MAX_PATH_BYTES: Final = 4096
 DEFAULT_UMASK: Final = 0o022
 FILETYPE_FIFO: Final = 8
 """The file type of pipes. WASI preview 1 has none, so this continues its numbers."""
@@ -30,7 +30,7 @@ READ_LOCK, WRITE_LOCK, UNLOCKED = range(3)
 """The kinds of file locks, numbered like `F_RDLCK`, `F_WRLCK` and `F_UNLCK` on Linux and in guests."""
 
 # errno of preview 1 -> error code of wasi:filesystem
-_CODES: Final = {
+_ERROR_CODE_BY_ERRNO: Final = {
     2: "access",
     6: "would-block",
     7: "already",
@@ -76,7 +76,7 @@ class FileError(OSError):
     """A failed file operation. `code` is its `wasi:filesystem` error code."""
 
     def __init__(self, errno: int) -> None:
-        self.code = _CODES.get(errno, "unsupported")
+        self.code = _ERROR_CODE_BY_ERRNO.get(errno, "unsupported")
         super().__init__(0, self.code)
 
 

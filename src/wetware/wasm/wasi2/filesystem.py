@@ -74,7 +74,7 @@ _ERROR_CODES: Final = (
 _OPEN_FLAGS: Final = {"create": 1, "directory": 2, "exclusive": 4, "truncate": 8}
 _REOPEN_PATH: Final = "./."
 """The special path, relative to an open file, that reopens it. `os.dup` in older saved sessions uses it."""
-_NANOSECONDS: Final = 1_000_000_000
+_NANOSECONDS_PER_SECOND: Final = 1_000_000_000
 _ATIM, _ATIM_NOW, _MTIM, _MTIM_NOW = 1, 2, 4, 8
 
 
@@ -213,7 +213,7 @@ def _times(accessed: tuple[str, Any], modified: tuple[str, Any]) -> tuple[int, i
     for (name, moment), fixed, now in ((accessed, _ATIM, _ATIM_NOW), (modified, _MTIM, _MTIM_NOW)):
         how |= fixed if name == "timestamp" else now if name == "now" else 0
         seconds, nanoseconds = moment or (0, 0)
-        times.append(min(seconds * _NANOSECONDS + nanoseconds, (1 << 64) - 1))
+        times.append(min(seconds * _NANOSECONDS_PER_SECOND + nanoseconds, (1 << 64) - 1))
     return times[0], times[1], how
 
 
@@ -244,7 +244,9 @@ def _stat_at(_caller: Caller, at: Descriptor, path_flags: Any, path: str) -> tup
 
 
 def _stat_fields(found: Stat) -> tuple[Any, ...]:
-    times = [divmod(time, _NANOSECONDS) for time in (found.accessed, found.modified, found.changed)]
+    times = [
+        divmod(time, _NANOSECONDS_PER_SECOND) for time in (found.accessed, found.modified, found.changed)
+    ]
     return TYPE_NAMES.get(found.filetype, "unknown"), found.links, found.size, *times
 
 
@@ -264,7 +266,7 @@ def _stat_as_u64_values(found: Stat) -> tuple[int, ...]:
     """
     kind = _TYPE_NUMBERS.get(found.filetype, 0)
     accessed, modified, changed = (
-        divmod(time, _NANOSECONDS) for time in (found.accessed, found.modified, found.changed)
+        divmod(time, _NANOSECONDS_PER_SECOND) for time in (found.accessed, found.modified, found.changed)
     )
     return kind, found.links, found.size, 1, *accessed, 1, *modified, 1, *changed
 

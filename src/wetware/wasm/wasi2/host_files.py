@@ -38,9 +38,9 @@ MAX_LOCKED_RANGES: Final = 256
 """The maximum number of byte ranges per file. Each takes kernel memory that no other limit counts."""
 
 _F_OFD_GETLK, _F_OFD_SETLK = 36, 37
-_FLOCK: Final = struct.Struct("@hhqqi4x")
+_FLOCK_LAYOUT: Final = struct.Struct("@hhqqi4x")
 _FLOCK_OPERATIONS: Final = {READ_LOCK: fcntl.LOCK_SH, WRITE_LOCK: fcntl.LOCK_EX, UNLOCKED: fcntl.LOCK_UN}
-_ERRORS: Final = {
+_WASI_ERRNO_BY_HOST_ERRNO: Final = {
     errno.EAGAIN: abi.EAGAIN,
     errno.EACCES: abi.EACCES,
     errno.EBADF: abi.EBADF,
@@ -81,15 +81,15 @@ def _as_file_error() -> Iterator[None]:
     except FileError:
         raise
     except OSError as error:
-        raise FileError(_ERRORS.get(error.errno or 0, abi.EIO)) from None
+        raise FileError(_WASI_ERRNO_BY_HOST_ERRNO.get(error.errno or 0, abi.EIO)) from None
 
 
-def _number_of(found: os.stat_result) -> int:
+def _file_number_of(found: os.stat_result) -> int:
     return file_number(found.st_dev, found.st_ino)
 
 
 def _set_range(file: _File, kind: int, start: int, length: int) -> None:
-    fcntl.fcntl(file.descriptor, _F_OFD_SETLK, _FLOCK.pack(kind, os.SEEK_SET, start, length, 0))
+    fcntl.fcntl(file.descriptor, _F_OFD_SETLK, _FLOCK_LAYOUT.pack(kind, os.SEEK_SET, start, length, 0))
 
 
 class HostFiles:
@@ -116,7 +116,7 @@ class HostFiles:
             grant = self._roots[descriptor]
             with contextlib.suppress(OSError):
                 opened = os.open(grant.host, os.O_RDONLY | os.O_DIRECTORY)
-                self._files[descriptor] = _File(opened, _number_of(os.fstat(opened)), grant)
+                self._files[descriptor] = _File(opened, _file_number_of(os.fstat(opened)), grant)
         return self._files.get(descriptor)
 
     def open(self, descriptor: int, directory: int, path: str, *, write: bool) -> None:
@@ -131,7 +131,7 @@ class HostFiles:
             with contextlib.suppress(OSError):
                 # Without O_NONBLOCK, a FIFO that has just replaced the file would block this thread.
                 opened = open_beneath(base.descriptor, path, access | os.O_NONBLOCK | os.O_NOCTTY)
-                self._files[descriptor] = _File(opened, _number_of(os.fstat(opened)), base.grant, write)
+                self._files[descriptor] = _File(opened, _file_number_of(os.fstat(opened)), base.grant, write)
                 return
 
     def close(self, descriptor: int, *, keep_locks: bool = False) -> None:
@@ -183,7 +183,7 @@ class HostFiles:
             found = os.stat(path.encode(errors="replace"), dir_fd=base.descriptor, follow_symlinks=follow)
         except (OSError, ValueError):
             return None
-        return found.st_mode & VISIBLE_MODE_BITS if _number_of(found) == number else None
+        return found.st_mode & VISIBLE_MODE_BITS if _file_number_of(found) == number else None
 
     def set_mode(self, descriptor: int, mode: int) -> None:
         """Change a file's permission bits, except for changes that are unsafe for the host.
@@ -246,8 +246,10 @@ class HostFiles:
         file = self._files[descriptor]
         holder = self._range_holders.get(file.number, file)
         with _as_file_error():
-            found = fcntl.fcntl(holder.descriptor, _F_OFD_GETLK, _FLOCK.pack(kind, 0, start, length, 0))
-        return int(_FLOCK.unpack(found)[0])
+            found = fcntl.fcntl(
+                holder.descriptor, _F_OFD_GETLK, _FLOCK_LAYOUT.pack(kind, 0, start, length, 0)
+            )
+        return int(_FLOCK_LAYOUT.unpack(found)[0])
 
 
 def _move_read_locks(old: _File, new: _File) -> None:

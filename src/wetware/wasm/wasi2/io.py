@@ -159,12 +159,12 @@ def _debug_string(_caller: Caller, error: OSError) -> str:
 ERRORS: Final = {"[method]error.to-debug-string": ComponentFunction(_debug_string, text)}
 
 _stream_error = variant(last_operation_failed=owned_resource(ERROR), closed=None)
-_CLOSED: Final = (False, ("closed", None))
+_CLOSED_RESULT: Final = (False, ("closed", None))
 
 
-def _failed(error: OSError) -> tuple[bool, Any]:
+def _failure_result(error: OSError) -> tuple[bool, Any]:
     if error.errno == errno.EPIPE:
-        return _CLOSED
+        return _CLOSED_RESULT
     return False, ("last-operation-failed", error)
 
 
@@ -326,10 +326,10 @@ def _blocking_read(caller: Caller, stream: InputStream, length: int) -> Any:
     try:
         content = stream.read(caller, min(length, MAX_READ))
     except OSError as error:
-        return _failed(error)
+        return _failure_result(error)
     if content is None:
         return BLOCKED
-    return (True, content) if content else _CLOSED
+    return (True, content) if content else _CLOSED_RESULT
 
 
 def _read_text(caller: Caller, stream: InputStream, length: int) -> Any:
@@ -343,9 +343,9 @@ def _blocking_read_text(caller: Caller, stream: InputStream, length: int) -> Any
     try:
         text = stream.read_text(length)
     except OSError as error:
-        return _failed(error)
+        return _failure_result(error)
     if text is not None:
-        return (True, text) if len(text) > 1 else _CLOSED
+        return (True, text) if len(text) > 1 else _CLOSED_RESULT
     got = _blocking_read(caller, stream, length)
     return got if got is BLOCKED or not got[0] else (True, text_of(got[1]))
 
@@ -366,14 +366,14 @@ def _check_write(caller: Caller, stream: OutputStream) -> Any:
     try:
         return True, stream.permitted(caller)
     except OSError as error:
-        return _failed(error)
+        return _failure_result(error)
 
 
 def _write(caller: Caller, stream: OutputStream, content: bytes) -> Any:
     try:
         stream.add(caller, content)
     except OSError as error:
-        return _failed(error)
+        return _failure_result(error)
     return True, None
 
 
@@ -382,7 +382,7 @@ def _write_text(caller: Caller, stream: OutputStream, text: bytes) -> Any:
         if stream.add_text(text):
             return True, None
     except OSError as error:
-        return _failed(error)
+        return _failure_result(error)
     return _write(caller, stream, bytes_of(text))
 
 
@@ -406,7 +406,7 @@ def _blocking_flush(caller: Caller, stream: OutputStream, *_written: Any) -> Any
     try:
         return (True, None) if stream.flush(caller) else BLOCKED
     except OSError as error:
-        return _failed(error)
+        return _failure_result(error)
 
 
 def _write_and_flush(caller: Caller, stream: OutputStream, content: bytes) -> Any:

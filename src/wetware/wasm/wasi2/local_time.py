@@ -17,14 +17,14 @@ if TYPE_CHECKING:
 
 __all__ = ["local_time"]
 
-_NAME: Final = "(?:[A-Za-z]{3,16}|<[A-Za-z0-9+-]{3,16}>)"
-_TIME: Final = "[+-]?[0-9]{1,2}(?::[0-9]{2}){0,2}"
-_DATE: Final = rf",(?:M[0-9]{{1,2}}\.[1-5]\.[0-6]|J?[0-9]{{1,3}})(?:/{_TIME})?"
-_POSIX_RULE: Final = re.compile(
-    f"{_NAME}{_TIME}(?:(?P<summer>{_NAME})(?:{_TIME})?(?P<dates>{_DATE}{_DATE})?)?"
+_ZONE_NAME_PATTERN: Final = "(?:[A-Za-z]{3,16}|<[A-Za-z0-9+-]{3,16}>)"
+_TIME_PATTERN: Final = "[+-]?[0-9]{1,2}(?::[0-9]{2}){0,2}"
+_DATE_PATTERN: Final = rf",(?:M[0-9]{{1,2}}\.[1-5]\.[0-6]|J?[0-9]{{1,3}})(?:/{_TIME_PATTERN})?"
+_POSIX_RULE_PATTERN: Final = re.compile(
+    f"{_ZONE_NAME_PATTERN}{_TIME_PATTERN}(?:(?P<summer>{_ZONE_NAME_PATTERN})(?:{_TIME_PATTERN})?(?P<dates>{_DATE_PATTERN}{_DATE_PATTERN})?)?"
 )
 """The syntax of a rule such as `CET-1CEST,M3.5.0,M10.5.0/3`. `zoneinfo` parses it in C, so check it first."""
-_DEFAULT_DATES: Final = ",M3.2.0,M11.1.0"
+_DEFAULT_DST_TRANSITIONS: Final = ",M3.2.0,M11.1.0"
 _EMPTY_ZONE_FILE: Final = (
     b"TZif2" + bytes(15) + struct.pack(">6l", 0, 0, 0, 0, 1, 4) + bytes(6) + b"UTC\0"
 ) * 2
@@ -54,8 +54,8 @@ def _zone(name: str) -> ZoneInfo | None:
     from zoneinfo import ZoneInfo
 
     content = _zone_file(name.removeprefix(":").removeprefix("/usr/share/zoneinfo/"))
-    if content is None and (rule := _POSIX_RULE.fullmatch(name)):
-        dates = _DEFAULT_DATES if rule["summer"] and not rule["dates"] else ""
+    if content is None and (rule := _POSIX_RULE_PATTERN.fullmatch(name)):
+        dates = _DEFAULT_DST_TRANSITIONS if rule["summer"] and not rule["dates"] else ""
         content = _EMPTY_ZONE_FILE + f"\n{name}{dates}\n".encode()
     try:
         return None if content is None else ZoneInfo.from_file(io.BytesIO(content))

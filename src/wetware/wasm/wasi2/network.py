@@ -8,10 +8,10 @@ if TYPE_CHECKING:
     from wetware.wasm.streams.channel import Channel
     from wetware.wasm.streams.waker import Waker
 
-__all__ = ["Connecting", "Network"]
+__all__ = ["ConnectionAttempt", "Network"]
 
 
-class Connecting(Protocol):
+class ConnectionAttempt(Protocol):
     """A connection attempt, pending or finished.
 
     Attributes:
@@ -38,7 +38,7 @@ class Network(Protocol):
         The list is empty if the name is invalid, or if too many names have been looked up.
         """
 
-    def connect(self, address: str, port: int) -> Connecting:
+    def connect(self, address: str, port: int) -> ConnectionAttempt:
         """Start connecting to an address, which may come from `lookup`."""
 
     def take_activity(self, waker: Waker) -> bool:

@@ -35,19 +35,19 @@ VISIBLE_MODE_BITS: Final = 0o1777
 """The permission bits that guests see. `shutil.copy` would try to copy setuid and setgid bits, and fail."""
 
 _OPENAT2: Final = 437
-"""The system call number of `openat2`, which is the same on all architectures in `_MACHINES`."""
-_MACHINES: Final = {"x86_64", "aarch64"}
+"""The system call number of `openat2`, which is the same on all `_SUPPORTED_ARCHITECTURES`."""
+_SUPPORTED_ARCHITECTURES: Final = {"x86_64", "aarch64"}
 _O_PATH: Final = getattr(os, "O_PATH", 0)
 _RESOLVE_BENEATH: Final = 0x08
 _RESOLVE_NO_MAGICLINKS: Final = 0x02
 _OPEN_HOW: Final = struct.Struct("=QQQ")
 
-_TYPES: Final = {
+_FILETYPE_BY_MODE: Final = {
     stat.S_IFDIR: abi.FILETYPE_DIRECTORY,
     stat.S_IFREG: abi.FILETYPE_REGULAR,
     stat.S_IFLNK: abi.FILETYPE_SYMBOLIC_LINK,
 }
-_MASK: Final = (1 << 64) - 1
+_UINT64_MASK: Final = (1 << 64) - 1
 _syscall: Final[Callable[..., int]] = ctypes.CDLL(None, use_errno=True).syscall
 
 
@@ -64,7 +64,7 @@ class QuickStat:
     __slots__ = ("_descriptors", "_directories", "_follow", "_link", "followed")
 
     def __init__(self, directories: Sequence[Path]) -> None:
-        self._directories = directories if _O_PATH and platform.machine() in _MACHINES else ()
+        self._directories = directories if _O_PATH and platform.machine() in _SUPPORTED_ARCHITECTURES else ()
         flags = _O_PATH | os.O_CLOEXEC
         # Without RESOLVE_BENEATH, `..` and symbolic links would lead out of the granted directory.
         resolve = _RESOLVE_BENEATH | _RESOLVE_NO_MAGICLINKS
@@ -100,7 +100,7 @@ class QuickStat:
             found = self._stat_beneath(directory, encoded, self._follow)
         if found is None:
             return None
-        kind = _TYPES.get(stat.S_IFMT(found.st_mode))
+        kind = _FILETYPE_BY_MODE.get(stat.S_IFMT(found.st_mode))
         if kind is None:
             return None
         return (
@@ -131,7 +131,7 @@ def open_beneath(directory: int, path: str, flags: int) -> int:
     and compare the `file_number` with the engine's before using the descriptor.
     """
     encoded = path.encode(errors="replace")
-    if platform.machine() in _MACHINES:
+    if platform.machine() in _SUPPORTED_ARCHITECTURES:
         how = _OPEN_HOW.pack(flags | os.O_CLOEXEC, 0, _RESOLVE_BENEATH | _RESOLVE_NO_MAGICLINKS)
         opened: int = _syscall(_OPENAT2, directory, encoded, how, len(how))
         if opened >= 0:
@@ -145,19 +145,19 @@ def open_beneath(directory: int, path: str, flags: int) -> int:
 def file_number(device: int, inode: int) -> int:
     """Return the engine's number for a file: unkeyed SipHash-1-3 over its device and inode."""
     v0, v1, v2, v3 = 0x736F6D6570736575, 0x646F72616E646F6D, 0x6C7967656E657261, 0x7465646279746573
-    for word in (device & _MASK, inode & _MASK, 16 << 56, None, None, None):
+    for word in (device & _UINT64_MASK, inode & _UINT64_MASK, 16 << 56, None, None, None):
         if word is not None:
             v3 ^= word
-        v0 = v0 + v1 & _MASK
-        v1 = (v1 << 13 | v1 >> 51) & _MASK ^ v0
-        v0 = (v0 << 32 | v0 >> 32) & _MASK
-        v2 = v2 + v3 & _MASK
-        v3 = (v3 << 16 | v3 >> 48) & _MASK ^ v2
-        v0 = v0 + v3 & _MASK
-        v3 = (v3 << 21 | v3 >> 43) & _MASK ^ v0
-        v2 = v2 + v1 & _MASK
-        v1 = (v1 << 17 | v1 >> 47) & _MASK ^ v2
-        v2 = (v2 << 32 | v2 >> 32) & _MASK
+        v0 = v0 + v1 & _UINT64_MASK
+        v1 = (v1 << 13 | v1 >> 51) & _UINT64_MASK ^ v0
+        v0 = (v0 << 32 | v0 >> 32) & _UINT64_MASK
+        v2 = v2 + v3 & _UINT64_MASK
+        v3 = (v3 << 16 | v3 >> 48) & _UINT64_MASK ^ v2
+        v0 = v0 + v3 & _UINT64_MASK
+        v3 = (v3 << 21 | v3 >> 43) & _UINT64_MASK ^ v0
+        v2 = v2 + v1 & _UINT64_MASK
+        v1 = (v1 << 17 | v1 >> 47) & _UINT64_MASK ^ v2
+        v2 = (v2 << 32 | v2 >> 32) & _UINT64_MASK
         if word is not None:
             v0 ^= word
         if word == 16 << 56:  # the last word; the finalization rounds follow

@@ -28,8 +28,10 @@ MAX_WRITE_BYTES: Final = 1 << 20
 def _serve(caller: Caller, content: str, interest: int, timeout: int) -> Any:
     if content:
         output = caller.outputs.get(REQUESTS)
-        if len(content) > MAX_WRITE_BYTES or not isinstance(output, Writer):
-            raise trap("this process was not asked to serve requests, or wrote too many bytes in one call")
+        if not isinstance(output, Writer):
+            raise trap("this process was not started as a web application")
+        if len(content) > MAX_WRITE_BYTES:
+            raise trap(f"the application wrote more than {MAX_WRITE_BYTES} bytes in one call")
         try:
             if output.write_beyond_capacity(caller, as_bytes(content)) is None:
                 return FLAGS[REFUSED]
@@ -42,7 +44,7 @@ def _serve(caller: Caller, content: str, interest: int, timeout: int) -> Any:
 def _finish_serve(caller: Caller, _content: str, interest: int, timeout: int) -> Any:
     source = caller.inputs.get(REQUESTS)
     if source is None:
-        raise trap("this process was not asked to serve requests")
+        raise trap("this process was not started as a web application")
     content = source.read(caller, MAX_READ) if interest & READABLE else None
     ready = ready_events(caller, interest)
     if content is not None:

@@ -16,10 +16,10 @@ __all__ = [
     "TCP_SOCKET",
     "TERMINAL_INPUT",
     "TERMINAL_OUTPUT",
-    "UNOBTAINABLE",
+    "UNOBTAINABLE_RESOURCE",
 ]
 
-UNOBTAINABLE: Final = 0
+UNOBTAINABLE_RESOURCE: Final = 0
 """The type of resources that a component can import, but never obtain."""
 POLLABLE: Final = 1
 ERROR: Final = 2

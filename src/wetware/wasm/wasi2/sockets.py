@@ -34,7 +34,7 @@ from wetware.wasm.component.values import (
     variant,
 )
 from wetware.wasm.wasi2.io import InputStream, OutputStream
-from wetware.wasm.wasi2.network import Connecting, Network
+from wetware.wasm.wasi2.network import ConnectionAttempt, Network
 from wetware.wasm.wasi2.resources import (
     INPUT_STREAM,
     NETWORK,
@@ -55,16 +55,16 @@ __all__ = [
     "INSTANCE_NETWORK",
     "LOOKUP",
     "TCP",
-    "Connecting",
+    "ConnectionAttempt",
     "Network",
 ]
 
-BUFFER: Final = 64 << 10
+REPORTED_BUFFER_BYTES: Final = 64 << 10
 """The buffer size that a socket reports."""
-NANOSECONDS: Final = 1_000_000_000
+NANOSECONDS_PER_SECOND: Final = 1_000_000_000
 EPHEMERAL_PORT_RANGE: Final = (49_152, 65_536)
 """The range of local ports for sockets that are bound to port 0."""
-_BROADCAST: Final = IPv4Address("255.255.255.255")
+_BROADCAST_ADDRESS: Final = IPv4Address("255.255.255.255")
 _WILDCARD_ADDRESSES: Final = {"ipv4": ("ipv4", (0, (0,) * 4)), "ipv6": ("ipv6", (0, 0, (0,) * 8, 0))}
 
 
@@ -92,7 +92,7 @@ class _Socket:
         self.given_up = False
         self.local: Any = None
         self.address: Any = None
-        self.connecting: Connecting | None = None
+        self.connecting: ConnectionAttempt | None = None
         self.output: _Output | None = None
 
     def bind(self, address: Any) -> None:
@@ -159,10 +159,10 @@ class _Addresses:
         return True
 
     def next(self) -> Any:
-        return _parts(self._left.pop(0)) if self._left else None
+        return _wasi_address(self._left.pop(0)) if self._left else None
 
 
-def _parts(address: str) -> tuple[str, tuple[int, ...]]:
+def _wasi_address(address: str) -> tuple[str, tuple[int, ...]]:
     parsed = ip_address(address)
     packed = parsed.packed
     if parsed.version == 4:
@@ -183,7 +183,7 @@ def _is_plain_unicast(address: IPv4Address | IPv6Address) -> bool:
     """Return whether an address is a unicast address, and not an IPv4-mapped IPv6 address."""
     is_ipv4 = isinstance(address, IPv4Address)
     return not address.is_multicast and (
-        address != _BROADCAST if is_ipv4 else address.ipv4_mapped is None  # type: ignore[union-attr]  # IPv6
+        address != _BROADCAST_ADDRESS if is_ipv4 else address.ipv4_mapped is None  # type: ignore[union-attr]  # IPv6
     )
 
 
@@ -368,17 +368,17 @@ TCP: Final = {
         "subscribe": ComponentFunction(_subscribe, owned_resource(POLLABLE)),
         "keep-alive-enabled": ComponentFunction(_get_keep_alive, _bool_or_error),
         "set-keep-alive-enabled": ComponentFunction(_set_keep_alive, _done),
-        "keep-alive-idle-time": ComponentFunction(_constant_getter(7200 * NANOSECONDS), _size),
+        "keep-alive-idle-time": ComponentFunction(_constant_getter(7200 * NANOSECONDS_PER_SECOND), _size),
         "set-keep-alive-idle-time": ComponentFunction(_ignore_option, _done),
-        "keep-alive-interval": ComponentFunction(_constant_getter(75 * NANOSECONDS), _size),
+        "keep-alive-interval": ComponentFunction(_constant_getter(75 * NANOSECONDS_PER_SECOND), _size),
         "set-keep-alive-interval": ComponentFunction(_ignore_option, _done),
         "keep-alive-count": ComponentFunction(_constant_getter(9), _count),
         "set-keep-alive-count": ComponentFunction(_ignore_option, _done),
         "hop-limit": ComponentFunction(_constant_getter(64), _u8_or_error),
         "set-hop-limit": ComponentFunction(_ignore_option, _done),
-        "receive-buffer-size": ComponentFunction(_constant_getter(BUFFER), _size),
+        "receive-buffer-size": ComponentFunction(_constant_getter(REPORTED_BUFFER_BYTES), _size),
         "set-receive-buffer-size": ComponentFunction(_ignore_option, _done),
-        "send-buffer-size": ComponentFunction(_constant_getter(BUFFER), _size),
+        "send-buffer-size": ComponentFunction(_constant_getter(REPORTED_BUFFER_BYTES), _size),
         "set-send-buffer-size": ComponentFunction(_ignore_option, _done),
     }.items()
 }

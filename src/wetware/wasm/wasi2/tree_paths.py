@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.file_types import MAX_PATH, FileError
+from wetware.wasm.wasi2.file_types import MAX_PATH_BYTES, FileError
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -24,7 +24,7 @@ def resolve(start: OpenFile, path: str, *, follow: bool) -> tuple[list[Node], st
     The component is empty for a path that is empty or ends in "." or "..". Raises `FileError` if an
     ancestor is missing.
     """
-    if len(path) > MAX_PATH:
+    if len(path) > MAX_PATH_BYTES:
         raise FileError(abi.ENAMETOOLONG)
     above = [*start.above, start.node]
     parts = path.split("/")[::-1]

@@ -18,14 +18,14 @@ from typing import TYPE_CHECKING, Final
 from wetware.errors import LimitError
 from wetware.process.reasons import Limit
 from wetware.work.core.functions import RESULT_PREFIX
-from wetware.work.core.records import DONE_PREFIX, JOBS, RecordKey
+from wetware.work.core.records import DONE_PREFIX, JOBS_GRANT, RecordKey
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
 
 __all__ = ["WorkQuota"]
 
-_RESULTS: Final = (DONE_PREFIX, RESULT_PREFIX)
+_RESULT_PREFIXES: Final = (DONE_PREFIX, RESULT_PREFIX)
 
 
 @dataclass(slots=True)
@@ -84,7 +84,7 @@ class WorkQuota:
             usage.sizes[key] = size = _size(key, value)
             growth += size
         usage.total += growth
-        if place.kind in _RESULTS:
+        if place.kind in _RESULT_PREFIXES:
             usage.results += growth
 
     def admit(self, account: str, puts: Mapping[str, bytes], deletes: Iterable[str] = ()) -> None:
@@ -98,8 +98,8 @@ class WorkQuota:
             raise LimitError(
                 f"the work of the account {account} exceeds its quota of {usage.quota} bytes: it would use "
                 f"{usage.total + growth} bytes; remove results (`ww job rm`), let them expire (`keep`), or "
-                f"ask the node's operator to raise the limit {JOBS!r} in its policy",
-                limit=JOBS,
+                f"ask the node's operator to raise the limit {JOBS_GRANT!r} in its policy",
+                limit=JOBS_GRANT,
                 used=usage.total + growth,
                 allowed=usage.quota,
             )

@@ -39,7 +39,7 @@ __all__ = [
     "DONE_PREFIX",
     "EXPIRY_PREFIX",
     "ITEM_PREFIX",
-    "JOBS",
+    "JOBS_GRANT",
     "JOB_PREFIX",
     "LEASE_HOLDER_PREFIX",
     "PROGRAM_KEY",
@@ -51,7 +51,7 @@ __all__ = [
 __all__ += ["Job", "QueueClaim", "QueueConfig", "Record", "RecordKey", "Task", "needs_newer_node"]
 __all__ += ["ATTEMPT_HISTORY_PREFIX", "AttemptHistory", "DamagedRecordError"]
 
-JOBS: Final = "jobs"
+JOBS_GRANT: Final = "jobs"
 """The name of the grant and of the session capability that give access to an account's work records."""
 RECORD_FORMAT: Final = 1
 WORK_PREFIX: Final = "work/"

@@ -14,7 +14,7 @@ Invariants:
 2. If an updated replica exits or is not ready in time before the update is complete, the service rolls back
    to the previous version, again one replica at a time.
 3. A replica that exits is restarted with exponential backoff. The backoff resets once the replica has run for
-   `STABLE_SECONDS`.
+   `STABLE_AFTER_SECONDS`.
 4. A replica stops for an update only after a node has accepted its successor. With `max_surge`, the successor
    gets the replica's second slot (`other_slot`), and the replica stops only when the successor is ready.
 
@@ -44,7 +44,14 @@ __all__ = [
     "next_step",
     "records_after_exit",
 ]
-__all__ += ["PLACEMENT_KEY", "Placement", "is_updating", "next_to_replace", "replica_of", "rolled_back"]
+__all__ += [
+    "PLACEMENT_KEY",
+    "Placement",
+    "is_updating",
+    "next_to_replace",
+    "replica_of",
+    "with_previous_version",
+]
 __all__ += ["other_slot", "surplus_slot"]
 
 SERVICE_KEY: Final = "service"
@@ -53,7 +60,7 @@ REPLICA_PREFIX: Final = "copy/"
 PLACEMENT_KEY: Final = "placement"
 SURGE_SLOT_OFFSET: Final = 1000
 """Replica N is stored in slot N or, after an update with `max_surge`, in slot N + `SURGE_SLOT_OFFSET`."""
-STABLE_SECONDS: Final = 60.0
+STABLE_AFTER_SECONDS: Final = 60.0
 FIRST_RESTART_DELAY_SECONDS: Final = 0.5
 """The delay before the first restart of a replica."""
 MAX_RESTART_DELAY_SECONDS: Final = 60.0
@@ -198,7 +205,7 @@ def next_to_replace(service: Service, copies: Mapping[int, Replica]) -> int | No
     return min(old)[1] if old and _is_between_steps(service, copies) else None
 
 
-def rolled_back(service: Service, why: str) -> Service:
+def with_previous_version(service: Service, why: str) -> Service:
     """Return the service record, rolled back to the previous version."""
     trouble = f"version {service.version} was rolled back: {why}"
     return replace(service, version=service.before, before=0, trouble=trouble)
@@ -233,10 +240,10 @@ def records_after_exit(
         now: the time, in seconds since the epoch.
         lasted: how long it ran, in seconds.
     """
-    ends = 1 if lasted >= STABLE_SECONDS else copy.ends + 1
+    ends = 1 if lasted >= STABLE_AFTER_SECONDS else copy.ends + 1
     due = now + exponential_delay(ends - 1, FIRST_RESTART_DELAY_SECONDS, MAX_RESTART_DELAY_SECONDS)
     after = replace(copy.unassigned(), ends=ends, why=why, said=said, due=due)
     if service.before and copy.version == service.version:
-        service = rolled_back(service, why)
+        service = with_previous_version(service, why)
         after = replace(after, version=service.version, due=0.0)
     return after, service

@@ -43,12 +43,12 @@ if TYPE_CHECKING:
 
 __all__ = ["ClaimCandidate", "QueueClaimUpdate", "QueueLimits", "Schedule"]
 
-CHOICE_WINDOW_TASKS: Final = 16
+CANDIDATE_TASKS_PER_NODE: Final = 16
 """A node chooses at random among the first tasks of a queue: this many for each competing node."""
 BURST_SECONDS: Final = 0.1
 """The burst allowance of a rate limit. Without bursts, a high rate would cost one claim per task."""
 
-MAX_SPREAD_DELAYS: Final = 3
+MAX_SPREAD_DELAY_FACTOR: Final = 3
 """The maximum multiple of `spread_delay` that a node waits.
 
 The wait is capped because the less loaded nodes may be unable to take the task.
@@ -281,7 +281,7 @@ class Schedule:
             ready = levels[max(levels)]
             # In a queue with a limit, the `QueueClaim` record already lets only one node claim at a time.
             rivals = 0 if bounds.at_once or bounds.rate else len(self._holders) - (self.me in self._holders)
-            _, place = ready[pick(min(len(ready), CHOICE_WINDOW_TASKS * rivals)) if rivals else 0]
+            _, place = ready[pick(min(len(ready), CANDIDATE_TASKS_PER_NODE * rivals)) if rivals else 0]
             known = self._tasks[place]
             by_account[place.account] += 1
             self._forget_ready(place)
@@ -307,7 +307,11 @@ class Schedule:
             for queue in list(queues):
                 if queue not in self._bounds:  # the queue was removed
                     del queues[queue]
-                elif queue in self._ready and may_start(account) and self._allows(queue, now, chosen[queue]):
+                elif (
+                    queue in self._ready
+                    and may_start(account)
+                    and self._allows_another_task(queue, now, chosen[queue])
+                ):
                     queues[queue] = queues.pop(queue)
                     self._accounts[account] = self._accounts.pop(account)
                     return queue
@@ -315,7 +319,7 @@ class Schedule:
                 del self._accounts[account], self._queues[account]
         return None
 
-    def _allows(self, queue: str, now: float, chosen: int) -> bool:
+    def _allows_another_task(self, queue: str, now: float, chosen: int) -> bool:
         """Return whether a queue's limits allow one more task in addition to the `chosen` number of tasks."""
         if queue in self._paused_queues:
             return False
@@ -346,7 +350,7 @@ class Schedule:
         counts = {number: sum(place.queue == queue for place in held) for number, held in self._held.items()}
         mine = counts.pop(self.me, 0) + sum(place.queue == queue for place in self._chosen_tasks)
         least = min((counts.get(number, 0) for number in self._holders if number != self.me), default=mine)
-        return min(max(mine + 1 - least, 1), MAX_SPREAD_DELAYS) if mine else 0
+        return min(max(mine + 1 - least, 1), MAX_SPREAD_DELAY_FACTOR) if mine else 0
 
     def _queue_claim_update(self, queue: str, now: float, count: int) -> QueueClaimUpdate | None:
         """Return the `QueueClaim` update needed to claim `count` tasks, or None if the queue has no limit."""

@@ -31,7 +31,7 @@ __all__ = ["MIN_INTERVAL_SECONDS", "SCHEDULE_PREFIX", "Timetable", "standard_cro
 
 SCHEDULE_PREFIX: Final = "every/"
 MIN_INTERVAL_SECONDS: Final = 1.0
-_ALIASES: Final = {
+_CRON_ALIASES: Final = {
     "@hourly": "0 * * * *",
     "@daily": "0 0 * * *",
     "@midnight": "0 0 * * *",
@@ -44,7 +44,7 @@ _ALIASES: Final = {
 
 def standard_cron(line: str) -> str:
     """Rewrite a cron expression for older nodes, which reject aliases and ranges that end in `sun`."""
-    return _ALIASES.get(line.strip().lower()) or re.sub(
+    return _CRON_ALIASES.get(line.strip().lower()) or re.sub(
         r"(?<!sun)(?<!0)-sun\b", "-7", line, flags=re.IGNORECASE
     )
 

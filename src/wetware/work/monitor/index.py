@@ -179,7 +179,11 @@ class Group:
         """
         with contextlib.suppress(*_READ_ERRORS):
             _, node, started, ended, error = AttemptHistory.read(self.attempts[key]).attempts[-1]
-            return str(node)[:MAX_DETAIL_LENGTH], _finite(ended or started), str(error)[:MAX_DETAIL_LENGTH]
+            return (
+                str(node)[:MAX_DETAIL_LENGTH],
+                _finite_or_zero(ended or started),
+                str(error)[:MAX_DETAIL_LENGTH],
+            )
         return "", 0.0, ""
 
     def approvals(self) -> Iterator[Wait]:
@@ -244,7 +248,7 @@ class WorkIndex:
         if place.kind in (JOB_PREFIX, DONE_PREFIX, FUNCTION_PREFIX, RESULT_PREFIX):
             self._apply_task(group, place, value, version, now)
         elif place.kind == ATTEMPT_HISTORY_PREFIX:
-            _assign(group.attempts, place.key, value)
+            _set_or_remove(group.attempts, place.key, value)
         elif place.kind in (
             QUEUE_CONFIG_KEY,
             PROGRAM_KEY,
@@ -305,7 +309,7 @@ class WorkIndex:
         if state == "failed":
             # After a limit or a trap, the last output is not the cause.
             detail = (result.exit_code and last_line(result.stderr)) or str(result.reason)[:MAX_DETAIL_LENGTH]
-        return Entry(state, version, int(result.begun), _finite(ended.at), detail)
+        return Entry(state, version, int(result.begun), _finite_or_zero(ended.at), detail)
 
     def _apply_other(self, group: Group, place: RecordKey, value: bytes | None, now: float) -> None:
         if place.kind == SERVICE_KEY:
@@ -315,12 +319,12 @@ class WorkIndex:
             group.service, group.service_changed = service if valid else None, now
         elif place.kind == VERSION_PREFIX:
             where = None if value is None else [str(each) for each in Version.read(value).where]
-            _assign(group.placement, place.number, where)
+            _set_or_remove(group.placement, place.number, where)
         elif place.kind == WAITING_PREFIX:
-            _assign(group.reasons, place.key, None if value is None else WaitingReason.read(value))
+            _set_or_remove(group.reasons, place.key, None if value is None else WaitingReason.read(value))
         elif place.kind == REPLICA_PREFIX:
             old, new = group.replicas.get(place.number), None if value is None else Replica.read(value)
-            _assign(group.replicas, place.number, new)
+            _set_or_remove(group.replicas, place.number, new)
             if new is None:
                 group.exit_times.pop(place.number, None)
             # A replica that exits is released with a backoff; one that is handed over is due at once.
@@ -347,14 +351,14 @@ class WorkIndex:
                     group.last_runs[schedule] = max(group.last_runs.get(schedule, ""), key)
 
 
-def _assign(mapping: dict[Any, Any], key: object, value: object) -> None:
+def _set_or_remove(mapping: dict[Any, Any], key: object, value: object) -> None:
     if value is None:
         mapping.pop(key, None)
     else:
         mapping[key] = value
 
 
-def _finite(number: float) -> float:
+def _finite_or_zero(number: float) -> float:
     """Return the number, or 0 if it is not finite: NaN would corrupt a sorted list."""
     return float(number) if math.isfinite(number) else 0.0
 
@@ -364,7 +368,7 @@ def _job(job: Job, old: Entry | None, version: int, now: float) -> Entry:
         return Entry("running", version, job.begun, holder=job.holder)
     # Records have no creation time, so a job counts as waiting from when this node first saw it.
     since = old.time if old is not None and old.state == "waiting" else now
-    return Entry("waiting", version, job.begun, max(since, _finite(job.due)))
+    return Entry("waiting", version, job.begun, max(since, _finite_or_zero(job.due)))
 
 
 def _function(group: Group, place: RecordKey, function: Function, version: int, now: float) -> Entry:
@@ -378,7 +382,7 @@ def _function(group: Group, place: RecordKey, function: Function, version: int, 
     if function.holder:
         return Entry("running", version, function.turn, detail=detail, holder=function.holder)
     if function.turn:
-        return Entry("suspended", version, function.turn, _finite(function.due), detail)
+        return Entry("suspended", version, function.turn, _finite_or_zero(function.due), detail)
     return Entry("waiting", version, time=now)
 
 

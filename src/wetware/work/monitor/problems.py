@@ -16,9 +16,9 @@ if TYPE_CHECKING:
     from wetware.work.core.functions import Wait
     from wetware.work.monitor.index import Group, WorkIndex
 
-__all__ = ["KINDS", "Problem", "find_problems", "waiting_reason"]
+__all__ = ["PROBLEM_KINDS", "Problem", "find_problems", "waiting_reason"]
 
-KINDS: Final = (
+PROBLEM_KINDS: Final = (
     *("crash_loop", "unavailable", "blocked", "overdue_schedule"),
     *("failed_jobs", "failed_functions", "rollback", "approval"),
 )
@@ -35,7 +35,7 @@ class Problem(NamedTuple):
     """Something that needs attention.
 
     Attributes:
-        kind: one of `KINDS`.
+        kind: one of `PROBLEM_KINDS`.
         title: what is wrong.
         detail: the cause.
         target: the object to inspect in order to find the cause, given as its type, its account, and its name
@@ -67,7 +67,7 @@ def find_problems(index: WorkIndex, account: str | None, now: float) -> list[Pro
                 reason = _refusal_reason(group, SCHEDULE_PREFIX, key) or "no node has added its job"
                 target = "schedule", group.account, group.name, key
                 problems.append(Problem("overdue_schedule", f"Schedule {key} is overdue", reason, target))
-    return sorted(problems, key=lambda problem: KINDS.index(problem.kind))
+    return sorted(problems, key=lambda problem: PROBLEM_KINDS.index(problem.kind))
 
 
 def _refusal_reason(group: Group, kind: str, key: str) -> str:

@@ -11,7 +11,7 @@ from wetware.errors import LocalError
 from wetware.work.core.functions import FUNCTION_PREFIX
 from wetware.work.core.records import JOB_PREFIX
 from wetware.work.monitor.index import FUNCTION_STATES, JOB_STATES, schedule_of
-from wetware.work.monitor.problems import KINDS, find_problems, waiting_reason
+from wetware.work.monitor.problems import PROBLEM_KINDS, find_problems, waiting_reason
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
@@ -77,7 +77,9 @@ def work_metrics(index: WorkIndex, now: float) -> list[Metric]:
     asked = [wait.since for group in groups for wait in group.approvals()]
     found = Counter(problem.kind for problem in find_problems(index, None, now))
     metrics = [
-        Metric("problems", "Problems that `ww ui` lists.", {kind: found[kind] for kind in KINDS}, "kind"),
+        Metric(
+            "problems", "Problems that `ww ui` lists.", {kind: found[kind] for kind in PROBLEM_KINDS}, "kind"
+        ),
         Metric("jobs", "Jobs, including stored results.", totals["jobs"], "state"),
         Metric("oldest_waiting_job_age_seconds", "Wait of the oldest due job.", now - min(due, default=now)),
         Metric("jobs_finished_total", "Jobs that got a result.", counters.jobs, "outcome"),

@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING, Any
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError, RemoteError, WetwareError
 from wetware.kv.client import Store
-from wetware.services.outbound.grants import HTTP
+from wetware.services.outbound.grants import HTTP_GRANT
 from wetware.serving.core.addresses import AddressGrants
 from wetware.work.core.quota import WorkQuota
 from wetware.work.core.records import WORK_PREFIX, RecordKey
 from wetware.work.function_questions import may_see_questions
-from wetware.work.node.secret_store import SECRETS
+from wetware.work.node.secret_store import SECRETS_GRANT
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection, Mapping
@@ -101,8 +101,8 @@ class WorkAccounts:
         Raises `RemoteError` if the secret does not exist or is not granted on this node.
         """
         peer = PeerId.parse(account)
-        if SECRETS not in self._policy.decide(peer):
-            raise RemoteError(f"this node does not grant {SECRETS!r} to this account")
+        if SECRETS_GRANT not in self._policy.decide(peer):
+            raise RemoteError(f"this node does not grant {SECRETS_GRANT!r} to this account")
         return await self._secrets.value(peer, name)
 
     async def has_secret(self, account: str, name: str) -> bool:
@@ -127,5 +127,5 @@ class WorkAccounts:
         """Return an account's HTTP capability, with secret headers by host. Raises if HTTP is not granted."""
         peer = PeerId.parse(account)
         return self._sessions.prepare_capability(
-            peer, self._policy.decide(peer), HTTP, lambda lent: lent.add(headers)
+            peer, self._policy.decide(peer), HTTP_GRANT, lambda lent: lent.add(headers)
         )

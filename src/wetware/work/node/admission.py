@@ -12,12 +12,12 @@ from wetware.process.reasons import amount
 from wetware.sandbox.run import with_default_limits
 from wetware.serving.core.addresses import command_that_grants
 from wetware.serving.settings import Serve
-from wetware.spawn.spec import SERVE
-from wetware.wasm.limits import DEFAULT, Limits
+from wetware.spawn.spec import SERVE_GRANT
+from wetware.wasm.limits import DEFAULT_LIMITS, Limits
 from wetware.work.core.waiting import RefusedError
 from wetware.work.node.grants import capability_for
 from wetware.work.node.names import AccountSession
-from wetware.work.node.secret_store import SECRETS
+from wetware.work.node.secret_store import SECRETS_GRANT
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -44,7 +44,7 @@ def clamp_limits(asked: Limits, allowed: Limits) -> Limits:
         wanted, maximum = getattr(limits, name), getattr(allowed, name)
         if wanted is None or maximum is None or wanted <= maximum:
             continue
-        if getattr(asked, name) != getattr(DEFAULT, name):
+        if getattr(asked, name) != getattr(DEFAULT_LIMITS, name):
             raise RefusedError(
                 f"the {name} limit of {amount(name, wanted)} is above the {amount(name, maximum)} that this "
                 f"node allows: ask for less, or raise `limits = {{ {name} = … }}` in the node's policy"
@@ -129,13 +129,15 @@ class Admission:
             asked = Limits.of(spec.get("limits"))
         except WetwareError as error:
             raise RefusedError(str(error)) from None
-        if (spec.get("secrets") or spec.get("secret_headers")) and SECRETS not in grant:
-            raise RefusedError(f"this node does not grant {SECRETS!r} to this account: add it to the policy")
+        if (spec.get("secrets") or spec.get("secret_headers")) and SECRETS_GRANT not in grant:
+            raise RefusedError(
+                f"this node does not grant {SECRETS_GRANT!r} to this account: add it to the policy"
+            )
         if serve := spec.get("serve"):
             settings = Serve(**serve)
-            if SERVE not in grant:
+            if SERVE_GRANT not in grant:
                 raise RefusedError(
-                    f"this node does not grant {SERVE!r} to this account: add it to the policy"
+                    f"this node does not grant {SERVE_GRANT!r} to this account: add it to the policy"
                 )
             if not self._accounts.may_serve(settings):
                 raise RefusedError(

@@ -9,7 +9,7 @@ from typing import Final
 __all__ = ["SAMPLE_SECONDS", "CpuLoad"]
 
 SAMPLE_SECONDS: Final = 0.25
-BUSY_SHARE: Final = 0.75
+BUSY_CPU_FRACTION: Final = 0.75
 """The share of all CPUs above which the node counts as busy."""
 
 
@@ -28,7 +28,7 @@ class CpuLoad:
         now = time.monotonic()
         if now - self._sampled_at >= SAMPLE_SECONDS:
             used = time.process_time()
-            self._idle = used - self._cpu_seconds_at_sample < BUSY_SHARE * (now - self._sampled_at) * (
+            self._idle = used - self._cpu_seconds_at_sample < BUSY_CPU_FRACTION * (now - self._sampled_at) * (
                 os.cpu_count() or 1
             )
             self._sampled_at, self._cpu_seconds_at_sample = now, used

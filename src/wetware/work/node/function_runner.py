@@ -208,7 +208,7 @@ class FunctionRunner(TaskRunner[Function]):
         """Schedule a suspended function to run now if it has received an answer or was cancelled."""
         task, version = self._function_records[place]
         if self.is_cancelled(place, task):
-            self.end_hold(place)  # ending it needs nothing that this node refuses
+            self.end_postponement(place)  # ending it needs nothing that this node refuses
         answered = self.has_answer(place, task)
         if task.due and not task.holder and (answered or self.is_cancelled(place, task)):
             self.schedule.put(place, replace(task, due=0.0), version)

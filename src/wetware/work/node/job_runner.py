@@ -20,7 +20,7 @@ from wetware.base.backoff import exponential_delay
 from wetware.errors import LocalError, NodeLostError, WetwareError
 from wetware.process.reasons import NodeLost, Shutdown, Trapped
 from wetware.sandbox import tracing
-from wetware.sandbox.function_source import ITEM
+from wetware.sandbox.function_source import ITEM_VARIABLE
 from wetware.sandbox.run import run
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.core.blob_cid import BlobCid
@@ -112,7 +112,7 @@ class JobRunner(TaskRunner[Job]):
         return super().free_slots + len(self._writing_results)
 
     @property
-    def finishing(self) -> list[asyncio.Task[None]]:
+    def tasks_to_finish(self) -> list[asyncio.Task[None]]:
         return list(self.running.values())
 
     def read(self, content: bytes) -> Job:
@@ -172,7 +172,7 @@ class JobRunner(TaskRunner[Job]):
                 use = self._queue_program(place.queue)
                 bounds = None if use is None else QueueLimits(use.tries, use.at_once, use.rate)
                 self.schedule.set_queue_limits(place.queue, bounds)
-                self.end_hold(
+                self.end_postponement(
                     RecordKey(place.queue, JOB_PREFIX)
                 )  # the new settings may not have the old obstacle
                 self.admits(place)
@@ -215,7 +215,7 @@ class JobRunner(TaskRunner[Job]):
             return
         if isinstance(result.reason, Shutdown | NodeLost):
             return
-        self.review_holds(freed=True)
+        self.retry_postponed(freed=True)
         self.started(place)
         runs = end_attempt(runs, "" if result.ok else error_text(result.reason, result.stderr), time.time())
         if not result.ok and task.begun < use.tries:
@@ -232,7 +232,10 @@ class JobRunner(TaskRunner[Job]):
     async def _prepare(
         self, place: RecordKey, task: Job, use: QueueConfig
     ) -> tuple[AccountSession, QueueConfig, Any]:
-        """Return the account's session, the program with this job's limits and files, and the job's item."""
+        """Return what a job needs to run: the account's session, the configuration and the input value.
+
+        The configuration is the queue's, with the job's limits and files applied.
+        """
         if self.worker.admission is not None:
             limits = self.worker.admission.check_queue(place.queue, use.spec)
             use = replace(use, spec={**use.spec, "limits": limits})
@@ -356,7 +359,9 @@ async def _run(node: AccountSession, use: QueueConfig, item: Any) -> Result:
     """Run the program of a queue for one job. Raises the errors of `RemoteNode.run`."""
     spec = await resolve_spec(node, use.spec)
     if isinstance(use.source, str):
-        return await run(node, use.source, **{**spec, "values": {**(spec.get("values") or {}), ITEM: item}})
+        return await run(
+            node, use.source, **{**spec, "values": {**(spec.get("values") or {}), ITEM_VARIABLE: item}}
+        )
     arguments = [item] if isinstance(item, str) else item
     if not (isinstance(arguments, list) and all(isinstance(each, str) for each in arguments)):
         raise LocalError(

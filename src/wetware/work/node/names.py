@@ -20,7 +20,7 @@ from wetware.client.remote import RemoteNode
 from wetware.errors import LocalError
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.core.blob_cid import BlobCid
-from wetware.services.outbound.grants import HTTP, NETWORK
+from wetware.services.outbound.grants import HTTP_GRANT, NETWORK
 from wetware.work.node.named_objects import DEFAULT_CALL_TIMEOUT_SECONDS, NamedObject
 
 if TYPE_CHECKING:
@@ -116,7 +116,7 @@ async def resolve_spec(
     if found.pop("network", False):
         held |= node.network
     if hosts := found.pop("secret_headers", None):
-        held[HTTP] = node.http_with(
+        held[HTTP_GRANT] = node.http_with(
             {host: await _secret_values(node, names) for host, names in hosts.items()}
         )
     if held:

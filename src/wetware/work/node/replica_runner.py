@@ -119,11 +119,11 @@ class ReplicaRunner(TaskRunner[Replica]):
                 del self._rollouts[queue]
             if self._synced and queue not in self._rollouts and self._services[queue].updating:
                 work = Rollout(self.worker, queue, partial(self._refusal_reason, queue)).run(
-                    partial(self._current, queue)
+                    partial(self._current_service, queue)
                 )
                 self._rollouts[queue] = asyncio.create_task(work, name=f"update of {queue}")
 
-    def _current(self, queue: str) -> tuple[KnownService | None, asyncio.Event]:
+    def _current_service(self, queue: str) -> tuple[KnownService | None, asyncio.Event]:
         return self._services[queue] if self._synced else None, self._changed
 
     async def stop(self) -> None:
@@ -158,7 +158,7 @@ class ReplicaRunner(TaskRunner[Replica]):
             known.service, known.revision = None if value is None else Service.read(value), version
             for slot in known.copies:
                 # the obstacle may belong to an earlier version
-                self.end_hold(place._replace(kind=REPLICA_PREFIX, key=str(slot)))
+                self.end_postponement(place._replace(kind=REPLICA_PREFIX, key=str(slot)))
                 self._skip_backoff(place._replace(kind=REPLICA_PREFIX, key=str(slot)))
         elif place.kind == PLACEMENT_KEY:
             known.placement = None if value is None else Placement.read(value)
@@ -228,7 +228,7 @@ class ReplicaRunner(TaskRunner[Replica]):
                 await self._end(place, version, str(error), "", 0.0)
             else:
                 self.hold(place, error, partial(self._probe_start, place, task))
-                await self._rewrite(place, version, Replica.unassigned)
+                await self._update_record(place, version, Replica.unassigned)
             return
         except Exception as error:  # noqa: BLE001 - an unusable record must fail alone, and visibly
             _log.exception("%s could not be started", place)
@@ -236,7 +236,7 @@ class ReplicaRunner(TaskRunner[Replica]):
             return
         self.started(place)
         end = asyncio.ensure_future(process.monitor())
-        ready = asyncio.ensure_future(self._ready(process))
+        ready = asyncio.ensure_future(self._wait_until_ready(process))
         cut_off = asyncio.ensure_future(self.worker.cut_off.wait())
         try:
             why = await self._supervise(place, version, process, end, ready, cut_off)
@@ -285,7 +285,7 @@ class ReplicaRunner(TaskRunner[Replica]):
         await probe_capacity(node, spec)
 
     @staticmethod
-    async def _ready(process: RemoteProcess) -> str:
+    async def _wait_until_ready(process: RemoteProcess) -> str:
         """Wait until a replica is ready, and return its address."""
         if process.site is None:
             await asyncio.sleep(MIN_READY_SECONDS)
@@ -313,7 +313,7 @@ class ReplicaRunner(TaskRunner[Replica]):
                 return "" if isinstance(end.result(), Shutdown | NodeLost) else str(end.result())
             if cut_off.done():
                 await process.kill()
-                await self._rewrite(place, run, Replica.unassigned)
+                await self._update_record(place, run, Replica.unassigned)
                 return ""
             if ready.done() and isinstance(ready.exception(), TimeoutError):
                 return f"it was not ready after {READY_TIMEOUT_SECONDS:g} s"
@@ -388,7 +388,7 @@ class ReplicaRunner(TaskRunner[Replica]):
             settled = replace(service, before=0).content()
             await self.worker.write({found.key: found.version}, {found.key: settled}, old)
 
-    async def _rewrite(self, place: RecordKey, run: int, change: Callable[[Replica], Replica]) -> None:
+    async def _update_record(self, place: RecordKey, run: int, change: Callable[[Replica], Replica]) -> None:
         """Apply `change` to a replica's record, unless another run has taken over the replica."""
         while (found := await self.worker.read(str(place))) is not None:
             copy = Replica.read(found.value)

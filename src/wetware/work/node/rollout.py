@@ -25,8 +25,8 @@ from wetware.work.core.replicas import (
     is_updating,
     next_to_replace,
     other_slot,
-    rolled_back,
     surplus_slot,
+    with_previous_version,
 )
 
 if TYPE_CHECKING:
@@ -139,7 +139,7 @@ class Rollout:
                 >= PLACEMENT_TIMEOUT_SECONDS
             ):
                 why = f"no node can run it: {refusal}"
-                await self._worker.write(expect, {key: rolled_back(service, why).content()})
+                await self._worker.write(expect, {key: with_previous_version(service, why).content()})
 
     async def _unassigned_slot(self, service: Service, replicas: dict[int, Replica]) -> int | None:
         """Return the record slot of an updated replica that is not assigned to a live node."""

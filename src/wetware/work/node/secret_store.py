@@ -41,9 +41,9 @@ if TYPE_CHECKING:
     from wetware.kv.server import StoreService
     from wetware.services.blobs.server import NodeBlobs
 
-__all__ = ["SECRETS", "SecretStore", "check_name"]
+__all__ = ["SECRETS_GRANT", "SecretStore", "check_name"]
 
-SECRETS: Final = "secrets"
+SECRETS_GRANT: Final = "secrets"
 """The name of the grant and of the session capability that give access to an account's secrets."""
 RECORD_PREFIX: Final = "secret/"
 MAX_SECRETS: Final = 256
@@ -51,7 +51,7 @@ MAX_SECRETS: Final = 256
 MAX_SECRET_BYTES: Final = 64 * 1024
 RETRY_DELAY_SECONDS: Final = 1.0
 """The delay before a failed re-encryption is retried."""
-_NAME: Final = re.compile(r"[\w.-]{1,100}", re.ASCII)
+_SECRET_NAME_PATTERN: Final = re.compile(r"[\w.-]{1,100}", re.ASCII)
 
 _log: Final = logging.getLogger("wetware.jobs")
 
@@ -76,7 +76,7 @@ def check_name(name: object) -> None:
 
     The message omits the name, since the caller may have passed the secret value by mistake.
     """
-    if not isinstance(name, str) or not _NAME.fullmatch(name):
+    if not isinstance(name, str) or not _SECRET_NAME_PATTERN.fullmatch(name):
         raise LocalError("invalid secret name: use 1 to 100 letters, digits, dots, hyphens or underscores")
 
 
@@ -124,7 +124,7 @@ class SecretStore:
         if len([item async for item in records.items() if item.key != name]) >= MAX_SECRETS:
             raise LimitError(
                 f"too many secrets (maximum {MAX_SECRETS} per account): remove some",
-                limit=SECRETS,
+                limit=SECRETS_GRANT,
                 used=MAX_SECRETS,
                 allowed=MAX_SECRETS,
             )

@@ -42,8 +42,8 @@ T = TypeVar("T", bound=Task)
 
 _log: Final = logging.getLogger("wetware.jobs")
 
-FIRST_HOLD_SECONDS: Final = 1.0
-MAX_HOLD_SECONDS: Final = 60.0
+FIRST_POSTPONEMENT_SECONDS: Final = 1.0
+MAX_POSTPONEMENT_SECONDS: Final = 60.0
 MAX_REASON_LENGTH: Final = 1000
 MAX_CONCURRENT_PROBES: Final = 4
 MAX_CACHED_RECORD_BYTES: Final = 512
@@ -51,7 +51,7 @@ MAX_CACHED_RECORD_BYTES: Final = 512
 
 
 @dataclass(slots=True)
-class _Hold:
+class _Postponement:
     """A task or queue that this node has postponed, with its retry backoff and its readiness check."""
 
     since: float
@@ -100,7 +100,7 @@ class TaskRunner(ABC, Generic[T]):
         self.wakeup = asyncio.Event()
         self._slots = room
         self._small_records: dict[RecordKey, tuple[int, bytes]] = {}
-        self._holds: dict[RecordKey, _Hold] = {}
+        self._holds: dict[RecordKey, _Postponement] = {}
         self._probe_slots = asyncio.Semaphore(MAX_CONCURRENT_PROBES)
         self._load = CpuLoad()
 
@@ -128,7 +128,7 @@ class TaskRunner(ABC, Generic[T]):
         return spare
 
     @property
-    def finishing(self) -> list[asyncio.Task[None]]:
+    def tasks_to_finish(self) -> list[asyncio.Task[None]]:
         """The running tasks that must finish before a graceful shutdown completes."""
         return []
 
@@ -151,7 +151,7 @@ class TaskRunner(ABC, Generic[T]):
             self._holds[target].until, self._holds[target].refused_queue = math.inf, True
             return False
         if target in self._holds and self._holds[target].refused_queue:
-            self.end_hold(target)
+            self.end_postponement(target)
         return True
 
     def hold(self, target: RecordKey, error: Exception, probe: Probe | None = None) -> None:
@@ -161,10 +161,12 @@ class TaskRunner(ABC, Generic[T]):
         must raise an error while the problem persists, and must neither run the task nor write to the store.
         """
         now = time.time()
-        hold = self._holds.setdefault(target, _Hold(now))
+        hold = self._holds.setdefault(target, _Postponement(now))
         hold.probe = probe
         if hold.until <= now:  # tasks that were claimed together fail together, which counts once
-            hold.until = now + exponential_delay(hold.count, FIRST_HOLD_SECONDS, MAX_HOLD_SECONDS)
+            hold.until = now + exponential_delay(
+                hold.count, FIRST_POSTPONEMENT_SECONDS, MAX_POSTPONEMENT_SECONDS
+            )
             hold.count += 1
         busy, reason = classify(error) is StartError.BUSY, str(error)[:MAX_REASON_LENGTH]
         # Messages about capacity contain figures that change: storing each would be a write per attempt.
@@ -175,7 +177,7 @@ class TaskRunner(ABC, Generic[T]):
             hold.reason, hold.busy = reason, busy
         self.schedule.pause(target)
 
-    def end_hold(self, target: RecordKey) -> None:
+    def end_postponement(self, target: RecordKey) -> None:
         """Stop postponing a task or a queue."""
         if (hold := self._holds.pop(target, None)) is not None:
             if hold.probing is not None:
@@ -186,16 +188,16 @@ class TaskRunner(ABC, Generic[T]):
 
     def started(self, place: RecordKey) -> None:
         """Record that a task has started, so that neither it nor its queue is reported as waiting."""
-        self.end_hold(place)
+        self.end_postponement(place)
         queue = place._replace(key="")
         if queue in self._holds and self._holds[queue].until <= time.time():
-            self.end_hold(queue)
+            self.end_postponement(queue)
 
     def has_queue(self, target: RecordKey) -> bool:
         """Return whether the queue that `target` belongs to still exists."""
         return self.schedule.has(target)
 
-    def review_holds(self, *, freed: bool = False) -> None:
+    def retry_postponed(self, *, freed: bool = False) -> None:
         """Retry the postponed tasks and queues whose backoff has elapsed.
 
         If `freed` is true, also retry those that are waiting for capacity.
@@ -203,7 +205,7 @@ class TaskRunner(ABC, Generic[T]):
         now = time.time()
         for target, hold in list(self._holds.items()):
             if not (self.has_queue(target) if hold.refused_queue else self.schedule.has(target)):
-                self.end_hold(target)
+                self.end_postponement(target)
             elif hold.refused_queue:
                 if not freed:
                     self.admits(target)
@@ -216,12 +218,12 @@ class TaskRunner(ABC, Generic[T]):
                         self._probe(target, hold, hold.probe), name=f"probe of {target}"
                     )
 
-    def _release(self, target: RecordKey, hold: _Hold) -> None:
+    def _release(self, target: RecordKey, hold: _Postponement) -> None:
         hold.until = 0.0
         self.schedule.resume(target, time.time())
         self.wakeup.set()
 
-    async def _probe(self, target: RecordKey, hold: _Hold, probe: Probe) -> None:
+    async def _probe(self, target: RecordKey, hold: _Postponement, probe: Probe) -> None:
         """Resume a postponed task or queue if `probe` shows that it can start now.
 
         Probing is used instead of trying to claim the task, because it writes nothing to the store.
@@ -312,7 +314,7 @@ class TaskRunner(ABC, Generic[T]):
             del self.running[place, run]
             self.wakeup.set()
             if self._holds and not any(each in self._holds for each in (place, place._replace(key=""))):
-                self.review_holds(freed=True)
+                self.retry_postponed(freed=True)
             if not execution.cancelled() and (error := execution.exception()) is not None:
                 _log.error("the runner of %s failed: %r", place, error)
 

@@ -136,7 +136,7 @@ class Worker:
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 while True:
-                    if runs := [run for runner in self._runners for run in runner.finishing]:
+                    if runs := [run for runner in self._runners for run in runner.tasks_to_finish]:
                         await asyncio.wait(runs)
                     elif self.mine and any(runner.claiming for runner in self._runners):
                         await asyncio.sleep(RETRY_DELAY_SECONDS / 10)
@@ -186,7 +186,7 @@ class Worker:
                 tasks.create_task(self._monitor_lease())
                 tasks.create_task(self._write_waiting_records())
                 for runner in self._runners:
-                    tasks.create_task(self._work(runner))
+                    tasks.create_task(self._claim_loop(runner))
         except BaseExceptionGroup as group:
             raise group.exceptions[0] from None
         finally:
@@ -207,7 +207,7 @@ class Worker:
         while True:
             asked = loop.time()
             for runner in self._runners:
-                runner.review_holds()
+                runner.retry_postponed()
             if self._clock.is_plausible() and self._paused:
                 self._paused = False
                 self._wake()
@@ -276,7 +276,7 @@ class Worker:
                 runner.wakeup.set()
 
     # --- claiming
-    async def _work(self, runner: TaskRunner[Any]) -> None:
+    async def _claim_loop(self, runner: TaskRunner[Any]) -> None:
         """Claim tasks of one kind whenever the runner is below its concurrency limit."""
         while True:
             runner.wakeup.clear()

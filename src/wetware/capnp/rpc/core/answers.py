@@ -45,7 +45,7 @@ if TYPE_CHECKING:
 
 __all__ = ["AnswerEntry", "Answers"]
 
-_OVERLOADED = 1
+_OVERLOADED_KIND = 1
 
 
 class AnswerEntry:
@@ -151,7 +151,7 @@ class AnswerEntry:
             ):
                 refusal = answers.results_limit_error(len(caps))
                 if refusal is not None:
-                    wire.exception(self.id, _OVERLOADED, refusal, release_params=False, no_finish=False)
+                    wire.exception(self.id, _OVERLOADED_KIND, refusal, release_params=False, no_finish=False)
                     return
             if caps:
                 descriptors = connection.exports.describe_all(caps)
@@ -230,7 +230,9 @@ class Answers:
         ):
             refusal = self._refuse_call(size, len(descriptors))
             if refusal is not None:
-                connection.wire.exception(number, _OVERLOADED, refusal, release_params=True, no_finish=True)
+                connection.wire.exception(
+                    number, _OVERLOADED_KIND, refusal, release_params=True, no_finish=True
+                )
                 return
         watch = self.watch
         if watch is not None:
@@ -268,7 +270,7 @@ class Answers:
         connection = self._connection
         refusal = self._refuse_call(0, 0)
         if refusal is not None:
-            connection.wire.exception(number, _OVERLOADED, refusal, release_params=True, no_finish=True)
+            connection.wire.exception(number, _OVERLOADED_KIND, refusal, release_params=True, no_finish=True)
             return
         entry = self.entries[number] = AnswerEntry(connection, number, 0, False)
         self.running += 1

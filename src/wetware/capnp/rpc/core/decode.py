@@ -32,7 +32,7 @@ from wetware.capnp.rpc.core.wire import (
     Descriptor,
     Target,
 )
-from wetware.capnp.rpc.exceptions import MAX_REASON, ProtocolError, call_error
+from wetware.capnp.rpc.exceptions import MAX_REASON_LENGTH, ProtocolError, call_error
 from wetware.capnp.wire.message import traversal_limit_error
 from wetware.capnp.wire.reader import blob_at, follow
 
@@ -55,10 +55,10 @@ _UNPACK_CALL_DATA: Final = Struct("<IHHQ").unpack_from
 
 # Fast paths for the layouts that this library writes (and, for results, the C++ implementation). They read
 # the fields from byte 24 on, after the pointers have been compared.
-_CALL_IMPORT: Final = Struct("<IHHQQ24xIH18xQ").unpack_from
-_CALL_FIELD: Final = Struct("<IHHQQ40xI20xHH12xQ").unpack_from
-_RESULTS: Final = Struct("<IHH8xQ8xQ").unpack_from
-_ONE_CAPABILITY: Final = Struct("<8sHHIQ").unpack_from
+_UNPACK_IMPORT_CALL: Final = Struct("<IHHQQ24xIH18xQ").unpack_from
+_UNPACK_FIELD_CALL: Final = Struct("<IHHQQ40xI20xHH12xQ").unpack_from
+_UNPACK_RESULTS: Final = Struct("<IHH8xQ8xQ").unpack_from
+_UNPACK_ONE_CAPABILITY: Final = Struct("<8sHHIQ").unpack_from
 
 StructLocation = tuple["Segment", int, int, int]
 """A struct: its segment, and the byte offsets of its data, its pointers and its end."""
@@ -188,7 +188,7 @@ class Decoder:
     def _fast_call(self, m: RpcMessage, s: Segment, size: int) -> bool:
         target: Target
         if size >= 104 and s[48:72] == layout.POINTER_TO_IMPORT:
-            number, method, send_to, interface, flags, cap, kind, table = _CALL_IMPORT(s, 24)
+            number, method, send_to, interface, flags, cap, kind, table = _UNPACK_IMPORT_CALL(s, 24)
             if kind or send_to:
                 return False
             m.pointer = 88
@@ -196,7 +196,9 @@ class Decoder:
         elif (
             size >= 136 and s[48:88] == layout.POINTER_TO_FIELD and s[96:112] == layout.SINGLE_FIELD_TRANSFORM
         ):
-            number, method, send_to, interface, flags, question, kind, field, table = _CALL_FIELD(s, 24)
+            number, method, send_to, interface, flags, question, kind, field, table = _UNPACK_FIELD_CALL(
+                s, 24
+            )
             if kind != 1 or send_to:
                 return False
             m.pointer = 120
@@ -219,7 +221,7 @@ class Decoder:
     def _fast_return(self, m: RpcMessage, s: Segment, size: int) -> bool:
         if size < 64:
             return False
-        number, bits, kind, payload, table = _RESULTS(s, 24)
+        number, bits, kind, payload, table = _UNPACK_RESULTS(s, 24)
         if kind != RESULTS or payload != layout.RETURN_PAYLOAD:
             return False
         descriptors: tuple[Descriptor, ...] = ()
@@ -310,7 +312,7 @@ class Decoder:
         lo, hi = _pointer(s, p)
         at = p + 8 + (lo >> 2 << 3)
         if lo & 3 == 1 and hi == 2 << 3 | 7 and 0 <= at <= len(s) - 24:
-            tag, kind, flags, number, path = _ONE_CAPABILITY(s, at)
+            tag, kind, flags, number, path = _UNPACK_ONE_CAPABILITY(s, at)
             if tag == layout.ONE_CAPABILITY_TAG and not (path or flags) and kind <= RECEIVER_HOSTED:
                 return ((kind, number, None),)
         s, at, count, data, pointers = _list(m, s, p, self._connection.limits.caps_in_message)
@@ -331,7 +333,7 @@ class Decoder:
         s, start, end = blob_at(m, s, q, 8)
         if end < 0:
             return kind, ""
-        text = bytes(s[start : min(end, start + 4 * MAX_REASON)]).split(b"\0", 1)[0]
+        text = bytes(s[start : min(end, start + 4 * MAX_REASON_LENGTH)]).split(b"\0", 1)[0]
         return kind, text.decode("utf-8", "replace")
 
     # --- the messages

@@ -21,8 +21,8 @@ from wetware.capnp.hooks import FLUSH_IMMEDIATELY, NO_PIPELINING
 from wetware.capnp.rpc.core import layout
 from wetware.capnp.rpc.core.payload import RpcMessage
 from wetware.capnp.rpc.core.wire import SENDER_HOSTED, THIRD_PARTY_HOSTED, TRANSFERABLE
-from wetware.capnp.rpc.exceptions import MAX_REASON
-from wetware.capnp.wire.message import SMALL_MESSAGE, MessageBuilder, MessageReader
+from wetware.capnp.rpc.exceptions import MAX_REASON_LENGTH
+from wetware.capnp.wire.message import SMALL_MESSAGE_BYTES, MessageBuilder, MessageReader
 from wetware.errors import LimitError, LocalError
 
 if TYPE_CHECKING:
@@ -38,25 +38,25 @@ Chunk = bytes | bytearray | memoryview
 _MAX_ECHOED_CAPABILITIES: Final = 4096
 """The maximum number of capabilities in an unknown multi-segment message that is echoed."""
 
-SPILL_BYTES: Final = 8 << 10
+FLUSH_THRESHOLD_BYTES: Final = 8 << 10
 """Once this many bytes are queued, they are written immediately, so that the peer can start working."""
 
 SEPARATE_CHUNK_BYTES: Final = 32 << 10
 """The size in bytes from which content is sent as a separate chunk."""
 
 
-_DESCRIPTOR: Final = Struct("<HHIQ")
+_DESCRIPTOR_FORMAT: Final = Struct("<HHIQ")
 _TWO_U64: Final = Struct("<QQ")
 _U64: Final = Struct("<Q")
 _unpack_q: Final = _U64.unpack_from
 
 # Boolean fields whose default is true are stored inverted: a set bit means false.
-_KEEP_PARAMS: Final = 1
-_NO_FINISH: Final = 2
-_KEEP_RESULTS: Final = 1
-_NO_WORKAROUND: Final = 2
+_KEEP_PARAMS_FLAG: Final = 1
+_NO_FINISH_FLAG: Final = 2
+_KEEP_RESULTS_FLAG: Final = 1
+_NO_CANCEL_WORKAROUND_FLAG: Final = 2
 # Call, its third data word
-_NO_PIPELINING: Final = 2
+_NO_PIPELINING_FLAG: Final = 2
 
 
 class Encoder:
@@ -95,7 +95,7 @@ class Encoder:
 
     def __init__(self, limit: int, wake: Callable[[], None], spill: Callable[[], None]) -> None:
         self._limit = limit
-        self._small_message_bytes = min(limit, SMALL_MESSAGE)
+        self._small_message_bytes = min(limit, SMALL_MESSAGE_BYTES)
         self.pieces: list[Chunk] = []
         self.size = 0
         self.urgent = False
@@ -191,7 +191,7 @@ class Encoder:
             self.pieces += (head, body, tail) if tail else (head, body)
             if self.trace is not None:
                 self.trace(b"".join((head, body, tail)))
-        if at_once or size >= SPILL_BYTES:
+        if at_once or size >= FLUSH_THRESHOLD_BYTES:
             self.spill()
             if at_once and first and self.pieces:
                 self.wake()  # `spill` did not write it
@@ -232,9 +232,9 @@ class Encoder:
             table = b""
             table_pointer = 0
         number, path = target
-        flags = _NO_PIPELINING if hints & NO_PIPELINING else 0
+        flags = _NO_PIPELINING_FLAG if hints & NO_PIPELINING else 0
         if path is None:
-            head = layout.CALL_IMPORT.pack(
+            head = layout.IMPORT_CALL_FORMAT.pack(
                 13 + words,
                 layout.CALL_HEAD,
                 question,
@@ -248,7 +248,7 @@ class Encoder:
                 table_pointer,
             )
         elif len(path) == 1:
-            head = layout.CALL_FIELD.pack(
+            head = layout.FIELD_CALL_FORMAT.pack(
                 17 + words,
                 layout.CALL_HEAD,
                 question,
@@ -266,7 +266,7 @@ class Encoder:
         else:
             steps = len(path)
             payload = 14 + steps if steps else 13
-            head = layout.CALL_ANSWER.pack(
+            head = layout.ANSWER_CALL_FORMAT.pack(
                 payload + 2 + words,
                 layout.CALL_HEAD,
                 question,
@@ -274,11 +274,11 @@ class Encoder:
                 send_to,
                 interface_id,
                 flags,
-                layout.CALL_TARGET,
+                layout.POINTER_TO_TARGET,
                 layout.struct(7, payload, 0, 2),
-                layout.TARGET_ANSWER,
+                layout.ANSWER_TARGET_WORDS,
                 number,
-                layout.composite(12, 13, steps) if steps else 0,
+                layout.composite_pointer(12, 13, steps) if steps else 0,
             )
             head += _encode_path(path) + _TWO_U64.pack(root, table_pointer)
         self._send(head, body, table, at_once=bool(hints & FLUSH_IMMEDIATELY))
@@ -296,11 +296,11 @@ class Encoder:
         else:
             table = b""
             table_pointer = 0
-        head = layout.RESULTS.pack(
+        head = layout.RESULTS_FORMAT.pack(
             8 + words,
             layout.RETURN_HEAD,
             answer,
-            _KEEP_PARAMS | _NO_FINISH if no_finish else _KEEP_PARAMS,
+            _KEEP_PARAMS_FLAG | _NO_FINISH_FLAG if no_finish else _KEEP_PARAMS_FLAG,
             0,
             0,
             layout.RETURN_PAYLOAD,
@@ -318,21 +318,23 @@ class Encoder:
     ) -> None:
         """Send a `Return` with an exception."""
         error = _exception(kind, reason)
-        flags = (0 if release_params else _KEEP_PARAMS) | (_NO_FINISH if no_finish else 0)
+        flags = (0 if release_params else _KEEP_PARAMS_FLAG) | (_NO_FINISH_FLAG if no_finish else 0)
         head = layout.RETURN_EXCEPTION.pack(
-            6 + (len(error) >> 3), layout.RETURN_HEAD, answer, flags, 1, 0, layout.RETURN_ERROR
+            6 + (len(error) >> 3), layout.RETURN_HEAD, answer, flags, 1, 0, layout.POINTER_TO_EXCEPTION
         )
         self._queue_urgent(head + error)
 
     def return_other(self, answer: int, kind: int, other: int) -> None:
         """Send a `Return` that has neither results nor an exception."""
         self._queue_urgent(
-            layout.RETURN_OTHER.pack(6, layout.RETURN_HEAD, answer, _KEEP_PARAMS, kind, other, 0)
+            layout.OTHER_RETURN_FORMAT.pack(6, layout.RETURN_HEAD, answer, _KEEP_PARAMS_FLAG, kind, other, 0)
         )
 
     def finish(self, question: int, *, release_results: bool) -> None:
         """Send a `Finish`."""
-        flags = _NO_WORKAROUND if release_results else _NO_WORKAROUND | _KEEP_RESULTS
+        flags = (
+            _NO_CANCEL_WORKAROUND_FLAG if release_results else _NO_CANCEL_WORKAROUND_FLAG | _KEEP_RESULTS_FLAG
+        )
         self._queue(layout.SHORT_MESSAGE_FORMAT.pack(4, layout.FINISH_HEAD, question, flags))
 
     def release(self, export: int, count: int) -> None:
@@ -343,7 +345,7 @@ class Encoder:
         """Send a `Bootstrap`."""
         self._queue_urgent(
             layout.BOOTSTRAP_MESSAGE_FORMAT.pack(
-                0, 5, layout.ROOT, layout.BOOTSTRAP, layout.POINTER_TO_BOOTSTRAP, question, 0
+                0, 5, layout.ROOT_POINTER, layout.BOOTSTRAP, layout.POINTER_TO_BOOTSTRAP, question, 0
             )
         )
 
@@ -354,7 +356,7 @@ class Encoder:
         head = layout.RESOLVE_HEAD.pack(
             0,
             5 + (len(entry) >> 3),
-            layout.ROOT,
+            layout.ROOT_POINTER,
             layout.RESOLVE,
             layout.POINTER_TO_RESOLVE,
             promise,
@@ -370,7 +372,7 @@ class Encoder:
         head = layout.RESOLVE_HEAD.pack(
             0,
             5 + (len(error) >> 3),
-            layout.ROOT,
+            layout.ROOT_POINTER,
             layout.RESOLVE,
             layout.POINTER_TO_RESOLVE,
             promise,
@@ -387,7 +389,7 @@ class Encoder:
         head = layout.DISEMBARGO_HEAD.pack(
             0,
             5 + (len(rest) >> 3),
-            layout.ROOT,
+            layout.ROOT_POINTER,
             layout.DISEMBARGO,
             layout.POINTER_TO_RESOLVE,
             embargo,
@@ -404,7 +406,7 @@ class Encoder:
     def accept(self, question: int, provision: bytes, embargo: bytes) -> None:
         """Send an `Accept`."""
         pointer = layout.byte_list(4, 6, len(provision))
-        self._handoff(layout.ACCEPT, question, pointer, _padded(provision), embargo)
+        self._handoff(layout.ACCEPT, question, pointer, _pad_to_word(provision), embargo)
 
     def disembargo_accept(self, target: Target, embargo: bytes) -> None:
         """Send the `Disembargo` that releases an embargoed `Accept`."""
@@ -417,12 +419,12 @@ class Encoder:
         The message's struct has three parts: the data word `word`, the pointer `pointer`, which refers to the
         encoded object `first`, and a `Data` field with the bytes `second`.
         """
-        rest = first + _padded(second)
+        rest = first + _pad_to_word(second)
         to_second = layout.byte_list(5, 6 + (len(first) >> 3), len(second)) if second else 0
         size = 6 + (len(rest) >> 3)
         self._queue_urgent(
             layout.HANDOFF_HEAD.pack(
-                size, layout.ROOT, kind, layout.POINTER_TO_HANDOFF, word, pointer, to_second
+                size, layout.ROOT_POINTER, kind, layout.POINTER_TO_HANDOFF, word, pointer, to_second
             )
             + rest
         )
@@ -432,14 +434,14 @@ class Encoder:
         error = _exception(kind, reason)
         self._queue_urgent(
             layout.ABORT_HEAD.pack(
-                0, 3 + (len(error) >> 3), layout.ROOT, layout.ABORT, layout.struct(2, 3, 1, 2)
+                0, 3 + (len(error) >> 3), layout.ROOT_POINTER, layout.ABORT, layout.struct(2, 3, 1, 2)
             )
             + error
         )
 
     def ping(self) -> None:
         """Send a ping. The ping is an obsolete `save` message, which every peer echoes as `Unimplemented`."""
-        self._queue_urgent(layout.PING)
+        self._queue_urgent(layout.PING_MESSAGE)
 
     def unimplemented(self, message: MessageReader) -> None:
         """Echo an unknown message as `Unimplemented`."""
@@ -452,7 +454,7 @@ class Encoder:
             segment = memoryview(_copy(message).segment)[8:]
         # pointers are relative, so the message stays valid behind a new header
         head = layout.UNIMPLEMENTED_HEAD.pack(
-            0, 2 + (len(segment) >> 3), layout.ROOT, layout.UNIMPLEMENTED, _unpack_q(segment, 0)[0]
+            0, 2 + (len(segment) >> 3), layout.ROOT_POINTER, layout.UNIMPLEMENTED, _unpack_q(segment, 0)[0]
         )
         self._queue_urgent(head + segment[8:])
 
@@ -470,25 +472,25 @@ def _capabilities(descriptors: Sequence[Descriptor]) -> bytes:
     if count == 1:
         kind, number, path = descriptors[0]
         if path is None and kind != TRANSFERABLE:
-            return layout.ONE_CAPABILITY.pack(layout.ONE_CAPABILITY_TAG, kind, 0, number, 0)
+            return layout.ONE_CAPABILITY_FORMAT.pack(layout.ONE_CAPABILITY_TAG, kind, 0, number, 0)
     out = bytearray(_U64.pack(count << 2 | 1 << 32 | 1 << 48))
     later = b""
     for index, (kind, number, path) in enumerate(descriptors):
         if kind == TRANSFERABLE:
-            out += _DESCRIPTOR.pack(SENDER_HOSTED, layout.TRANSFERABLE_FLAG, number, 0)
+            out += _DESCRIPTOR_FORMAT.pack(SENDER_HOSTED, layout.TRANSFERABLE_FLAG, number, 0)
         elif path is None:
-            out += _DESCRIPTOR.pack(kind, 0, number, 0)
+            out += _DESCRIPTOR_FORMAT.pack(kind, 0, number, 0)
         else:
             at = 2 + 2 * index  # the word of the descriptor's pointer, the tag being word 0
             to = 1 + 2 * count + (len(later) >> 3)
-            out += _DESCRIPTOR.pack(kind, 0, 0, layout.struct(at, to, 1, 1))
+            out += _DESCRIPTOR_FORMAT.pack(kind, 0, 0, layout.struct(at, to, 1, 1))
             steps = len(path)
             if kind == THIRD_PARTY_HOSTED:
-                later += _TWO_U64.pack(number, layout.byte_list(0, 1, steps)) + _padded(bytes(path))
+                later += _TWO_U64.pack(number, layout.byte_list(0, 1, steps)) + _pad_to_word(bytes(path))
             else:
-                later += _TWO_U64.pack(number, layout.composite(0, 1, steps) if steps else 0) + _encode_path(
-                    path
-                )
+                later += _TWO_U64.pack(
+                    number, layout.composite_pointer(0, 1, steps) if steps else 0
+                ) + _encode_path(path)
     return bytes(out) + later
 
 
@@ -497,11 +499,11 @@ def _target(target: Target) -> bytes:
     number, path = target
     if path is None:
         return _TWO_U64.pack(number, 0)
-    answer = _TWO_U64.pack(number, layout.composite(0, 1, len(path)) if path else 0)
+    answer = _TWO_U64.pack(number, layout.composite_pointer(0, 1, len(path)) if path else 0)
     return _TWO_U64.pack(1 << 32, layout.struct(0, 1, 1, 1)) + answer + _encode_path(path)
 
 
-def _padded(data: bytes) -> bytes:
+def _pad_to_word(data: bytes) -> bytes:
     return data + bytes(-len(data) & 7)
 
 
@@ -514,9 +516,9 @@ def _encode_path(path: Sequence[int]) -> bytes:
 
 def _exception(kind: int, reason: str) -> bytes:
     """Encode an `Exception`: its data word, two pointers, and text."""
-    text = reason[:MAX_REASON].encode("utf-8", "backslashreplace")
+    text = reason[:MAX_REASON_LENGTH].encode("utf-8", "backslashreplace")
     return (
-        layout.EXCEPTION.pack(kind << 32, layout.byte_list(1, 3, len(text) + 1), 0)
+        layout.EXCEPTION_FORMAT.pack(kind << 32, layout.byte_list(1, 3, len(text) + 1), 0)
         + text
         + b"\0\0\0\0\0\0\0\0"[: 8 - (len(text) & 7)]
     )

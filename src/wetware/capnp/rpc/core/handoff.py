@@ -80,7 +80,7 @@ class Handoff:
         receiving: the open handoffs that the peer has started, with this vat as recipient.
         promised: the unresolved promises that this vat has passed from or to the peer, each mapped to the
             handoff state of the other connection. A handoff may start when such a promise resolves.
-        on_drained: callbacks to run once when `is_giving` becomes false.
+        on_drained: callbacks to run once when `has_outgoing_handoffs` becomes false.
     """
 
     def __init__(
@@ -145,12 +145,12 @@ class Handoff:
             self._notify_if_drained()
 
     @property
-    def is_giving(self) -> bool:
+    def has_outgoing_handoffs(self) -> bool:
         """Whether this side has started a handoff that could fail if the connection closed now."""
         return bool(self.gifts or self.promised)
 
     def _notify_if_drained(self) -> None:
-        while self.on_drained and not self.is_giving:
+        while self.on_drained and not self.has_outgoing_handoffs:
             self.on_drained.pop()()
 
     def on_disembargo_accept(self, target: Target, embargo: bytes) -> None:

@@ -12,9 +12,15 @@ from typing import Any, ClassVar
 __version__ = "1.1.0"
 
 _UNSUPPORTED_MESSAGE = "a guest loads no native code and has no C memory: use pure Python"
-_POINTERS = "OzZPX"
-_SIZES = {"u": 4, "g": 16, "c": 1, "v": 2, **dict.fromkeys(_POINTERS, struct.calcsize("P"))}
-_INTEGERS = "bBhHiIlLqQ"
+_POINTER_TYPE_CODES = "OzZPX"
+_SIZE_BY_TYPE_CODE = {
+    "u": 4,
+    "g": 16,
+    "c": 1,
+    "v": 2,
+    **dict.fromkeys(_POINTER_TYPE_CODES, struct.calcsize("P")),
+}
+_INTEGER_TYPE_CODES = "bBhHiIlLqQ"
 
 FUNCFLAG_CDECL, FUNCFLAG_PYTHONAPI, FUNCFLAG_USE_ERRNO, FUNCFLAG_USE_LASTERROR = 1, 4, 8, 16
 RTLD_LOCAL, RTLD_GLOBAL = 0, 256
@@ -86,16 +92,19 @@ class _SimpleCData(_Data):
     """A number, a character or a boolean."""
 
     def __init_subclass__(cls) -> None:
-        if "_type_" in vars(cls) and cls._type_ not in f"{_INTEGERS}fd?{''.join(_SIZES)}":
+        if (
+            "_type_" in vars(cls)
+            and cls._type_ not in f"{_INTEGER_TYPE_CODES}fd?{''.join(_SIZE_BY_TYPE_CODE)}"
+        ):
             raise AttributeError(f"{cls._type_!r} is not a supported C type")
 
     def __init__(self, value: Any = None) -> None:
         code = self._type_
-        if code in _POINTERS and value is not None and code != "O":
+        if code in _POINTER_TYPE_CODES and value is not None and code != "O":
             _refuse()
         if value is None:
             value = {"c": b"\0", "u": "\0", "?": False, "v": False}.get(
-                code, None if code in _POINTERS else 0
+                code, None if code in _POINTER_TYPE_CODES else 0
             )
         self.value = value
 
@@ -107,7 +116,7 @@ class _SimpleCData(_Data):
     @value.setter
     def value(self, value: Any) -> None:
         code = self._type_
-        if code in _INTEGERS:
+        if code in _INTEGER_TYPE_CODES:
             if not hasattr(value, "__index__"):
                 raise TypeError(f"an integer is required, not {type(value).__name__}")
             size = struct.calcsize(code)
@@ -135,7 +144,7 @@ def sizeof(kind: Any) -> int:
     if issubclass(kind, Array):
         return int(sizeof(kind._type_) * kind._length_)
     if issubclass(kind, _SimpleCData):
-        return _SIZES.get(kind._type_) or struct.calcsize(kind._type_)
+        return _SIZE_BY_TYPE_CODE.get(kind._type_) or struct.calcsize(kind._type_)
     if issubclass(kind, _Pointer | CFuncPtr):
         return struct.calcsize("P")
     return int(_refuse())

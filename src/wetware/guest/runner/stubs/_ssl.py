@@ -15,12 +15,14 @@ from collections.abc import Callable
 from typing import Any, Final, Self
 
 _UNSUPPORTED_MESSAGE = "a guest has no TLS of its own: the host provides it only for https:"
-_UPGRADE: Final = b"OPTIONS * HTTP/1.1\r\nHost: tls\r\nConnection: Upgrade\r\nUpgrade: TLS/1.3\r\n\r\n"
+_UPGRADE_REQUEST: Final = (
+    b"OPTIONS * HTTP/1.1\r\nHost: tls\r\nConnection: Upgrade\r\nUpgrade: TLS/1.3\r\n\r\n"
+)
 _UPGRADE_RESPONSE_PREFIX: Final = b"HTTP/1.1 101 "
 _READ_CHUNK_BYTES: Final = 16 << 10
-_WOULD_BLOCK: Final = "the operation did not complete"
+_WOULD_BLOCK_MESSAGE: Final = "the operation did not complete"
 
-_NUMBERS: Final = {
+_CONSTANTS_BY_PREFIX: Final = {
     "SSL_ERROR_": "SSL=1 WANT_READ=2 WANT_WRITE=3 WANT_X509_LOOKUP=4 SYSCALL=5 ZERO_RETURN=6 WANT_CONNECT=7 "
     "EOF=8 INVALID_ERROR_CODE=10",
     "CERT_": "NONE=0 OPTIONAL=1 REQUIRED=2",
@@ -37,7 +39,7 @@ _NUMBERS: Final = {
     "HOSTFLAG_": "ALWAYS_CHECK_SUBJECT=1 NO_WILDCARDS=2 NEVER_CHECK_SUBJECT=32",
     "ENCODING_": "PEM=1 DER=2",
 }
-for _prefix, _values in _NUMBERS.items():  # `ssl` builds its enums from these names
+for _prefix, _values in _CONSTANTS_BY_PREFIX.items():  # `ssl` builds its enums from these names
     for _name, _, _value in (_each.partition("=") for _each in _values.split()):
         globals()[_prefix + _name] = int(_value)
 _TLS_CLIENT: Final = 16
@@ -51,7 +53,7 @@ OPENSSL_VERSION_INFO = _OPENSSL_API_VERSION = (3, 0, 0, 0, 0)
 OPENSSL_VERSION = "OpenSSL 3.0.0 (none: TLS ends in the host)"
 _DEFAULT_CIPHERS = "DEFAULT"
 
-_OBJECTS: Final = (
+_ASN1_OBJECTS: Final = (
     (129, "serverAuth", "TLS Web Server Authentication", "1.3.6.1.5.5.7.3.1"),
     (130, "clientAuth", "TLS Web Client Authentication", "1.3.6.1.5.5.7.3.2"),
 )
@@ -177,8 +179,8 @@ class _PlaintextSSLSocket:
 
     def do_handshake(self) -> None:
         """Send the upgrade request to the host, and wait for its response."""
-        while self._upgrade_bytes_sent < len(_UPGRADE):
-            self._upgrade_bytes_sent += self._send(_UPGRADE[self._upgrade_bytes_sent :])
+        while self._upgrade_bytes_sent < len(_UPGRADE_REQUEST):
+            self._upgrade_bytes_sent += self._send(_UPGRADE_REQUEST[self._upgrade_bytes_sent :])
         while (end := self._receive_buffer.find(b"\r\n\r\n")) < 0:
             more = self._receive(_READ_CHUNK_BYTES)
             self._receive_buffer += more
@@ -285,13 +287,13 @@ class _SSLContext:
             try:
                 return socket.socket.recv(held(), size)  # type: ignore[arg-type]  # alive during the call
             except BlockingIOError:
-                raise SSLWantReadError(2, _WOULD_BLOCK) from None
+                raise SSLWantReadError(2, _WOULD_BLOCK_MESSAGE) from None
 
         def give(content: Any) -> int:
             try:
                 return socket.socket.send(held(), content)  # type: ignore[arg-type]  # likewise
             except BlockingIOError:
-                raise SSLWantWriteError(3, _WOULD_BLOCK) from None
+                raise SSLWantWriteError(3, _WOULD_BLOCK_MESSAGE) from None
 
         return _PlaintextSSLSocket(self, take, give, server_hostname, owner)
 
@@ -311,7 +313,7 @@ class _SSLContext:
 
         def take(size: int) -> bytes:
             if not incoming.pending and not incoming.eof:
-                raise SSLWantReadError(2, _WOULD_BLOCK)
+                raise SSLWantReadError(2, _WOULD_BLOCK_MESSAGE)
             return incoming.read(size)
 
         return _PlaintextSSLSocket(self, take, outgoing.write, server_hostname, owner)
@@ -336,7 +338,7 @@ class _SSLContext:
 
 def txt2obj(txt: str, name: bool = False) -> tuple[int, str, str, str]:
     """Look up a certificate purpose by its OID or name."""
-    for found in _OBJECTS:
+    for found in _ASN1_OBJECTS:
         if txt == found[3] or (name and txt in found):
             return found
     raise ValueError(f"unknown object {txt!r}")
@@ -344,7 +346,7 @@ def txt2obj(txt: str, name: bool = False) -> tuple[int, str, str, str]:
 
 def nid2obj(nid: int) -> tuple[int, str, str, str]:
     """Look up a certificate purpose by OpenSSL's numeric id."""
-    return txt2obj(next((found[3] for found in _OBJECTS if found[0] == nid), str(nid)))
+    return txt2obj(next((found[3] for found in _ASN1_OBJECTS if found[0] == nid), str(nid)))
 
 
 def get_default_verify_paths() -> tuple[str, str, str, str]:

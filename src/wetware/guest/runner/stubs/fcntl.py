@@ -11,7 +11,7 @@ LOCK_SH, LOCK_EX, LOCK_NB, LOCK_UN = 1, 2, 4, 8
 F_GETFD, F_SETFD, F_GETFL, F_SETFL = 1, 2, 3, 4
 FD_CLOEXEC: Final = 1
 
-_KINDS: Final = {LOCK_SH: 0, LOCK_EX: 1, LOCK_UN: 2}
+_HOST_LOCK_KINDS: Final = {LOCK_SH: 0, LOCK_EX: 1, LOCK_UN: 2}
 """The host's numbers for the kinds of locks."""
 
 
@@ -33,7 +33,7 @@ def _descriptor(file: Any) -> int:
 
 def flock(fd: Any, operation: int, /) -> None:
     """Lock or unlock a whole file. The lock belongs to the open file, and closing the file releases it."""
-    kind = _KINDS.get(operation & ~LOCK_NB)
+    kind = _HOST_LOCK_KINDS.get(operation & ~LOCK_NB)
     if kind is None:
         raise OSError(errno.EINVAL, os.strerror(errno.EINVAL))
     _file_control().lock(_descriptor(fd), "flock", kind, wait=not operation & LOCK_NB)
@@ -41,7 +41,7 @@ def flock(fd: Any, operation: int, /) -> None:
 
 def lockf(fd: Any, cmd: int, length: int = 0, start: int = 0, whence: int = 0, /) -> None:
     """Lock or unlock a byte range, excluding other processes. Length 0 means an unbounded range."""
-    descriptor, kind = _descriptor(fd), _KINDS.get(cmd & ~LOCK_NB)
+    descriptor, kind = _descriptor(fd), _HOST_LOCK_KINDS.get(cmd & ~LOCK_NB)
     if kind is None:
         raise ValueError("unrecognized lockf argument")
     if whence:

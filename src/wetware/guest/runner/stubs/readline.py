@@ -105,9 +105,9 @@ def get_begidx() -> int:
 get_endidx = get_completion_type = get_begidx
 
 
-def _nothing(*_arguments: Any) -> None:
+def _do_nothing(*_arguments: Any) -> None:
     """Do nothing, because there is no line editing."""
 
 
-parse_and_bind = read_init_file = insert_text = redisplay = set_auto_history = _nothing
-set_startup_hook = set_pre_input_hook = set_completion_display_matches_hook = _nothing
+parse_and_bind = read_init_file = insert_text = redisplay = set_auto_history = _do_nothing
+set_startup_hook = set_pre_input_hook = set_completion_display_matches_hook = _do_nothing

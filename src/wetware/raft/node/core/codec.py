@@ -49,11 +49,13 @@ __all__ = [
 
 _MAGIC = b"ww\x01"
 _MESSAGE_HEADER = struct.Struct("<BBQQQQQQQHI")
-_ENTRY = struct.Struct("<QQBI")
-_SNAPSHOT = struct.Struct("<QQQQQQI")
-_LENGTH = struct.Struct("<I")
+_ENTRY_HEADER = struct.Struct("<QQBI")
+_SNAPSHOT_HEADER = struct.Struct("<QQQQQQI")
+_LENGTH_FORMAT = struct.Struct("<I")
 _REJECT_FLAG = 1
-_TYPES = {int(kind): kind for kind in MessageType if kind not in LOCAL_TYPES and kind is not MessageType.SNAP}
+_MESSAGE_TYPES = {
+    int(kind): kind for kind in MessageType if kind not in LOCAL_TYPES and kind is not MessageType.SNAP
+}
 _ENTRY_TYPES = {int(kind): kind for kind in EntryType}
 
 
@@ -66,7 +68,7 @@ class Item(NamedTuple):
 
 def encode_item(item: Item) -> bytes:
     """Encode an item as a command: the key's length (4 bytes), the key, then the value."""
-    return _LENGTH.pack(len(item.key)) + item.key + item.value
+    return _LENGTH_FORMAT.pack(len(item.key)) + item.key + item.value
 
 
 def decode_item(command: bytes) -> Item:
@@ -75,11 +77,11 @@ def decode_item(command: bytes) -> Item:
     Raises:
         ProtocolError: the bytes are not an item.
     """
-    if len(command) >= _LENGTH.size:
-        end = _LENGTH.size + _LENGTH.unpack_from(command)[0]
+    if len(command) >= _LENGTH_FORMAT.size:
+        end = _LENGTH_FORMAT.size + _LENGTH_FORMAT.unpack_from(command)[0]
         if end <= len(command):
             # twice as fast as Item()
-            return tuple.__new__(Item, (command[_LENGTH.size : end], command[end:]))
+            return tuple.__new__(Item, (command[_LENGTH_FORMAT.size : end], command[end:]))
     raise ProtocolError("a command in the log is not a valid item")
 
 
@@ -88,7 +90,7 @@ def message_size(message: Message) -> int:
     return (
         _MESSAGE_HEADER.size
         + len(message.context)
-        + sum([_ENTRY.size + len(entry[3]) for entry in message.entries])
+        + sum([_ENTRY_HEADER.size + len(entry[3]) for entry in message.entries])
     )
 
 
@@ -116,7 +118,7 @@ def encode_batch(messages: Sequence[Message]) -> bytes:
         if message.context:
             add(message.context)
         for term, index, kind, data in entries:
-            add(_ENTRY.pack(term, index, kind, len(data)))
+            add(_ENTRY_HEADER.pack(term, index, kind, len(data)))
             add(data)
     return b"".join(parts)
 
@@ -147,15 +149,15 @@ def decode_batch(data: bytes | memoryview, self_id: int, peer: int | None = None
             at += context_size
             entries = []
             for _ in range(count):
-                entry_term, entry_index, entry_kind, size = _ENTRY.unpack_from(data, at)
-                at += _ENTRY.size
+                entry_term, entry_index, entry_kind, size = _ENTRY_HEADER.unpack_from(data, at)
+                at += _ENTRY_HEADER.size
                 entries.append(
                     tuple.__new__(
                         Entry, (entry_term, entry_index, _ENTRY_TYPES[entry_kind], data[at : at + size])
                     )
                 )
                 at += size
-            message_kind = _TYPES[kind]
+            message_kind = _MESSAGE_TYPES[kind]
             if sender == self_id == to and message_kind in FORWARDED_TYPES:
                 continue  # invariant 4
             _check_addresses(self_id, to, sender, None if message_kind in FORWARDED_TYPES else peer)
@@ -223,7 +225,7 @@ def encode_snapshot_head(message: Message) -> bytes:
     """Encode the header of a `SNAP` message."""
     snapshot = message.snapshot
     assert snapshot is not None, "a message of this type has one"
-    head = _SNAPSHOT.pack(
+    head = _SNAPSHOT_HEADER.pack(
         message.to,
         message.from_,
         message.term,
@@ -245,8 +247,8 @@ def decode_snapshot_head(data: bytes | memoryview, self_id: int, peer: int | Non
     if not data.startswith(_MAGIC):
         raise ProtocolError("the snapshot header has an unsupported encoding")
     try:
-        to, sender, term, index, index_term, size, crc = _SNAPSHOT.unpack_from(data, len(_MAGIC))
-        membership = data[len(_MAGIC) + _SNAPSHOT.size :]
+        to, sender, term, index, index_term, size, crc = _SNAPSHOT_HEADER.unpack_from(data, len(_MAGIC))
+        membership = data[len(_MAGIC) + _SNAPSHOT_HEADER.size :]
         state = decode_conf_state(membership)
     except struct.error:
         raise ProtocolError("the snapshot header is truncated") from None

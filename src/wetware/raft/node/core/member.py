@@ -131,7 +131,7 @@ class Member(ApplyMixin):
         self.outbound = Outbound(options)
         self.commit_notifications = CommitNotifications(self.core)
         self._thrifty = ThriftyReplication(self.core) if options.thrifty else None
-        self.changes = MembershipChanges(self.core, options, self._finished, report)
+        self.changes = MembershipChanges(self.core, options, self._record_outcome, report)
         self.leadership = (self.core.term, self.core.lead, self.core.role)
         self._early_election = EarlyElection(self.core, randbelow)
         self._now = 0.0
@@ -218,7 +218,7 @@ class Member(ApplyMixin):
         """Request a membership change on the leader. See `MembershipChanges.request_change`."""
         self.changes.request_change(token, node_id, goal, deadline)
 
-    def _finished(self, token: Any, result: Any) -> None:
+    def _record_outcome(self, token: Any, result: Any) -> None:
         self._outcomes.append((token, result))
 
     def _finish(self, tokens: list[Any], result: Any = None) -> None:

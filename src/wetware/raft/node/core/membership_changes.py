@@ -32,7 +32,7 @@ __all__ = ["LOST_LEADERSHIP", "MembershipChanges"]
 LOST_LEADERSHIP = object()
 """The outcome of a membership change on a member that is not the leader. Retry with the new leader."""
 
-_FOREVER = float("inf")
+_NO_DEADLINE = float("inf")
 
 
 class MembershipChanges:
@@ -90,7 +90,7 @@ class MembershipChanges:
         """
         if self._is_leader():
             for silent in self._dead.tick(state, self._core.id):
-                self.request_change(None, silent, Goal.GONE, _FOREVER)
+                self.request_change(None, silent, Goal.GONE, _NO_DEADLINE)
 
     def tick(self, now: float) -> None:
         """Fail the requests whose deadline has passed."""

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 __all__ = ["ReadQueue"]
 
-_CONTEXT = struct.Struct("<QQ")
+_CONTEXT_FORMAT = struct.Struct("<QQ")
 
 
 @mypyc_attr(serializable=True)
@@ -89,7 +89,7 @@ class ReadQueue:
         if not self._new:
             return None
         self._numbers += 1
-        context = _CONTEXT.pack(self._incarnation, self._numbers)
+        context = _CONTEXT_FORMAT.pack(self._incarnation, self._numbers)
         self._in_flight[context] = _ReadIndexRequest(self._new, now + self._retry_seconds)
         self._new = []
         return context
@@ -130,7 +130,7 @@ class ReadQueue:
             self._new = request.tokens + self._new
 
     def tick(self, now: float) -> list[tuple[Any, WetwareError]]:
-        """Repeat overdue requests, and return the tokens of expired reads with errors."""
+        """Repeat overdue requests, and return a (token, error) pair for each read that timed out."""
         for context, request in list(self._in_flight.items()):
             if now >= request.retry_at:
                 self._requeue(context)

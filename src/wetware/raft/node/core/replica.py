@@ -90,32 +90,32 @@ class Replica:
         try:
             result: Any = self.machine.apply(decode_item(decision.command))
         except BaseException as error:  # noqa: BLE001 - invariants 2 and 3
-            return self._refused(index, decision, error)
+            return self._record_refusal(index, decision, error)
         if result.__class__ is not bytes and hasattr(result, "__await__"):
             return PendingApply(index, decision, result)
-        return self._done(index, decision, result)
+        return self._record_result(index, decision, result)
 
     def finish(self, waiting: PendingApply) -> Generator[Awaitable[Any], Any, Answer]:
         """Yield the state machine's awaitable, and return the command's answer."""
         try:
             result = yield waiting.result
         except BaseException as error:  # noqa: BLE001 - as above
-            return self._refused(waiting.index, waiting.command, error)
-        return self._done(waiting.index, waiting.command, result)
+            return self._record_refusal(waiting.index, waiting.command, error)
+        return self._record_result(waiting.index, waiting.command, result)
 
-    def _done(self, index: int, command: Execute, result: Any) -> Answer:
+    def _record_result(self, index: int, command: Execute, result: Any) -> Answer:
         answer = b"" if result is None else result
         if not isinstance(answer, bytes):
             wrong = LocalError(f"the state machine returned {type(answer).__name__} instead of bytes")
-            return self._refused(index, command, wrong)
+            return self._record_refusal(index, command, wrong)
         return self.sessions.record(command, answer)
 
-    def _refused(self, index: int, command: Execute, error: BaseException) -> Answer:
+    def _record_refusal(self, index: int, command: Execute, error: BaseException) -> Answer:
         if isinstance(error, MemoryError | CannotApplyError | KeyboardInterrupt | GeneratorExit):
             raise error
-        return self.sessions.record(command, self._refusal(index, error), ok=False)
+        return self.sessions.record(command, self._refusal_reason(index, error), ok=False)
 
-    def _refusal(self, index: int, error: BaseException) -> bytes:
+    def _refusal_reason(self, index: int, error: BaseException) -> bytes:
         if isinstance(error, WetwareError):
             return str(error)[:_MAX_REASON_LENGTH].encode("utf-8", "backslashreplace")
         if self._report is not None:

@@ -197,7 +197,7 @@ class LogWrites:
             if isinstance(work, PersistRequest):
                 if self._commit is not None and not self._queue:
                     work.hard_state, self._commit = self._requested_hard_state, None
-                return self._job(work)
+                return self._make_write_job(work)
             try:
                 step = self.store.prepare_snapshot(work.file)
             except SnapshotOutOfDateError:  # a newer one arrived from the leader
@@ -228,7 +228,7 @@ class LogWrites:
             if saving.file is not None:
                 saving.file.abandon()
 
-    def _job(self, save: PersistRequest) -> WriteJob:
+    def _make_write_job(self, save: PersistRequest) -> WriteJob:
         store, entries, snapshot = self.store, save.entries, save.snapshot
         light = not entries and snapshot is None
         if light and save.hard_state is not None:
@@ -305,7 +305,7 @@ class LogWrites:
         if (
             self._follower_needs_snapshot
             and self.store.snapshot_index
-            and _covers(self.store.initial_state()[1], state)
+            and _includes_all_members(self.store.initial_state()[1], state)
         ):
             self._taking_snapshot = True
             self._queue.add(LoadSnapshot())
@@ -331,7 +331,7 @@ class LogWrites:
         snapshot = self._cached_snapshot
         if (
             snapshot is not None
-            and _covers(snapshot.conf_state, state)
+            and _includes_all_members(snapshot.conf_state, state)
             and self._has_entries_after(snapshot.index)
         ):
             return snapshot
@@ -360,6 +360,6 @@ class LogWrites:
                 self._cached_snapshot = None
 
 
-def _covers(state: ConfState, members: ConfState) -> bool:
+def _includes_all_members(state: ConfState, members: ConfState) -> bool:
     known = {*state.voters, *state.voters_outgoing, *state.learners}
     return known.issuperset((*members.voters, *members.voters_outgoing, *members.learners))

@@ -131,7 +131,7 @@ class Download:
             return None
         first = self._next_missing_piece(holder)
         if first < 0:
-            return None if peek else self._hedge(name, holder, now)
+            return None if peek else self._hedged_request(name, holder, now)
         last = first + 1
         size = self._sizes[first]
         while (
@@ -160,7 +160,7 @@ class Download:
         behind = both >> self._start << self._start
         return _lowest_bit(behind or both)
 
-    def _hedge(self, name: Hashable, holder: _Holder, now: float) -> PieceRequest | None:
+    def _hedged_request(self, name: Hashable, holder: _Holder, now: float) -> PieceRequest | None:
         """Return a hedged request: a duplicate of a request that another peer has been slow to answer."""
         for slow in self._requests:
             if now - slow.at < HEDGE_DELAY_SECONDS:

@@ -34,8 +34,8 @@ if TYPE_CHECKING:
 
 __all__ = [
     "MAX_BATCH_BYTES",
+    "MAX_BLOB_BYTES",
     "MAX_FILES",
-    "MAX_SIZE",
     "PIECE_BYTES",
     "Content",
     "Entry",
@@ -54,11 +54,11 @@ MAX_BATCH_BYTES: Final = 1 << 20
 MAX_FILES: Final = 100_000
 MAX_PIECES: Final = 1 << 19
 """The maximum number of pieces in a blob: 128 GiB of data, with a 16 MiB manifest."""
-MAX_SIZE: Final = MAX_PIECES * PIECE_BYTES
+MAX_BLOB_BYTES: Final = MAX_PIECES * PIECE_BYTES
 MAX_MANIFEST_BYTES: Final = 48 << 20
 """The maximum size of a manifest, which is sent as one message."""
-MAX_PATH: Final = 4000
-MAX_NAME: Final = 255
+MAX_PATH_LENGTH: Final = 4000
+MAX_NAME_LENGTH: Final = 255
 MAX_DEPTH: Final = 100
 
 
@@ -165,7 +165,9 @@ class Manifest:
         self._starts = [0, *accumulate(len(entry.pieces) // DIGEST_SIZE for entry in self.entries)]
         self.count = self._starts[-1]
         if self.count > MAX_PIECES:
-            raise LimitError(f"a blob can be at most {MAX_SIZE >> 30} GiB", limit="blob", allowed=MAX_SIZE)
+            raise LimitError(
+                f"a blob can be at most {MAX_BLOB_BYTES >> 30} GiB", limit="blob", allowed=MAX_BLOB_BYTES
+            )
         self.size = sum(entry.size for entry in self.entries)
         self.session = {entry.path for entry in self.entries} >= _SESSION_FILES
         self._keys: dict[int, str] = {}
@@ -289,7 +291,7 @@ def _check_paths(entries: list[Entry]) -> None:
             raise InvalidManifestError(
                 f"the name {entry.path[:60]!a} is not valid Unicode, so programs could not open it: rename it"
             ) from None
-        if longest > MAX_NAME or len(entry.path) > MAX_PATH or len(names) > MAX_DEPTH:
+        if longest > MAX_NAME_LENGTH or len(entry.path) > MAX_PATH_LENGTH or len(names) > MAX_DEPTH:
             raise LimitError(f"the path {entry.path[:60]!r}… is too long or too deeply nested", limit="path")
         if before and names[: len(before)] == before:  # sorted, so a path's descendants directly follow it
             raise InvalidManifestError(f"{entry.path[:60]!r} conflicts with another entry of the same name")

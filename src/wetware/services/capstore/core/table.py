@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "ENTRY_QUOTA",
-    "MAX_NAME",
+    "MAX_NAME_BYTES",
     "MAX_TOMBSTONES",
     "NAME_BYTES_QUOTA",
     "PAGE_SIZE",
@@ -41,7 +41,7 @@ State = Literal["live", "lost", "deleted"]
 ENTRY_QUOTA: Final = "stored capabilities"
 NAME_BYTES_QUOTA: Final = "bytes of their names"
 """The name of the quota for the total size of capability names."""
-MAX_NAME: Final = 255
+MAX_NAME_BYTES: Final = 255
 PAGE_SIZE: Final = 1000
 """The maximum number of entries in one response."""
 MAX_TOMBSTONES: Final = 1024
@@ -148,13 +148,13 @@ class Table(Generic[C]):
             return None
         found: list[Change] = []
         for revision, name in islice(self._log, bisect_right(self._log, since, key=_revision), None):
-            if name.startswith(prefix) and self._changed_at(name) == revision:
+            if name.startswith(prefix) and self._last_change_revision(name) == revision:
                 if len(found) == PAGE_SIZE:
-                    return found, self._changed_at(found[-1].name)
+                    return found, self._last_change_revision(found[-1].name)
                 found.append(self._state(name))
         return found, self.revision
 
-    def _changed_at(self, name: str) -> int:
+    def _last_change_revision(self, name: str) -> int:
         entry = self._entries.get(name)
         return self._deleted.get(name, 0) if entry is None else entry.revision
 
@@ -190,8 +190,8 @@ class Table(Generic[C]):
         Raises the same errors as `set`.
         """
         size = len(name.encode(errors="surrogatepass"))
-        if not 0 < size <= MAX_NAME:
-            raise LocalError(f"a capability name must be 1 to {MAX_NAME} bytes long, not {size}")
+        if not 0 < size <= MAX_NAME_BYTES:
+            raise LocalError(f"a capability name must be 1 to {MAX_NAME_BYTES} bytes long, not {size}")
         old = self._entries.get(name)
         if old is not None:
             _adjust_quota(old, -1)
@@ -257,7 +257,9 @@ class Table(Generic[C]):
         log.append((self.revision, name))
         if len(log) > 2 * (len(self._entries) + len(self._deleted)) + MAX_TOMBSTONES:
             # Always keep the last change: its entry does not have the new revision yet, so it looks obsolete.
-            self._log = [item for item in log[:-1] if self._changed_at(item[1]) == item[0]] + log[-1:]
+            self._log = [item for item in log[:-1] if self._last_change_revision(item[1]) == item[0]] + log[
+                -1:
+            ]
         return self.revision
 
 

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 __all__ = ["CHUNK_BYTES", "Gunzip"]
 
 CHUNK_BYTES: Final = 64 << 10
-_GZIP: Final = 31  # zlib's `wbits` for gzip with its header
+_GZIP_WBITS: Final = 31  # zlib's `wbits` for gzip with its header
 _MAGIC: Final = b"\x1f\x8b"
 
 
@@ -23,7 +23,7 @@ class Gunzip:
     __slots__ = ("_inflate", "_leftover", "_started")
 
     def __init__(self) -> None:
-        self._inflate = zlib.decompressobj(_GZIP)
+        self._inflate = zlib.decompressobj(_GZIP_WBITS)
         self._started = False
         # A single byte after a member is not enough to distinguish padding from the next member.
         self._leftover = b""
@@ -42,7 +42,7 @@ class Gunzip:
                     return
                 if not content.startswith(_MAGIC):
                     return  # padding
-                self._inflate = zlib.decompressobj(_GZIP)
+                self._inflate = zlib.decompressobj(_GZIP_WBITS)
             self._started = True
             try:
                 piece = self._inflate.decompress(content, CHUNK_BYTES)

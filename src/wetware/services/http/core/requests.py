@@ -21,7 +21,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from wetware.errors import LimitError, LocalError
-from wetware.services.http.core.urls import PORTS, Url, resolve_location
+from wetware.services.http.core.urls import DEFAULT_PORTS, Url, resolve_location
 from wetware.services.http.core.values import as_bytes
 from wetware.services.outbound.core.destinations import AllowList, Destination, NotPermittedError, Route
 
@@ -46,7 +46,7 @@ IDEMPOTENT_METHODS: Final = METHODS - {"POST", "PATCH"}
 MAX_HEADERS: Final = 128
 MAX_HEADER_BYTES: Final = 64 << 10
 
-_DEFAULT_PORTS: Final = frozenset(PORTS.values())
+_DEFAULT_PORTS: Final = frozenset(DEFAULT_PORTS.values())
 _CONNECTION_HEADERS: Final = frozenset(
     {
         *("connection", "expect", "host", "http2-settings", "keep-alive", "proxy-authorization"),
@@ -55,9 +55,9 @@ _CONNECTION_HEADERS: Final = frozenset(
 )
 _BODY_HEADERS: Final = frozenset({"content-encoding", "content-language", "content-length", "content-type"})
 _CREDENTIAL_HEADERS: Final = frozenset({"authorization", "cookie", "cookie2"})
-_LINE_BREAKS: Final = re.compile(r"[\r\n\0\v\f]")
-_TOKEN: Final = re.compile(r"[!#$%&'*+.^_`|~0-9A-Za-z-]+")
-_REDIRECTS: Final = frozenset({301, 302, 303, 307, 308})
+_LINE_BREAK_PATTERN: Final = re.compile(r"[\r\n\0\v\f]")
+_TOKEN_PATTERN: Final = re.compile(r"[!#$%&'*+.^_`|~0-9A-Za-z-]+")
+_REDIRECT_STATUSES: Final = frozenset({301, 302, 303, 307, 308})
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,7 +106,7 @@ class Secrets:
     def __init__(self, by_host: Mapping[str, Mapping[str, str]], first: Secrets | None = None) -> None:
         self._first = first
         self._entries = [
-            (Destination.parse(host, PORTS.values()), tuple(headers.items()))
+            (Destination.parse(host, DEFAULT_PORTS.values()), tuple(headers.items()))
             for host, headers in by_host.items()
         ]
         for _, headers in self._entries:
@@ -201,9 +201,9 @@ def _check_headers(headers: Headers) -> None:
             limit="headers",
         )
     for name, value in headers:
-        if not _TOKEN.fullmatch(name):
+        if not _TOKEN_PATTERN.fullmatch(name):
             raise LocalError(f"invalid header name {name[:60]!r}")
-        if _LINE_BREAKS.search(value):
+        if _LINE_BREAK_PATTERN.search(value):
             raise LocalError(f"the value of the header {name[:60]} contains a line break")
 
 
@@ -213,7 +213,7 @@ def redirect_request(request: Request, status: int, location: str | None) -> Req
     Raises:
         LocalError: the redirect target is not an HTTP or HTTPS URL.
     """
-    if status not in _REDIRECTS or not location:
+    if status not in _REDIRECT_STATUSES or not location:
         return None
     url = resolve_location(request.url, location)
     method, headers, body = request.method, request.headers, request.body

@@ -2,7 +2,7 @@
 
 Invariants:
 
-1. At most `HEAD_BYTES` are consumed without completing the headers or yielding body data
+1. At most `MAX_HEAD_BYTES` are consumed without completing the headers or yielding body data
    (test_header_size_is_limited).
 2. A connection is reusable if the response is self-delimiting, is complete, and is not followed by extra data
    (test_parser_reports_whether_the_connection_can_be_reused).
@@ -19,9 +19,9 @@ from typing import Final
 
 import httptools
 
-__all__ = ["HEAD_BYTES", "ResponseParser", "ResponseSyntaxError"]
+__all__ = ["MAX_HEAD_BYTES", "ResponseParser", "ResponseSyntaxError"]
 
-HEAD_BYTES: Final = 128 << 10
+MAX_HEAD_BYTES: Final = 128 << 10
 """The maximum size of the headers (including interim responses), of chunk extensions, or of trailers."""
 _CONTROL_TO_SPACE: Final = bytes.maketrans(b"\0\v\f\r\n", b"     ")
 """The characters that a value cannot contain, replaced by spaces (RFC 9110, section 5.5)."""
@@ -99,9 +99,9 @@ class ResponseParser:
             self._non_body_bytes = 0
         else:
             self._non_body_bytes += len(content)
-            if self._non_body_bytes > HEAD_BYTES:
+            if self._non_body_bytes > MAX_HEAD_BYTES:
                 self.close()
-                raise ResponseSyntaxError(f"the headers are larger than {HEAD_BYTES} bytes")
+                raise ResponseSyntaxError(f"the headers are larger than {MAX_HEAD_BYTES} bytes")
 
     def finish(self, *, lost: bool = False) -> bool:
         """Handle the end of the connection, and return whether the response is complete.

@@ -15,12 +15,12 @@ from wetware.errors import LocalError
 from wetware.services.http.core.values import as_bytes
 from wetware.services.outbound.core.hosts import normalize_host, parse_port
 
-__all__ = ["PORTS", "Url", "parse_url", "resolve_location"]
+__all__ = ["DEFAULT_PORTS", "Url", "parse_url", "resolve_location"]
 
-PORTS: Final = {"http": 80, "https": 443}
+DEFAULT_PORTS: Final = {"http": 80, "https": 443}
 MAX_URL_LENGTH: Final = 16 << 10
-_URL: Final = re.compile(r"(https?)://([^/?#]*)([^#]*)(?:#.*)?", re.IGNORECASE | re.DOTALL)
-_AUTHORITY: Final = re.compile(r"(\[[^\]]*\]|[^:\[\]]*)(?::([^:]*))?")
+_URL_PATTERN: Final = re.compile(r"(https?)://([^/?#]*)([^#]*)(?:#.*)?", re.IGNORECASE | re.DOTALL)
+_AUTHORITY_PATTERN: Final = re.compile(r"(\[[^\]]*\]|[^:\[\]]*)(?::([^:]*))?")
 _SAFE_CHARACTERS: Final = string.punctuation
 """The characters that are not percent-encoded in a URL's path and query."""
 
@@ -45,7 +45,7 @@ class Url:
     def authority(self) -> str:
         """The host and port, as in a `Host` header."""
         host = f"[{self.host}]" if ":" in self.host else self.host
-        return host if self.port == PORTS[self.scheme] else f"{host}:{self.port}"
+        return host if self.port == DEFAULT_PORTS[self.scheme] else f"{host}:{self.port}"
 
     @property
     def origin(self) -> tuple[str, str, int]:
@@ -62,7 +62,7 @@ def parse_url(text: str) -> Url:
     Raises:
         LocalError: the text is not an HTTP or HTTPS URL, or contains credentials.
     """
-    match = _URL.fullmatch(text.strip()) if len(text) <= MAX_URL_LENGTH else None
+    match = _URL_PATTERN.fullmatch(text.strip()) if len(text) <= MAX_URL_LENGTH else None
     if match is None:
         raise LocalError(f"invalid URL {text[:80]!r}: it must start with http:// or https://")
     scheme, authority, target = match[1].lower(), match[2], match[3]
@@ -70,10 +70,10 @@ def parse_url(text: str) -> Url:
         raise LocalError(f"invalid URL {text[:80]!r}: it contains control characters")
     if "@" in authority:
         raise LocalError("credentials in a URL are not supported: use an Authorization header")
-    parts = _AUTHORITY.fullmatch(authority)
+    parts = _AUTHORITY_PATTERN.fullmatch(authority)
     if parts is None:
         raise LocalError(f"invalid URL {text[:80]!r}: cannot parse the host")
-    port = parse_port(parts[2]) if parts[2] else PORTS[scheme]
+    port = parse_port(parts[2]) if parts[2] else DEFAULT_PORTS[scheme]
     path = quote(as_bytes(target), safe=_SAFE_CHARACTERS)
     return Url(scheme, normalize_host(parts[1]), port, path if path.startswith("/") else f"/{path}")
 

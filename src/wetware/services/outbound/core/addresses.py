@@ -42,7 +42,7 @@ _SPECIAL_IPV4_RANGES: Final = [
         ("240.0.0.0/4", "reserved"),
     )
 ]
-_PUBLIC: Final = IPv6Network("2000::/3")
+_GLOBAL_UNICAST_RANGE: Final = IPv6Network("2000::/3")
 _SPECIAL_IPV6_RANGES: Final = [
     (IPv6Network(network), kind)
     for network, kind in (
@@ -57,7 +57,7 @@ _SPECIAL_IPV6_RANGES: Final = [
         ("ff00::/8", "multicast"),
     )
 ]
-_NAT64: Final = IPv6Network("64:ff9b::/96")
+_NAT64_RANGE: Final = IPv6Network("64:ff9b::/96")
 
 
 def unwrap_ipv4(address: Address) -> Address:
@@ -65,7 +65,7 @@ def unwrap_ipv4(address: Address) -> Address:
     if isinstance(address, IPv6Address):
         if address.ipv4_mapped is not None:
             return address.ipv4_mapped
-        if address in _NAT64:
+        if address in _NAT64_RANGE:
             return IPv4Address(int(address) & 0xFFFF_FFFF)
     return address
 
@@ -76,7 +76,7 @@ def special_range_of(address: Address) -> str:
     if isinstance(address, IPv4Address):
         return next((kind for network, kind in _SPECIAL_IPV4_RANGES if address in network), "")
     kind = next((kind for network, kind in _SPECIAL_IPV6_RANGES if address in network), "")
-    return kind or ("" if address in _PUBLIC else "reserved")
+    return kind or ("" if address in _GLOBAL_UNICAST_RANGE else "reserved")
 
 
 def parse_literal(text: str) -> Address | None:

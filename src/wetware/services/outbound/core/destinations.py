@@ -32,8 +32,8 @@ from wetware.services.outbound.core.hosts import normalize_host, parse_port
 __all__ = ["AllowList", "Destination", "NotPermittedError", "Route", "permitted_addresses"]
 
 LOCALHOST: Final = "localhost"
-_LOOPBACK: Final = (IPv4Address("127.0.0.1"), IPv6Address("::1"))
-_ENTRY: Final = re.compile(r"(\[[^\]]*\]|[^:=\[\]]*)(?::([^:=]*))?")
+_LOOPBACK_ADDRESSES: Final = (IPv4Address("127.0.0.1"), IPv6Address("::1"))
+_HOST_PORT_PATTERN: Final = re.compile(r"(\[[^\]]*\]|[^:=\[\]]*)(?::([^:=]*))?")
 
 
 class NotPermittedError(LocalError):
@@ -146,7 +146,7 @@ class Destination:
         literal = parse_literal(host)
         if literal is not None:
             return Route(host, port, (literal,))
-        return Route(host, port, _LOOPBACK if host == LOCALHOST else ())
+        return Route(host, port, _LOOPBACK_ADDRESSES if host == LOCALHOST else ())
 
     def __str__(self) -> str:
         host = f"[{self.host}]" if ":" in self.host else self.host
@@ -154,7 +154,7 @@ class Destination:
 
 
 def _split(text: str, whole: str) -> tuple[str, str]:
-    match = _ENTRY.fullmatch(text.strip())
+    match = _HOST_PORT_PATTERN.fullmatch(text.strip())
     if match is None:
         address = parse_literal(text)
         problem = "put an IPv6 address in brackets" if address is not None else "use HOST or HOST:PORT"

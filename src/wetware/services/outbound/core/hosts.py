@@ -22,15 +22,15 @@ from wetware.services.outbound.core.addresses import parse_literal
 
 __all__ = ["normalize_host", "parse_port"]
 
-_LABEL: Final = re.compile(r"[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?")
-_NUMBER: Final = re.compile(r"[0-9]+|0x[0-9a-f]*")
+_LABEL_PATTERN: Final = re.compile(r"[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?")
+_NUMBER_PATTERN: Final = re.compile(r"[0-9]+|0x[0-9a-f]*")
 _MAX_NAME_LENGTH: Final = 253
 _ZERO_WIDTH_JOINERS: Final = "\u200c\u200d"
-_CACHED_HOSTS: Final = 256
+_MAX_CACHED_HOSTS: Final = 256
 """The number of normalized hosts to cache. Each request normalizes its host several times."""
 
 
-@lru_cache(maxsize=_CACHED_HOSTS)
+@lru_cache(maxsize=_MAX_CACHED_HOSTS)
 def normalize_host(text: str) -> str:
     """Normalize a host name or address. IPv6 loses its brackets, and IPv4-mapped addresses become IPv4.
 
@@ -45,11 +45,11 @@ def normalize_host(text: str) -> str:
         name = _encode_idna(name, text)
     name = name.lower()
     labels = name.split(".")
-    if len(name) > _MAX_NAME_LENGTH or not all(_LABEL.fullmatch(label) for label in labels):
+    if len(name) > _MAX_NAME_LENGTH or not all(_LABEL_PATTERN.fullmatch(label) for label in labels):
         raise LocalError(f"invalid host name or address {text[:80]!r}")
     if parse_literal(name) is not None:  # an address with non-ASCII digits or a trailing dot
         return name
-    if _NUMBER.fullmatch(labels[-1]):
+    if _NUMBER_PATTERN.fullmatch(labels[-1]):
         raise LocalError(
             f"{text[:80]!r} is an IP address in a non-standard notation: use four decimal numbers"
         )

@@ -35,8 +35,8 @@ if TYPE_CHECKING:
 
 __all__ = [
     "BATCH_BYTES",
-    "BATCH_MESSAGES",
-    "MAX_MESSAGE",
+    "MAX_BATCH_MESSAGES",
+    "MAX_MESSAGE_BYTES",
     "MAX_TOPICS",
     "SUBSCRIPTION_TTL_SECONDS",
     "Batch",
@@ -47,13 +47,13 @@ __all__ = [
     "check_sizes",
 ]
 
-MAX_MESSAGE: Final = 1 << 20
+MAX_MESSAGE_BYTES: Final = 1 << 20
 """The maximum size of a message in bytes."""
-MAX_NAME: Final = 255
+MAX_NAME_BYTES: Final = 255
 """The maximum size of a topic's name in bytes."""
 MAX_TOPICS: Final = 4096
 """The maximum number of topics on a node. It also limits the topics that another node may subscribe to."""
-BATCH_MESSAGES: Final = 512
+MAX_BATCH_MESSAGES: Final = 512
 BATCH_BYTES: Final = 256 << 10
 SUBSCRIPTION_TTL_SECONDS: Final = 30.0
 
@@ -119,7 +119,7 @@ class TopicRef:
         topics, self._topics = self._topics, None
         if topics is not None:
             self._quota.add(self._kind, -1)
-            topics._released(self.topic)  # noqa: SLF001 - a part of it
+            topics._on_ref_released(self.topic)  # noqa: SLF001 - a part of it
 
 
 class Topics:
@@ -180,7 +180,7 @@ class Topics:
         topic.holds += 1
         return TopicRef(self, topic, quota, kind)
 
-    def _released(self, topic: Topic) -> None:
+    def _on_ref_released(self, topic: Topic) -> None:
         topic.holds -= 1
         if not topic.holds and topic.name in self._topics:
             # Unsent messages still go out with the next flush, since `_pending` refers to the topic.
@@ -327,8 +327,8 @@ def _deliver(topic: Topic, node: PeerId, contents: Sequence[bytes]) -> None:
 
 def check_name(name: str) -> None:
     """Raise `LocalError` if a topic name is invalid."""
-    if not 0 < len(name.encode("utf-8", "surrogatepass")) <= MAX_NAME or not name.isprintable():
-        raise LocalError(f"invalid topic name: use 1 to {MAX_NAME} bytes of printable characters")
+    if not 0 < len(name.encode("utf-8", "surrogatepass")) <= MAX_NAME_BYTES or not name.isprintable():
+        raise LocalError(f"invalid topic name: use 1 to {MAX_NAME_BYTES} bytes of printable characters")
 
 
 def check_sizes(messages: Iterable[bytes]) -> None:
@@ -338,12 +338,12 @@ def check_sizes(messages: Iterable[bytes]) -> None:
         LimitError: a message is too large.
     """
     for content in messages:
-        if len(content) > MAX_MESSAGE:
+        if len(content) > MAX_MESSAGE_BYTES:
             raise LimitError(
-                f"a message of {len(content)} bytes is too large (maximum {MAX_MESSAGE} bytes)",
+                f"a message of {len(content)} bytes is too large (maximum {MAX_MESSAGE_BYTES} bytes)",
                 limit="message",
                 used=len(content),
-                allowed=MAX_MESSAGE,
+                allowed=MAX_MESSAGE_BYTES,
             )
 
 
@@ -352,7 +352,7 @@ def _batches(topic: Topic, number: int, messages: list[bytes]) -> Iterable[Batch
     at = 0
     while at < len(messages):
         end, size = at, 0
-        while end < len(messages) and end - at < BATCH_MESSAGES:
+        while end < len(messages) and end - at < MAX_BATCH_MESSAGES:
             size += len(messages[end])
             if size > BATCH_BYTES and end > at:
                 break
