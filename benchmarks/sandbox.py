@@ -237,9 +237,9 @@ found = {}
 for name, code in operations.items():
     code, best = compile(code, name, "eval"), 1e9
     for _ in range(9):
-        began = time.perf_counter()
+        began = time.process_time()
         eval(code)
-        best = min(best, time.perf_counter() - began)
+        best = min(best, time.process_time() - began)
     found[name] = best * 1000
 found
 """
