@@ -10,7 +10,7 @@ COMPRESSION: Final = "wetware-compression"
 """The package with the native modules behind `bz2` and `lzma`."""
 
 EXTRAS: Final = {
-    **dict.fromkeys(("pandas", "regex", COMPRESSION), "data"),
+    **dict.fromkeys(("lxml", "pandas", "regex", COMPRESSION), "data"),
     **dict.fromkeys(("kiwisolver", "matplotlib", "pillow"), "plots"),
 }
 """The extra that provides each package. A test compares this with the recipes in `native/recipes/`."""

@@ -1,0 +1,5 @@
+#define HAVE_DECL_GETENTROPY 1
+#define HAVE_DECL_GLOB 0
+#define HAVE_DECL_MMAP 0
+#define HAVE_STDINT_H 1
+#define XML_SYSCONFDIR "/etc"
