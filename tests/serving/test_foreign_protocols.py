@@ -64,6 +64,7 @@ def test_upstream_protocol_tests_have_only_expected_failures(package, tmp_path):
         stdout=subprocess.PIPE,
         text=True,
         check=False,
+        timeout=900,  # after a failure, a test's teardown can hang beyond pytest's own timeout
     )
     assert done.returncode in (0, 1), done.stdout
     failed, passed = set(), set()

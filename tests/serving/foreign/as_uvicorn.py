@@ -6,7 +6,7 @@ It joins both ends in one interpreter: the node's connection, and the guest side
 import asyncio
 import sys
 import types
-from collections import deque
+from collections import Counter, deque
 
 sys.modules["wit_world"] = types.ModuleType("wit_world")  # stubs the host interface of guests
 sys.modules["wit_world.imports"] = types.ModuleType("wit_world.imports")
@@ -87,6 +87,7 @@ class Protocol(asyncio.Protocol):
         if not config.loaded:
             config.load()
         self.settings = Serve("127.0.0.1:0", idle=config.timeout_keep_alive)
+        self.responses = Counter()
         self.loop = self
         self._is_scripted = _loop is not None
         self._server_state = server_state
@@ -148,7 +149,7 @@ class Protocol(asyncio.Protocol):
     def connected(self, _connection):
         pass
 
-    disconnected = on_response_done = on_worker_free = lost = connected
+    disconnected = on_response_done = on_worker_free = started = lost = connected
 
     def dispatch(self, asked):
         self._worker.begin([asked])
