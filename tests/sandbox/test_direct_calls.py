@@ -1,6 +1,7 @@
 """A snippet calls its granted functions without an RPC connection, with the same behaviour as over one."""
 
 import asyncio
+from functools import partial
 
 import pytest
 
@@ -10,6 +11,7 @@ from wetware.host import direct_calls
 from wetware.host.direct_calls import MAX_CALL_BYTES, MAX_CALLS, DirectCalls
 from wetware.schema.host_object_capnp import HostObject_Server
 from wetware.spawn.host_objects import exported
+from wetware.wasm.loop_thread import LoopThread
 
 CONNECTED = "from wetware.guest import session\nbool(session._connection)"
 
@@ -159,3 +161,35 @@ async def test_call_is_refused_if_it_is_not_granted_too_large_repeated_or_late()
     assert calls.take(guest, 1).startswith("xTypeError\0")
     calls.close()
     assert not calls.send(guest, 2, "f", "", b"[[1],{}]")
+
+
+@pytest.fixture
+def on_loop_thread(monkeypatch):
+    """Make every guest that can run on the event loop's thread do so, however slow the machine is."""
+    monkeypatch.setattr(LoopThread, "_may_run_here", lambda *_, **__: True)
+    monkeypatch.setattr(LoopThread, "should_start_inline", lambda _, fiber: bool(fiber.store))
+
+
+@pytest.mark.usefixtures("on_loop_thread")
+async def test_host_function_that_runs_within_the_callers_step_has_its_own_task(node):
+    caller = asyncio.current_task()
+
+    async def look():
+        async with asyncio.timeout(60):
+            inner = await node.run("await echo(1)", capabilities={"echo": echo})
+        return [inner.value, asyncio.current_task() is caller]
+
+    async with node.interpreter(capabilities={"look": look}) as python:
+        for run in (python.run, partial(node.run, capabilities={"look": look})):
+            assert [(await run("await look()")).value for _ in range(4)] == [[1, False]] * 4
+    assert asyncio.current_task() is caller
+
+
+@pytest.mark.usefixtures("on_loop_thread")
+async def test_every_snippet_lets_other_tasks_run(node):
+    async with node.interpreter() as python:
+        for _ in range(10):
+            turns = []
+            asyncio.get_running_loop().call_soon(turns.append, 1)
+            await python.run("1")
+            assert turns == [1]

@@ -259,3 +259,11 @@ def test_only_an_interpreter_may_import_the_threads_interface():
     assert check_component(info, runs="go-on", threads=True) == []
     (problem,) = check_component(info, runs="go-on")
     assert "ww:guest/threads, which this host does not provide" in str(problem)
+
+
+def test_tick_during_a_wait_does_not_end_the_next_slice(start, linkage, monkeypatch):
+    monkeypatch.setattr("wetware.wasm.fiber.SLICE_NS", 1 << 60)
+    fiber = start(f"{WAIT} (loop)")  # a loop checks the epoch
+    linkage.engine.tick()
+    fiber.threads.unpark(16, 1)
+    assert fiber.advance() == ENDED

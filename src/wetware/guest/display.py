@@ -20,7 +20,7 @@ from wetware.base import plain_data
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping
 
-__all__ = ["display", "install", "queue_display", "restore", "show", "take_queued"]
+__all__ = ["display", "has_queued", "install", "queue_display", "restore", "show", "take_queued"]
 
 _REPR_METHODS: Final = {
     "_repr_html_": "text/html",
@@ -131,6 +131,11 @@ def show(value: object, *_arguments: object, **_options: object) -> None:
         print(f"{type(value).__name__}.show: {message}", file=sys.stderr)  # noqa: T201 - for the program's user
     elif not queue_display(value):
         print(repr(value))  # noqa: T201 - as `display`
+
+
+def has_queued() -> bool:
+    """Return whether the display queue has any value."""
+    return bool(_display_queue)
 
 
 def take_queued(max_bytes: int) -> tuple[list[dict[str, str | bytes]], int]:

@@ -24,6 +24,7 @@ if TYPE_CHECKING:
         def next_reply(self) -> str: ...
         def cancel_call(self, number: int) -> None: ...
         def prints(self, descriptor: int, content: str) -> int: ...
+        def finish_snippet(self, reply: str, marker: str) -> int: ...
         def inputs(self, limit: int) -> str: ...
         def request(self) -> str: ...
         def interrupts(self, signal: int) -> None: ...
@@ -85,6 +86,7 @@ __all__ = [
     "enter_context",
     "exchange",
     "files",
+    "finish_snippet",
     "forget_directories",
     "make_private",
     "new_context",
@@ -210,6 +212,14 @@ def _check_errno(written: int) -> int:
 def print_bytes(descriptor: int, content: bytes | bytearray | memoryview) -> int:
     """Write to standard output or error, and return the number of bytes written. Raises `OSError`."""
     return _check_errno(_host.prints(descriptor, str(content, "latin-1")))
+
+
+def finish_snippet(reply: str, marker: str) -> bool:
+    """Write ASCII text to standard output and to standard error, in one host call.
+
+    Return False, with nothing written, if the process has used files or the writes might block.
+    """
+    return bool(_host.finish_snippet(reply, marker))
 
 
 def read_input(limit: int) -> bytes:

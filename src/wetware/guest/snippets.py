@@ -55,6 +55,7 @@ _AWAIT: Final = ast.PyCF_ALLOW_TOP_LEVEL_AWAIT
 _COROUTINE_FLAG: Final = inspect.CO_COROUTINE
 _asyncio_run: Final = asyncio.run
 _MAX_REPR: Final = 10_000
+_MAX_SHORT_VALUE_BYTES: Final = 16 << 10
 _MAX_WRITE_BYTES: Final = 128 << 10
 _BYTES_PER_ITEM: Final = 8
 """The estimated size of one array element when it is encoded as plain data."""
@@ -69,6 +70,7 @@ class SnippetRunner:
         self._token = ""
         self._max_value = 0
         self._large_numbers = False
+        self._short_value = ""  # the encoded value, if the snippet has succeeded with a short, plain one
         self.persistent = False
         self._loop: asyncio.AbstractEventLoop | None = None
         self._context = contextvars.copy_context()
@@ -121,14 +123,17 @@ class SnippetRunner:
         value = self._evaluate(_compile(request["source"], request["name"]), names)
         value = names.pop(_VALUE, value)
         if value is None:
+            self._short_value = "null"
             return {}
         if self.persistent:
             names["_"] = value
         try:
-            size = len(plain_data.encode(value, large_numbers=self._large_numbers))
+            size = len(encoded := plain_data.encode(value, large_numbers=self._large_numbers))
         except LocalError:
             display.queue_display(value)
             return {"repr": _safe_repr(value), **self._plain_value_field(value)}
+        if size <= min(self._max_value, _MAX_SHORT_VALUE_BYTES):
+            self._short_value = encoded.decode()
         return {"value": value} if size <= self._max_value else {"repr": _safe_repr(value), "too_large": size}
 
     def _plain_value_field(self, value: object) -> dict[str, Any]:
@@ -280,6 +285,7 @@ class SnippetRunner:
         open_output()
         threads.resume_others()
         sys.stdin = io.TextIOWrapper(io.BytesIO(request.get("stdin", b"")), encoding="utf-8")
+        self._short_value = ""
         left: SystemExit | None = None
         try:
             reply = {"done": True, **self._run_and_report(request)}
@@ -290,9 +296,19 @@ class SnippetRunner:
             self.reply({})
             raise left
         threads.pause_others(last_turn=True)
-        flush_files()
-        self.reply(reply)
-        _write_all(2, self._token.encode())
+        if not self._reply_in_one_call():
+            flush_files()
+            self.reply(reply)
+            _write_all(2, self._token.encode())
+
+    def _reply_in_one_call(self) -> bool:
+        """Send the reply of a snippet that has only a short value. Return False if it has more."""
+        if not self._short_value:
+            return False
+        flush_output()
+        content = f'{{"done":true,"value":{self._short_value}}}'
+        reply = f"{self._token}{len(content):08x}{content}"
+        return not display.has_queued() and host.finish_snippet(reply, self._token)
 
     def _run_and_report(self, request: dict[str, Any]) -> dict[str, Any]:
         interruption = self._interruption
@@ -303,6 +319,7 @@ class SnippetRunner:
             raise
         except BaseException as error:  # noqa: BLE001 - a snippet may raise anything
             interruption.active = False
+            self._short_value = ""
             if interruption.happened:  # computing threads would use up the time that is left to reply
                 threads.pause_others()
             print_traceback(error, request["name"])

@@ -194,14 +194,21 @@ class DirectCalls:
 
     def close(self) -> None:
         """Cancel the open calls and release the capabilities, because the process has ended."""
-        calls = list(self._calls.values())
+        calls, clients = list(self._calls.values()), list(self._clients.values())
         for call in calls:
             call.is_cancelled = True
         self._capabilities, self._waiting = {}, None
         for held in (self._calls, self._queued, self._cancelled, self._replies, self._clients):
             held.clear()
-        if calls:  # later, because cancelling runs the callee's code, which may use the process table
-            asyncio.get_running_loop().call_soon(_cancel_all, calls)
+        if clients:
+            # Later, because this runs the callee's code, which may use the process table. With `call_soon`,
+            # the loop would look busy, which sends the next run to another thread.
+            asyncio.get_running_loop().call_later(0, _release, calls, clients)
+
+
+def _release(calls: Sequence[_Call], clients: list[HostObject]) -> None:
+    _cancel_all(calls)
+    clients.clear()
 
 
 def _cancel_all(calls: Sequence[_Call]) -> None:

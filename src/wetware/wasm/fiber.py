@@ -335,6 +335,9 @@ class Fiber(FiberStreams):
                 self._create()
             elif self.interrupt is not None and self.future:  # an idle guest is about to read that input
                 self.interrupt_if_requested()
+            if self.attempt is not None:
+                # The epoch may have advanced while the guest waited, which would end this slice at its start.
+                capi.context_set_epoch_deadline(self.context, 1)
             threads = self.threads
             if threads is not None:
                 return threads.advance(until)

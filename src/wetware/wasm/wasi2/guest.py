@@ -17,6 +17,7 @@ from wetware.wasm.component.hostcall import BLOCKED, ComponentFunction, QuickFun
 from wetware.wasm.component.values import option, parameters, s32, text, u32, u64
 from wetware.wasm.streams.channel import Writer
 from wetware.wasm.streams.inputs import BytesInput, PipeInput
+from wetware.wasm.streams.outputs import Capture
 from wetware.wasm.wasi.abi import CHANNEL, EBADF
 from wetware.wasm.wasi.functions import EndOfProcess, errno_of, put
 from wetware.wasm.wasi2.file_tree import FileTree
@@ -172,6 +173,23 @@ def _write_output(caller: Caller, descriptor: int, content: str) -> Any:
     return taken
 
 
+def _finish_snippet(caller: Caller, reply: bytes, marker: bytes) -> int:
+    output, errors, limit = caller.outputs.get(1), caller.outputs.get(2), caller.limits.output
+    size = len(reply) + len(marker)
+    if (
+        not (isinstance(output, Capture) and isinstance(errors, Capture))
+        or size > MAX_READ
+        or (limit is not None and caller.output_used + size > limit)
+        or _file_usage_flags(caller) & (FILES | FILES_OPEN)
+        or not (output.writable(caller) and errors.writable(caller))
+    ):
+        return 0
+    caller.output_used += size
+    output.add(reply)
+    errors.add(marker)
+    return 1
+
+
 def _read_stdin(caller: Caller, limit: int) -> Any:
     source = caller.inputs.get(0)
     try:
@@ -305,6 +323,7 @@ HOST: Final[dict[str, ComponentFunction | QuickFunction]] = {
         cut=lambda *_: FLAGS[0],
     ),
     "prints": ComponentFunction(_write_output, s32, takes=parameters("u32", "string"), inline=True),
+    "finish-snippet": ComponentFunction(_finish_snippet, u32, takes=parameters("text", "text"), inline=True),
     "inputs": ComponentFunction(_read_stdin, text, takes=parameters("u32")),
     "request": ComponentFunction(_request, text, takes=parameters(), inline=True),
     "interrupts": ComponentFunction(_enable_interrupts),
