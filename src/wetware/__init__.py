@@ -102,7 +102,7 @@ __all__ = [
 
 __version__ = "0.1.0"
 
-_MODULE_OF = {
+_MODULE_BY_NAME = {
     "Backoff": "client.supervisor",
     "Blobs": "services.blobs.client",
     "Channel": "services.channels",
@@ -158,7 +158,7 @@ def _close() -> None:
 def __getattr__(name: str) -> Any:
     if name not in __all__:
         raise AttributeError(f"module 'wetware' has no attribute {name!r}")
-    where = _MODULE_OF.get(name, "node")
+    where = _MODULE_BY_NAME.get(name, "node")
     found = globals()[name] = getattr(import_module(f"wetware.{where}"), name)
     return found
 

@@ -292,7 +292,7 @@ class ClusterClient(RemoteWorkMethods):
         self._watching = asyncio.create_task(self._watch(), name="watch the node that is reached")
 
     def logins(self) -> dict[PeerId, tuple[Session, Connection]]:
-        """Return the session and the connection of each directly connected node."""
+        """Return this client's session and connection for each node that it is directly connected to."""
         reached = [(peer, known.session, known.connection) for peer, known in self._others.items() if known]
         reached.append((self.node, self.session, self.connection))
         return {peer: (session, by) for peer, session, by in reached if not by.is_closed}

@@ -245,7 +245,7 @@ class Cluster:
             )
             membership = Membership(self.me, signer, ring, self.ns, *datagrams, settings=self._settings)
             tls = Tls(self.key)
-            vat = Vat(self._terminal)
+            vat = Vat(self._create_login_terminal)
             stack.push_async_callback(vat.close)
             peers = Peers(vat, self.key, tls, self.server, ring, self.ns, membership)
             stack.push_async_callback(peers.close)
@@ -354,7 +354,10 @@ class Cluster:
                 extension.keys_changed(ring)
 
     def use_policy(self, policy: Policy) -> None:
-        """Switch to another policy. An account that loses a capability is revoked on this node."""
+        """Switch to another policy.
+
+        If the new policy takes a capability away from an account, that account is revoked on this node.
+        """
         self._sessions.use_policy(policy, self.peers.abort_connections)
 
     def _clear_components(self) -> None:
@@ -481,7 +484,7 @@ class Cluster:
         with contextlib.suppress(BrokenError, LimitError):  # already closed, or over the connection limit
             self._running.peers.admit(secured)
 
-    def _terminal(self, connection: Connection) -> Terminal:
+    def _create_login_terminal(self, connection: Connection) -> Terminal:
         return Terminal(channel_of(connection), self.policy, self._sessions.make)
 
     async def topic(self, name: str) -> Topic:

@@ -352,7 +352,9 @@ class Node(WorkMethods):
 
     @renamed_keywords(each="per_node_concurrency")
     def pool(self, *, per_node_concurrency: int | None = None) -> Pool:
-        """Return a pool of just this node, like `ClusterClient.pool`. Each run waits for free capacity.
+        """Return a pool that runs work on this node only. It is used like `ClusterClient.pool`.
+
+        Each run waits until the node has free capacity.
 
         Args:
             per_node_concurrency: the maximum number of concurrent runs; by default two per CPU.
@@ -408,7 +410,7 @@ class Node(WorkMethods):
         return interpreter(self, idle, spec, start, keep, expires)
 
     def _connect(self, process: Process, plan: SpawnPlan, trace: Callable[[str], None] | None) -> None:
-        """Create a process's RPC session when the process first writes to its channel."""
+        """Create a process's RPC session. Called when the process sends its first RPC data."""
         if process.entry.live:  # it may have exited since it wrote
             self.guests.attach(process, self.guests.session(process, plan), trace)
 

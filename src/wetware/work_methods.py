@@ -31,7 +31,10 @@ class WorkMethods:
         raise NotImplementedError
 
     async def _checked_access(self) -> Access:
-        """Return the result of `_work_access`. Raise an error if the account lacks the required grant."""
+        """Return the `Access` object for the account's work records, after checking the account's grant.
+
+        Raises an error if the account lacks the required grant.
+        """
         return self._work_access()
 
     async def jobs(self, name: str) -> Jobs:

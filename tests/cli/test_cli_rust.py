@@ -67,7 +67,7 @@ def test_toolchain_with_a_wasi_target_is_selected(compilers, targets, taken):
 def test_missing_toolchain_or_target_has_an_install_hint(compilers, tmp_path):
     compilers()
     assert "rustup target add wasm32-wasip1" in rust_install_hint()
-    with pytest.raises(CommandError, match="no Rust compiler here") as told:
+    with pytest.raises(CommandError, match="no Rust compiler on this machine") as told:
         compile_rust(None, tmp_path, tmp_path / "x.wasm")
     assert told.value.hint == rust_install_hint()
     compilers([])

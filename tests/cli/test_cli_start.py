@@ -135,7 +135,7 @@ def test_second_node_with_the_same_key_is_refused(start, tmp_path):
     peer = first.event("started")["peer"]
     second = start(*data)
     assert second.process.wait(timeout=CAP) == 1
-    assert "another node is running with the key" in second.process.stderr.read()
+    assert "another running node already uses the data directory" in second.process.stderr.read()
     assert first.stop() == 0
     assert start(*data).event("started")["peer"] == peer
 

@@ -2,7 +2,7 @@
 
 from heartbeats import beat, peer
 
-from wetware.cluster.core.dissemination import URGENT_ROUNDS, Dissemination
+from wetware.cluster.core.dissemination import CHANGE_FORWARDING_ROUNDS, Dissemination
 from wetware.cluster.core.messages import Obituary
 from wetware.cluster.core.routing_table import Record, Table
 from wetware.cluster.core.tombstones import Tombstones
@@ -30,7 +30,7 @@ def test_membership_change_is_retransmitted_for_several_gossip_rounds():
     rumours, table, tombstones = Dissemination(0.0), heard(beat(1, 5)), Tombstones(9)
     assert not rumours.is_due(1.0)
     rumours.forward_change(beat(1, 5))
-    for _ in range(URGENT_ROUNDS):
+    for _ in range(CHANGE_FORWARDING_ROUNDS):
         assert rumours.is_due(1.0)
         assert told(rumours.round(table, tombstones, 1.0, at=1.0, batch_delay=0.5)) == ([(A, 5, 1.0)], [])
     assert not rumours.is_due(1.0)
@@ -77,7 +77,7 @@ def test_death_notice_is_repeated_until_refuted():
     rumours, table, tombstones = Dissemination(0.0), heard(beat(2)), Tombstones(9)
     tombstones.add_tombstone(A, (1, 5), 0.0, Obituary(A, 1, 5, B))
     rumours.forward_obituary(A)
-    for _ in range(URGENT_ROUNDS):
+    for _ in range(CHANGE_FORWARDING_ROUNDS):
         assert told(rumours.round(table, tombstones, 1.0, at=1.0, batch_delay=0.5)) == ([], [A])
     assert not rumours.is_due(1.0)
     rumours.forward_obituary(A)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from wetware.cluster.core.local_health import MAX_LAG_LEVEL, WINDOW_INTERVALS, Clock, LocalHealth
+from wetware.cluster.core.local_health import LAG_WINDOW_INTERVALS, MAX_LAG_LEVEL, Clock, LocalHealth
 
 
 def test_failure_detector_clock_excludes_local_stalls_and_backward_jumps():
@@ -48,9 +48,9 @@ def test_measured_lag_returns_to_zero_after_the_timer_has_been_punctual_for_a_fu
     """Late ticks that are more than a window apart do not count as lag."""
     lateness = LocalHealth(0.1, 1.0)
     assert play(lateness, [2.0, 2.0, 1.0])[-1] == 3
-    assert play(lateness, [0.1] * (WINDOW_INTERVALS * 10 - 4))[-1] == 3
+    assert play(lateness, [0.1] * (LAG_WINDOW_INTERVALS * 10 - 4))[-1] == 3
     assert play(lateness, [0.1] * 20)[-1] == 0
-    assert play(lateness, [2.0, *[0.1] * (WINDOW_INTERVALS * 10 + 4), 2.0])[-1] == 0
+    assert play(lateness, [2.0, *[0.1] * (LAG_WINDOW_INTERVALS * 10 + 4), 2.0])[-1] == 0
 
 
 def test_timer_lateness_is_measured_in_heartbeat_intervals():

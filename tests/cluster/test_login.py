@@ -147,7 +147,7 @@ def test_signer_is_single_use():
     signer.sign(begin().challenge)
     with pytest.raises(ClosedError):
         signer.sign(begin().challenge)
-    with pytest.raises(LocalError, match="own key"):
+    with pytest.raises(LocalError, match="not established with this account's key"):
         AccountSigner(ROGUE, channel(ACCOUNT, NODE))
     with pytest.raises(LocalError, match="hashes"):
         Channel(NODE.peer, ACCOUNT.peer, b"", b"")

@@ -114,7 +114,7 @@ async def test_invalid_query_fails_without_sending_records(world):
     handler = Collect()
     for selector, constraints, message in [
         (ALL, [{"limit": 0}], r"expected limit > 0 \(got 0\)"),
-        (ALL, [{"to": host("a")}], "cannot end at"),
+        (ALL, [{"to": host("a")}], "must use the same index"),
         ({"match": {"server": b"123"}}, [], "8 bytes"),
         (ALL, [{"limit": 1}] * 17, "maximum 16"),
     ]:

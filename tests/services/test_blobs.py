@@ -153,7 +153,9 @@ async def test_pinned_bytes_are_limited_per_account(tmp_path, data):
         cid = await anna.put(data)
         large = write_files(tmp_path / "large", {"x": os.urandom(600_000)})
         (tmp_path / "small").write_bytes(bytes(100_000))
-        with pytest.raises(RemoteError, match=r"yours has .* MiB, and this blob has .* KiB: unpin or remove"):
+        with pytest.raises(
+            RemoteError, match=r"your account uses .* MiB, and this blob would add .* KiB: unpin or remove"
+        ):
             await again.put(large)
         assert [bytes(blob.cid) for blob in await anna.list()] == [
             cid.binary

@@ -443,7 +443,7 @@ async def test_select_across_nodes_supports_receiving_but_not_sending(place):
     got = [(await select(*ends)).value for _ in range(100)]
     for name in "ab":
         assert [value for value in got if value[0] == name] == [f"{name}{number}" for number in range(50)]
-    with pytest.raises(LocalError, match="cannot send or poll in a select across nodes"):
+    with pytest.raises(LocalError, match="on different nodes cannot send or use wait=False"):
         await select(ends[0], (ends[1], "x"))
     waits = asyncio.ensure_future(select(*ends))
     await turns()

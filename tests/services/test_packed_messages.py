@@ -18,5 +18,5 @@ def test_packed_messages_unpack_to_the_originals(messages):
     [([1], b""), ([], b"a"), ([2, 2], b"abc"), ([1, 1, 1, 0], b"abc"), ([2**32 - 1], b"a")],
 )
 def test_inconsistent_sizes_are_rejected(sizes, contents):
-    with pytest.raises(PackedBatchError, match="were received"):
+    with pytest.raises(PackedBatchError, match=r"invalid packed batch: .* and contains \d+ bytes"):
         unpack_messages(sizes, contents, 3)

@@ -288,7 +288,7 @@ async def test_batch_with_wrong_message_sizes_causes_an_error_only_on_the_handle
     topic, bad = await join(node.router(), "news"), await join(node.router(), "news")
     async with topic.subscribe() as messages:
         await bad.capability.publish_row(sizes=[3, 1], contents=b"abc")
-        with pytest.raises(RemoteError, match="were received"):
+        with pytest.raises(RemoteError, match="invalid packed batch: it declares"):
             await bad.drain()
         await topic.publish(b"good")
         assert (await anext(messages)).content == b"good"

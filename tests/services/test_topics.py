@@ -203,10 +203,10 @@ def test_topic_position_does_not_count_messages_that_are_not_yet_sent():
     hold = core.join()
     core.topics.set_peer_subscriptions(OTHER, ["news"], 0.0)
     core.topics.publish(hold.topic, [b"1", b"2"])
-    assert core.topics.position("news").first == 0  # these two are still to be sent
+    assert core.topics.position_marker("news").first == 0  # these two are still to be sent
     core.topics.flush()
-    assert core.topics.position("news").first == 2
-    assert core.topics.position("unknown") is None
+    assert core.topics.position_marker("news").first == 2
+    assert core.topics.position_marker("unknown") is None
 
 
 @pytest.mark.parametrize("seed", range(20))
@@ -253,7 +253,7 @@ def test_every_message_is_delivered_once_or_counted_as_lost(seed):
             read(random_.choice(peers))
     for peer in peers:
         deliver(peer)
-        position = cores[peer].topics.position("news")
+        position = cores[peer].topics.position_marker("news")
         for other in peers:
             if other != peer:
                 cores[other].topics.received(peer, position)

@@ -44,7 +44,7 @@ class MonitorServer(Monitor_Server):
         self._introduced = introduced
 
     def _scope(self, wanted: str = "") -> str | None:
-        """Return the account whose work the caller may see, or None if it may see all accounts."""
+        """Return the one account whose work to report to the caller, or None to report on all accounts."""
         grant = self._policy.decide(self._account)
         # A leash restricts the reads of the records, and these reports would bypass it.
         if JOBS_GRANT not in grant or JOBS_GRANT in grant.leashes:

@@ -147,14 +147,17 @@ class LazyGroup(click.Group):
 
 
 def _without_envvar(option: click.Option | None) -> click.Option | None:
-    """Prevent an environment variable from setting an option like `--help`, which skips the command."""
+    """Stop an option such as `--help` from being read from an environment variable.
+
+    Such an option skips the command, so a stray variable would keep the command from running.
+    """
     if option is not None:
         option.allow_from_autoenv = False
     return option
 
 
 def _print_version(ctx: click.Context, _option: click.Parameter, wanted: bool) -> None:
-    """Print the version, and whether the modules are compiled."""
+    """Print the version, and whether wetware's modules are compiled to native code."""
     if not wanted or ctx.resilient_parsing:
         return
     from wetware.base.extension_modules import is_compiled

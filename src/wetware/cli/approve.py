@@ -182,7 +182,8 @@ def _build_answer(question: Question, answer: str, reason: str | None) -> object
     # To a function that called `ask`, a mapping would be true even if it said no.
     if not question.approval or not isinstance(value, bool):
         raise click.UsageError(
-            "this request does not take a reason: pass a single answer, and quote it if it has spaces"
+            "a reason can only follow yes or no to a request for approval: pass a single answer, "
+            "in quotes if it has spaces"
         )
     return {"approved": value, "reason": reason}
 

@@ -157,7 +157,7 @@ def _output_suffix(source: Source) -> str:
 
 # --- finding the sources ---
 def find_source(path: Path) -> Source:
-    """Determine what to build from a file's extension, or from the files in a folder.
+    """Determine what to build, using the extension if `path` is a file, or the contents if it is a folder.
 
     Raises:
         CommandError: the path does not exist (127), or has no sources in a known language (126).

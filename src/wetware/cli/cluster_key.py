@@ -161,7 +161,9 @@ def import_key(*, cluster_key: Path | None, replace: bool) -> KeyCommandResult:
         existing = _load_key_ring(path)
         if [item.id for item in existing.keys] == [item.id for item in ring.keys]:
             return _key_command_result(path, ring, f"{path} already contains this cluster key")
-        raise CommandError(f"there is another cluster key at {path}", hint="use --replace to overwrite it")
+        raise CommandError(
+            f"{path} already contains a different cluster key", hint="use --replace to overwrite it"
+        )
     names = ", ".join(item.id.hex() for item in ring.keys)
     return _key_command_result(path, ring, f"saved the cluster key {names} in {path}")
 

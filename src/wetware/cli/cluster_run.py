@@ -177,7 +177,7 @@ def run(
 
 
 class _RunOptions:
-    """The program and the options of one command."""
+    """The program and the options of one `ww cluster run` command."""
 
     def __init__(self, file: str, given: dict[str, Any]) -> None:
         self.file = file
@@ -204,7 +204,9 @@ class _RunOptions:
         self.limits = limits_of(given)
 
     async def program(self) -> ProgramSource | Cid:
-        """Read and hash the program once for all nodes. If the FILE argument is a CID, return that CID.
+        """Read and hash the program, so that all nodes can share the result.
+
+        If the FILE argument is a CID, return that CID instead.
 
         Raises:
             CommandError: the file does not exist, or is not a program.

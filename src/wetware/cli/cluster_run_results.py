@@ -33,7 +33,7 @@ class DetachedProcesses:
         return ExitCode.OK
 
     def output_blocks(self) -> Sequence[Block]:
-        """Return the short addresses, one per line."""
+        """Return the abbreviated address of each process, one per line."""
         return [Text("\n".join(self.short))]
 
     def to_json(self) -> dict[str, object]:

@@ -1,4 +1,7 @@
-"""Shell completion of node and process names. The timeout is short, because the user's shell is waiting."""
+"""Shell completion of node and process names.
+
+Queries to the cluster have a short timeout, because the user's shell is waiting.
+"""
 
 from __future__ import annotations
 

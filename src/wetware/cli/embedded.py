@@ -265,7 +265,7 @@ def _announce_site(site: Site, interrupts: Interrupts) -> None:
 
 
 def _missing_grant_hint(request: RunRequest, process: Process, program: Program, reason: ExitReason) -> str:
-    """Return a hint to use `--grant executor` if the program failed after requesting its capabilities.
+    """Return a hint to use `--grant executor` if the program requested its session and then failed.
 
     Python programs get no hint, because their interpreter explains a missing grant itself.
     """
@@ -277,7 +277,7 @@ def _missing_grant_hint(request: RunRequest, process: Process, program: Program,
 
 
 def hint_for(request: RunRequest) -> str:
-    """Return the remedy for a program that cannot run, or "" if the error message includes it."""
+    """Return a hint on how to fix a program that cannot run, or "" if the error message already has one."""
     program = request.program
     if not isinstance(program, bytes):
         if program.suffix in _SOURCE_SUFFIXES or any((program / file).is_file() for file in _PROJECT_FILES):

@@ -103,7 +103,7 @@ class Fleet:
         return [row for row in named or self.rows if matches_conditions(row, conditions)]
 
     async def node(self, row: NodeRow) -> RemoteNode:
-        """Connect to a node, through the node that the command is already connected to (the entry node).
+        """Connect to a node by way of the entry node, to which the command is already connected.
 
         Raises:
             BrokenError: the node cannot be reached.

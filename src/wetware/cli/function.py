@@ -71,7 +71,7 @@ class Outcome:
         return self.fields
 
 
-def _with_client(call: Callable[[ClusterClient], Awaitable[T]], options: Mapping[str, Any]) -> T:
+def _call_with_client(call: Callable[[ClusterClient], Awaitable[T]], options: Mapping[str, Any]) -> T:
     async def run() -> T:
         async with cluster_connection(reconnect=True, **options) as client:
             return await call(client)
@@ -120,7 +120,7 @@ def start(*, file: str, arguments: tuple[str, ...], name: str, **given: Any) -> 
         spec = await source_spec(client, given)
         return await client.functions.start(source, *map(_parse_json_or_text, arguments), name=name, **spec)
 
-    started = _with_client(call, options)
+    started = _call_with_client(call, options)
     return Outcome([Text(started)], {"name": started})
 
 
@@ -152,7 +152,7 @@ def register(*, file: str, name: str, remove: bool, **given: Any) -> Outcome:
         await client.functions.unregister(file)
         return Outcome([], {"name": file})
 
-    return _with_client(call, options)
+    return _call_with_client(call, options)
 
 
 @click.command(short_help="List functions and what they wait for.", epilog="Example: ww function ls")
@@ -164,7 +164,7 @@ def ls(**options: Any) -> FunctionTable:
     async def call(client: ClusterClient) -> FunctionTable:
         return FunctionTable([state async for state in client.functions.states()])
 
-    return _with_client(call, options)
+    return _call_with_client(call, options)
 
 
 @click.command(
@@ -205,7 +205,7 @@ def show(*, name: str, wait: bool, **options: Any) -> Outcome:
             {**fields, "stdout": stdout, "stderr": stderr},
         )
 
-    return _with_client(call, options)
+    return _call_with_client(call, options)
 
 
 def _as_json(value: object) -> object:
@@ -231,7 +231,7 @@ def answer(*, address: str, value: str, **options: Any) -> Outcome:
     VALUE is parsed as JSON if possible, and is otherwise sent as text. To answer a question that is addressed
     to a person, use `ww approve`.
     """
-    _with_client(lambda client: client.functions.answer(address, _parse_json_or_text(value)), options)
+    _call_with_client(lambda client: client.functions.answer(address, _parse_json_or_text(value)), options)
     return Outcome([], {"address": address})
 
 
@@ -254,7 +254,7 @@ def cancel(*, names: tuple[str, ...], **options: Any) -> CancelledFunctions:
         done = [name for name in dict.fromkeys(names) if await client.functions.cancel(name)]
         return CancelledFunctions(done, [name for name in names if name not in done])
 
-    return _with_client(call, options)
+    return _call_with_client(call, options)
 
 
 class RemovedFunctions(Removal):
@@ -276,4 +276,4 @@ def rm(*, names: tuple[str, ...], **options: Any) -> RemovedFunctions:
         await client.functions.remove(*found)
         return RemovedFunctions(found, [name for name in names if name not in known])
 
-    return _with_client(call, options)
+    return _call_with_client(call, options)

@@ -36,7 +36,7 @@ class FunctionTable:
             (
                 each.name,
                 each.state,
-                _describe_waits(each),
+                _describe_waiting_reasons(each),
                 "; ".join(each.lines or map(str, [each.reason or ""])),
             )
             for each in self.functions
@@ -78,7 +78,7 @@ class PartialOutput:
         return {"stdout": self.stdout, "stderr": self.stderr, "reason": None}
 
 
-def _describe_waits(function: FunctionState) -> str:
+def _describe_waiting_reasons(function: FunctionState) -> str:
     found = [
         f"{to}: {what}" if to else f"an answer to {at}" for at, (to, what) in (function.asks or {}).items()
     ]

@@ -1,4 +1,4 @@
-"""The health of a cluster as a client sees it. `ww ui` and `ww doctor` both report from here."""
+"""Queries the health of a cluster from a client, for the reports of `ww ui` and `ww doctor`."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ __all__ = ["ClusterHealth", "problem_report"]
 T = TypeVar("T")
 
 MAX_REMEMBERED_NAMES: Final = 10_000
-_NO_LEADER: Final = "the store has no leader"
+_NO_LEADER_MESSAGE: Final = "the store has no leader"
 # A quoted peer id is text to paste into a policy, and must not be replaced with a name.
 _PEER_ID: Final = re.compile(rf'(?<!"){PEER_ID_PREFIX}\w{{44}}')
 
@@ -140,7 +140,7 @@ class ClusterHealth:
     def store_problems(self, status: Status) -> list[dict[str, Any]]:
         """Return the problems that the key-value store reports, with causes listed before their effects."""
         found = []
-        leaderless = [text for text in status.problems if text.startswith(_NO_LEADER)]
+        leaderless = [text for text in status.problems if text.startswith(_NO_LEADER_MESSAGE)]
         for text in status.problems:
             if text not in leaderless:
                 # Only the node that reports is named, because remedies contain peer ids to copy.

@@ -78,7 +78,9 @@ class Interrupts:
 
 
 async def interruptible(work: Callable[[Interrupts], Awaitable[T]]) -> T:
-    """Run a command's work. The first signal cancels it, unless `Interrupts.on_first` is replaced.
+    """Run the coroutine function `work`, and cancel it when the first signal arrives.
+
+    `work` can handle that signal differently by replacing `Interrupts.on_first`.
 
     Raises:
         CommandError: a signal interrupted the work.

@@ -65,7 +65,7 @@ def job() -> None:
     """Durable jobs, which the cluster stores until they finish (docs/jobs.md)."""
 
 
-def _with_queue(queue: str, options: Mapping[str, Any], call: Callable[[Jobs], Awaitable[T]]) -> T:
+def _call_with_queue(queue: str, options: Mapping[str, Any], call: Callable[[Jobs], Awaitable[T]]) -> T:
     async def run() -> T:
         async with cluster_connection(
             reconnect=True, **{name: options[name] for name in _CONNECTION_OPTIONS}
@@ -178,7 +178,7 @@ def add(*, queue: str, keys: tuple[str, ...], source: str | None, **given: Any) 
             )
         return added
 
-    added = _with_queue(queue, given, add_all)
+    added = _call_with_queue(queue, given, add_all)
     return AddResult(added, len(items) - added)
 
 
@@ -245,7 +245,7 @@ def show(*, queue: str, key: str, save: Path | None, **options: Any) -> JobDetai
             raise CommandError(f"{queue} has no job {key!r}", exit_code=ExitCode.NOT_FOUND, hint=hint)
         return JobDetails(state, await jobs.result(key))
 
-    shown = _with_queue(queue, options, read)
+    shown = _call_with_queue(queue, options, read)
     if save is not None:
         if shown.result is None:
             raise CommandError(f"the job {key!r} is {shown.state.state}, and has no files yet")
@@ -283,7 +283,7 @@ def cancel(*, queue: str, keys: tuple[str, ...], **options: Any) -> CancelledJob
         cancelled = [key for key in keys if await jobs.cancel(key)]
         return CancelledJobs(cancelled, [key for key in keys if key not in cancelled])
 
-    return _with_queue(queue, options, cancel_all)
+    return _call_with_queue(queue, options, cancel_all)
 
 
 @click.command(
@@ -317,5 +317,5 @@ def schedule(*, queue: str, key: str, item: str | None, remove: bool, **given: A
         else:
             raise CommandError(f"{queue} has no schedule {key!r}", exit_code=ExitCode.NOT_FOUND)
 
-    _with_queue(queue, given, change)
+    _call_with_queue(queue, given, change)
     return SilentResult()

@@ -88,7 +88,8 @@ def backup(*, file: Path, allow_missing_blobs: bool, **options: Any) -> BackupRe
     to_stdout = str(file) == "-"
     if to_stdout and (sys.stdout.isatty() or click.get_current_context().meta.get(JSON_FLAG_KEY)):
         raise click.UsageError(
-            "cannot write the backup to stdout: redirect stdout to a file or a pipe, and omit --json"
+            "cannot write the backup to stdout if stdout is a terminal or --json is given: "
+            "redirect stdout to a file or a pipe, and omit --json"
         )
 
     async def run() -> Summary:

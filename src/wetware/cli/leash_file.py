@@ -65,7 +65,7 @@ def apply_leash_file(
     try:
         tables = parse_toml(decode_text(rules.read_bytes(), str(rules)))
     except OSError as error:
-        raise CommandError(f"cannot read the rules {rules}: {error.strerror}") from None
+        raise CommandError(f"cannot read the rules file {rules}: {error.strerror}") from None
     held: dict[str, Http | Tcp | None] = {"http": http, "tcp": tcp}
     leashed: dict[str, Any] = {}
     objects: dict[str, tuple[Leash, object]] = {}

@@ -68,11 +68,11 @@ def ls(
     """
     wanted = [parse_condition(text) for text in where]
     rows = asyncio.run(_fetch_nodes(peers=peers, ns=ns, cluster_key=cluster_key, timeout=timeout))
-    _warn_of_two_stores(rows)
+    _warn_if_stores_differ(rows)
     return Nodes([row for row in rows if matches_conditions(row, wanted)], short_names(rows))
 
 
-def _warn_of_two_stores(rows: Sequence[NodeRow]) -> None:
+def _warn_if_stores_differ(rows: Sequence[NodeRow]) -> None:
     """Print a warning if nodes of this cluster have different key-value stores."""
     from wetware.cli.render import note
     from wetware.errors import WetwareError

@@ -162,5 +162,8 @@ class _MetricsServer(HttpServer):
 def metrics_server(
     address: Address, node: Node, cluster: Cluster, is_draining: Callable[[], bool]
 ) -> HttpServer:
-    """Return the server of `/metrics`, `/healthz` and `/readyz` for a node that has joined its cluster."""
+    """Return an HTTP server for a node's `/metrics`, `/healthz` and `/readyz` endpoints.
+
+    The node must have joined its cluster.
+    """
     return _MetricsServer(address, node, cluster, is_draining)

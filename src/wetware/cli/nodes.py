@@ -110,7 +110,7 @@ class NodeRow:
 
     @property
     def candidate(self) -> Candidate:
-        """The description of this node that is used to choose where a process runs."""
+        """This node as a candidate for process placement: its ids, host name and metadata."""
         return Candidate(self.peer, self.host, self.server, (*self.meta, *self.own))
 
     def to_json(self) -> dict[str, object]:

@@ -235,7 +235,7 @@ class _Environment(TextParamType):
     name = "name[=value]"
 
     def read(self, text: str) -> dict[str, str]:
-        """Parse one environment variable into a dict, which is empty if the variable has no value."""
+        """Parse `NAME=VALUE` or `NAME` into a one-entry dict. The dict is empty if a bare NAME is unset."""
         return environment([text])
 
 

@@ -200,7 +200,7 @@ def ps(
     where: tuple[str, ...],
     **options: Any,
 ) -> ProcessListing:
-    """List the processes of all nodes, through the first node reached.
+    """List the processes of all nodes, connecting through the first node that responds.
 
     --filter and --format accept the same keys. If a node cannot be reached, it is reported on stderr and the
     exit code is 1.
@@ -246,7 +246,10 @@ async def _list(
 
 
 async def _failing_services(client: ClusterClient | None) -> Sequence[ServiceState]:
-    """Return this account's services that have failing replicas; empty if the store does not respond."""
+    """Return this account's services that have failing replicas.
+
+    The result is empty if the key-value store does not respond.
+    """
     from wetware.errors import WetwareError
 
     if client is None:  # there is no store

@@ -100,7 +100,7 @@ class SilentResult:
         return "stderr"
 
     def output_blocks(self) -> Sequence[Block]:
-        """Return no output, because it was already printed or the command prints nothing on success."""
+        """Return no blocks: the command has already printed its output, or prints nothing on success."""
         return []
 
     def to_json(self) -> dict[str, object]:

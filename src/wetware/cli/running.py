@@ -1,4 +1,7 @@
-"""The part of `ww run` that does not need the command-line parser (see `plain_run.py`)."""
+"""The part of `ww run` that executes the program.
+
+It does not need the command-line parser, so the fast path in `plain_run.py` can use it too.
+"""
 
 from __future__ import annotations
 

@@ -90,7 +90,11 @@ def compile_rust(source: Path | None, folder: Path, output: Path) -> None:
     """Compile a project, or a single file; crates come from cargo's cache or its registry."""
     rust = find_rust(folder)
     if rust is None:
-        what = "here" if shutil.which("cargo") is None else "for WebAssembly: cargo has no target for WASI"
+        what = (
+            "on this machine"
+            if shutil.which("cargo") is None
+            else "for WebAssembly: cargo has no target for WASI"
+        )
         raise CommandError(f"there is no Rust compiler {what}", hint=rust_install_hint())
     try:
         _compile(rust, source, folder, output)

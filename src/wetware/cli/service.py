@@ -62,7 +62,7 @@ class _NameFirstCommand(click.Command):
     """A command of the form `NAME [OPTIONS] FILE [ARGUMENTS]`."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Pass a leading NAME as an option, since click parses no options after a positional argument."""
+        """Rewrite a leading NAME as `--name NAME`, since click stops parsing options at an argument."""
         if args and not args[0].startswith("-"):
             args = ["--name", *args]
         return super().parse_args(ctx, args)

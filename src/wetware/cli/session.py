@@ -138,7 +138,7 @@ def ls(*, blobs: Path | None) -> SessionList:
 
 @dataclass(frozen=True, slots=True)
 class SessionDetails:
-    """One saved session, with its description."""
+    """The result of `ww session show`: a saved session, and details such as its memory and files."""
 
     session: SessionEntry
     description: Description

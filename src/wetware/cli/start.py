@@ -63,7 +63,7 @@ _SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 
 @dataclass(frozen=True, slots=True)
 class StoppedNode(SilentResult):
-    """The node has stopped after a signal."""
+    """The result of `ww start`, once a signal has stopped the node."""
 
     peer: str
     signal: str
@@ -426,7 +426,7 @@ def _node_key(data: Path | None) -> Any:
     with (data / "node.lock").open("ab") as file:
         if not lock(file):
             raise CommandError(
-                f"another node is running with the key in {data}",
+                f"another running node already uses the data directory {data} and its node key",
                 hint="give each node its own --data directory",
             )
         yield key

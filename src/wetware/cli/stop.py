@@ -80,7 +80,8 @@ def stop(*, nodes: tuple[str, ...], everyone: bool, timeout: float, ns: str) -> 
     while left := left & {(entry.peer, entry.started) for entry in directory.entries(ns)}:
         if time.monotonic() > end:
             raise CommandError(
-                f"still running after {timeout:g} s: {', '.join((str(peer) for peer, _ in left))}",
+                f"these nodes are still running after {timeout:g} s: "
+                f"{', '.join((str(peer) for peer, _ in left))}",
                 hint="run `ww stop` again to stop a node immediately",
             )
         time.sleep(_POLL_INTERVAL_SECONDS)

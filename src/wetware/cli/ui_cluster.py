@@ -114,7 +114,7 @@ class ClusterViews:
         return {"blobs": sorted(blobs.values(), key=lambda row: (not row["name"], row["name"], row["key"]))}
 
     async def output(self, target: str) -> dict[str, Any]:
-        """Return the end of the output that a node has captured for the process `PID@NODE`."""
+        """Return the most recent output that a node has captured for the process `PID@NODE`."""
         process = await self._fleet.reconnecting_process(parse_target(target))
         text = ""
         for stderr in (False, True):

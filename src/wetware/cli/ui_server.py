@@ -137,7 +137,10 @@ class Page:
     def _authorize(self, request: Request) -> None:
         given = request.headers.get("authorization", "").removeprefix("Bearer ")
         if not hmac.compare_digest(given.encode(), self._token):
-            raise _HttpError(HTTPStatus.UNAUTHORIZED, "open the address that `ww ui` printed")
+            raise _HttpError(
+                HTTPStatus.UNAUTHORIZED,
+                "the access token is missing or wrong: open the address that `ww ui` printed",
+            )
         if request.method != "GET" and request.headers.get("origin") != f"http://{request.headers['host']}":
             raise _HttpError(HTTPStatus.FORBIDDEN, "cross-origin requests cannot make changes")
 

@@ -329,7 +329,10 @@ class WorkViews:
         }
 
     async def summary(self) -> dict[str, Any]:
-        """Return a one-line summary of each of this account's services and queues, even from old nodes."""
+        """Return a one-line summary of each of this account's services and queues.
+
+        This also works with nodes that run an earlier version of wetware.
+        """
         client, rows = self._health.fleet.client, []
         for service in await client.services():
             state = f"{service}, {service.ready} of {service.wished}"
@@ -384,7 +387,9 @@ class WorkViews:
                 schedule = await self._schedule_times(subject)
                 key = f"{name} {dt.datetime.now(dt.UTC):%Y-%m-%dT%H:%M:%SZ}"
                 if not await queue.add({key: schedule.item}, priority=schedule.priority):
-                    raise LocalError(f"the schedule already has a job for this second: {key}")
+                    raise LocalError(
+                        f"this schedule already added the job {key!r} within the last second: try again"
+                    )
             case _:
                 raise LocalError(f"cannot {action} a {subject.kind[:40]}")
         if not changed:

@@ -52,7 +52,7 @@ class UploadedDirectories:
     async def missing_fractions(
         self, cluster: Fleet, volumes: Sequence[VolumeGrant]
     ) -> dict[str, float] | None:
-        """Return the fraction of the directories' data that each node lacks, by peer id.
+        """Return, by peer id, the fraction of the directories' data that each node does not have yet.
 
         Only reachable nodes that have all the given volumes are included. Returns None if there are no
         volumes or directories.

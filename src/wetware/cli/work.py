@@ -79,7 +79,7 @@ async def _jobs(queue: str, options: dict[str, Any]) -> AsyncIterator[Jobs]:
         yield await client.jobs(queue)
 
 
-async def _note_if_missing(client: ClusterClient, queue: str) -> None:
+async def _warn_if_queue_is_missing(client: ClusterClient, queue: str) -> None:
     if queue not in await client.queues():
         note(f"there is no queue {queue!r}; `ww job ls` lists the queues")
 
@@ -205,7 +205,7 @@ def ls(*, queue: str | None, **options: Any) -> QueueList | JobList | FunctionTa
                 return FunctionTable(functions)
             if queue is not None:
                 jobs = await client.jobs(queue)
-                await _note_if_missing(client, queue)
+                await _warn_if_queue_is_missing(client, queue)
                 return JobList(
                     [state async for state in jobs.states()], await jobs.schedules(), await jobs.waiting()
                 )
@@ -342,7 +342,7 @@ def rm(*, queue: str, keys: tuple[str, ...], everything: bool, **options: Any) -
     async def remove() -> RemovedJobs:
         async with cluster_connection(reconnect=True, **options) as client:
             jobs: Any = await client.jobs(queue)
-            await _note_if_missing(client, queue)
+            await _warn_if_queue_is_missing(client, queue)
             existing = {state.key async for state in jobs.states()}
             functions = None
             if queue == FUNCTIONS_QUEUE and not existing:

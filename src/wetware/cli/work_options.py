@@ -150,7 +150,9 @@ async def pop_resource_options(client: ClusterClient, given: dict[str, Any]) -> 
 
 
 async def source_spec(client: ClusterClient, given: dict[str, Any]) -> dict[str, Any]:
-    """Convert the values of `source_options` to keyword arguments, omitting empty values.
+    """Convert the options added by `source_options` to keyword arguments for a job or function.
+
+    Options with empty values are omitted.
 
     `given` must not contain any other options.
     """

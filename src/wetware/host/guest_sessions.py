@@ -252,7 +252,7 @@ class Guests:
                 self._exclude_approval_time(process, asking)
         # For a web application, `process` is the leader, which outlives the request workers.
         self._in_use.record_mounts(process, dirs)
-        if held := [volume for _, volume in volumes if volume.HELD]:
+        if held := [volume for _, volume in volumes if volume.KEEP_UNTIL_PROCESS_EXITS]:
             self._run(partial(_hold_volumes, held, process))
         if client_session is not None:
             client_session.spawned(process, detached=detached)

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 __all__ = ["LeashedGrants", "check"]
 
-MAX_COUNTERS: Final = 10_000
+MAX_CALL_COUNTERS: Final = 10_000
 """The maximum number of call counters, one per account and capability."""
 
 
@@ -54,7 +54,7 @@ class LeashedGrants:
         self._rules: dict[tuple[PeerId, str], Rules] = {}
 
     def accounts(self) -> set[PeerId]:
-        """Return the accounts whose calls are being counted."""
+        """Return the accounts whose calls are being counted against the limits of a leash."""
         return {account for account, _ in self._rules}
 
     def forget(self, account: PeerId) -> None:
@@ -71,12 +71,12 @@ class LeashedGrants:
             return given
         rules = self._rules.get((account, name))
         if rules is None:
-            if len(self._rules) >= MAX_COUNTERS:
+            if len(self._rules) >= MAX_CALL_COUNTERS:
                 raise LimitError(
-                    f"too many accounts have leashes on this node (maximum {MAX_COUNTERS})",
+                    f"too many accounts have leashes on this node (maximum {MAX_CALL_COUNTERS})",
                     limit="accounts",
-                    used=MAX_COUNTERS,
-                    allowed=MAX_COUNTERS,
+                    used=MAX_CALL_COUNTERS,
+                    allowed=MAX_CALL_COUNTERS,
                 )
             rules = self._rules[account, name] = _rules(table)
         dry_run = table.get("dry_run") is True

@@ -32,7 +32,7 @@ ApprovalRule: TypeAlias = "Approver | Collection[str] | Mapping[str, Approver] |
 
 @record(frozen=True, slots=True)
 class NeedsApproval:
-    """The verdict that a call needs approval.
+    """The result of `Rules.decide` for a call that must be approved first.
 
     Attributes:
         who: An account name, empty for the user who runs this program, or a function.
@@ -75,7 +75,7 @@ class Rules:
         return self._default_approver is not None or bool(self._approvers)
 
     def decide(self, *names: str) -> str | NeedsApproval:
-        """Return "" to allow the call, a reason to refuse it, or a `NeedsApproval` verdict.
+        """Decide on a call: return "" if it is allowed, the reason if it is refused, or else `NeedsApproval`.
 
         An allowed call is counted.
         """

@@ -55,7 +55,7 @@ class VolumeServer(Volume_Server):
 
     __slots__ = ("_root", "_subpath", "_writable")
 
-    HELD: ClassVar[bool] = False
+    KEEP_UNTIL_PROCESS_EXITS: ClassVar[bool] = False
     """Whether releasing this object deletes the directory.
 
     If so, each process that mounts it must hold it.
@@ -151,7 +151,7 @@ class DirectoriesInUse:
 
 
 async def local_volumes(directories: Sequence[tuple[str, Any]]) -> list[tuple[str, VolumeServer]]:
-    """Return the volumes that a spawn requests, given the guest path and the capability of each.
+    """Resolve the (guest path, volume capability) pairs of a spawn request to this node's volumes.
 
     Raises:
         LocalError: a capability is not a volume of this node.
@@ -187,7 +187,7 @@ def _user_private_directories() -> Iterator[Path]:
 
 @contextlib.contextmanager
 def reserve_volume(name: str, path: Path | str, away_from: Iterable[Path] = ()) -> Iterator[VolumeServer]:
-    """Provide a local directory as a volume, and lock it against other nodes while in use.
+    """Yield a volume for a local directory, and lock the directory so that no other node can use it.
 
     Args:
         name: the name of the volume.
@@ -207,7 +207,8 @@ def reserve_volume(name: str, path: Path | str, away_from: Iterable[Path] = ()) 
     for kept in (*_user_private_directories(), *away_from):
         if paths_overlap(root, kept):
             raise LocalError(
-                f"cannot use {path} as a volume: programs could access {kept}, and nodes rely on that path"
+                f"cannot use {path} as a volume: programs could access {kept}, "
+                "which holds files that only nodes may use"
             )
     if not CAN_LOCK:  # pragma: no cover - not on this system
         yield VolumeServer(root)

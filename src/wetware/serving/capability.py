@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from wetware.serving.sites import ReservedAddress
     from wetware.wasm.loading.loader import Loader
 
-__all__ = ["Addresses", "SiteFacade", "local_site_of"]
+__all__ = ["Addresses", "SiteServer", "local_site_of"]
 
 MAX_UNUSED_RESERVATIONS: Final = 64
 """The maximum number of addresses that one holder may have reserved but not used."""
@@ -43,7 +43,7 @@ class Addresses(Addresses_Server):
     def __init__(self, granted: AddressGrants, loader: Callable[[], Loader]) -> None:
         self._granted = granted
         self._loader = loader
-        self._reserved: set[SiteFacade] = set()
+        self._reserved: set[SiteServer] = set()
         self._revoked = ""
 
     @classmethod
@@ -64,7 +64,7 @@ class Addresses(Addresses_Server):
         for site in list(self._reserved):
             site.released()
 
-    def _check_not_revoked(self, site: SiteFacade | None = None) -> None:
+    def _check_not_revoked(self, site: SiteServer | None = None) -> None:
         """If this capability was revoked, release the newly reserved `site` and raise `FailedError`."""
         if self._revoked:
             if site is not None:
@@ -91,12 +91,12 @@ class Addresses(Addresses_Server):
             raise LocalError(
                 f"{MAX_UNUSED_RESERVATIONS} addresses are reserved but unused: use or release them"
             )
-        site = SiteFacade(await reserve(settings, self._loader()), self._reserved)
+        site = SiteServer(await reserve(settings, self._loader()), self._reserved)
         self._check_not_revoked(site)
         return {"site": site}
 
 
-class SiteFacade(Site_Server):
+class SiteServer(Site_Server):
     """The capability for a reserved address.
 
     Once an application listens on the address, the capability also represents that application.
@@ -104,7 +104,7 @@ class SiteFacade(Site_Server):
 
     __slots__ = ("_address", "_leader", "_reserved")
 
-    def __init__(self, address: ReservedAddress, reserved: set[SiteFacade]) -> None:
+    def __init__(self, address: ReservedAddress, reserved: set[SiteServer]) -> None:
         self._address: ReservedAddress | None = address
         self._leader: Process | None = None
         self._reserved = reserved
@@ -133,8 +133,8 @@ class SiteFacade(Site_Server):
     def _site(self) -> Site:
         if self._leader is None or self._leader.site is None:
             raise LocalError(
-                "no application is running here: spawn an application, and pass this site as the `serve` "
-                "argument"
+                "no application is running at this address: spawn one, and pass this reserved address as "
+                "the `serve` argument"
             )
         return self._leader.site
 
@@ -160,9 +160,12 @@ class SiteFacade(Site_Server):
         return {"connection": TcpConnection(streams, Scope(None), site.relayed)}
 
 
-def local_site_of(capability: Any) -> SiteFacade:
-    """Return the local `SiteFacade` behind a capability. Raises `LocalError` if it is not on this node."""
+def local_site_of(capability: Any) -> SiteServer:
+    """Return the local `SiteServer` behind a capability. Raises `LocalError` if it is not on this node."""
     server = local(capability)
-    if not isinstance(server, SiteFacade):
-        raise LocalError("the address must be reserved on the node that runs the application")
+    if not isinstance(server, SiteServer):
+        raise LocalError(
+            "the `serve` address was not reserved on this node: "
+            "reserve it on the node that runs the application"
+        )
     return server

@@ -82,7 +82,8 @@ class ServingExtension(Extension):
         if address.settings.processes > 1 and any(directory.writable for directory in dirs):
             address.close()
             raise LocalError(
-                "a writable directory cannot be shared: use one process, or make the directory read-only"
+                "a writable directory cannot be shared by an application's processes: use one process, "
+                "or make the directory read-only"
             )
         leader = self.sites.open(address, plan)
         site.set_leader(leader)

@@ -211,7 +211,7 @@ class HttpRequest:
             self.acknowledge()
 
     def acknowledge(self) -> None:
-        """Acknowledge the response bytes that were sent, so that the application can send more."""
+        """Acknowledge the response bytes sent to the client, so that the application can send more."""
         if self._credit_due and self.worker is not None:
             self.worker.send_record(WINDOW_UPDATE, self.number, self._credit_due)
             self._credit_due = 0

@@ -66,7 +66,7 @@ def url_of(settings: Serve, sockets: list[socket.socket]) -> str:
     return f"{settings.scheme}://{f'[{host}]' if ':' in host else host}:{port}"
 
 
-def _refuse_launch(_channel: Channel) -> RunningProcess:
+def _refuse_to_start_process(_channel: Channel) -> RunningProcess:
     raise ClosedError("cannot start a process: this site is closed")
 
 
@@ -263,7 +263,9 @@ class Site:
             task.cancel()
         if self._tasks:
             await asyncio.wait(self._tasks)
-        self._launch = _refuse_launch  # the old closure would keep the processes' capabilities alive
+        self._launch = (
+            _refuse_to_start_process  # the old closure would keep the processes' capabilities alive
+        )
 
     # --- processes
     def _start(self) -> None:
@@ -331,7 +333,7 @@ class Site:
         if self.settings.fresh and not worker.open:
             worker.kill()
 
-    def lost(self, worker: Worker) -> None:
+    def on_worker_lost(self, worker: Worker) -> None:
         """Remove a worker whose channel has closed, and fail its requests."""
         self._dispatcher.remove(worker)
         worker.fail_requests(502, "the application has exited")

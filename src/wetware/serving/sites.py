@@ -114,7 +114,9 @@ class Sites:
             if not plan["program"].serves:
                 raise LocalError("only Python programs can serve HTTP; run this program without an address")
             if plan.get("stdin", "closed") != "closed":
-                raise LocalError("a web application cannot have stdin: several processes may run it")
+                raise LocalError(
+                    "a web application cannot have stdin, because it may run as several processes"
+                )
             own: SpawnPlan = {**plan, "program": address.leader, "stdin": "pipe", "channel": "none"}
             own |= {"args": [url_of(address.settings, address.sockets)], "numbered": False}
             own |= {"dirs": (), "capabilities": None}

@@ -145,7 +145,7 @@ class Worker(WorkerSlot):
 
     def ended(self) -> None:
         """Notify the site that the process has ended or closed its channel."""
-        self._site.lost(self)
+        self._site.on_worker_lost(self)
 
     def fail_requests(self, status: int, why: str) -> None:
         """Fail all requests of the process with a status and a reason."""

@@ -43,7 +43,7 @@ if TYPE_CHECKING:
 __all__ = [
     "HEADER_BYTES",
     "MAX_DATAGRAM_BYTES",
-    "SESSION_BYTES",
+    "SESSION_ID_BYTES",
     "Datagrams",
     "ReceivedDatagram",
     "TokenBucket",
@@ -52,7 +52,7 @@ __all__ = [
 _HEADER: Final = Struct(">32sQQQ")
 HEADER_BYTES: Final = SEAL_OVERHEAD_BYTES + _HEADER.size
 """The per-datagram overhead in bytes."""
-SESSION_BYTES: Final = 8
+SESSION_ID_BYTES: Final = 8
 MAX_DATAGRAM_BYTES: Final = 65_000
 _REPLAY_WINDOW_SIZE: Final = 1024
 """The size of the replay window, which allows for reordered datagrams."""

@@ -2,9 +2,9 @@
 
 Invariants:
 
-1. A change (a node joined, changed or died) is forwarded immediately, for `URGENT_ROUNDS` rounds. A routine
-   heartbeat is batched with others and forwarded once. It is not replaced by a newer one, which nodes that
-   already have it would spread again (test_plain_heartbeats_are_batched).
+1. A change (a node joined, changed or died) is forwarded immediately, for `CHANGE_FORWARDING_ROUNDS` rounds.
+   A routine heartbeat is batched with others and forwarded once. It is not replaced by a newer one, which
+   nodes that already have it would spread again (test_plain_heartbeats_are_batched).
 2. A heartbeat is never forwarded twice, nor after a newer one of the same node
    (test_heartbeat_is_not_forwarded_twice).
 3. The queue is bounded: it has one entry per node in the table or the tombstones.
@@ -26,9 +26,9 @@ if TYPE_CHECKING:
     from wetware.cluster.core.tombstones import Tombstones
     from wetware.cluster.keys.identity import PeerId
 
-__all__ = ["URGENT_ROUNDS", "Dissemination"]
+__all__ = ["CHANGE_FORWARDING_ROUNDS", "Dissemination"]
 
-URGENT_ROUNDS: Final = 3
+CHANGE_FORWARDING_ROUNDS: Final = 3
 """The number of rounds for which a change is forwarded."""
 
 
@@ -52,7 +52,7 @@ class Dissemination:
     def forward_change(self, beat: Heartbeat) -> None:
         """Forward the heartbeat of a node that has joined, or whose metadata has changed."""
         self._forwarded_versions[beat.peer] = beat.version
-        self._changes[beat.peer] = URGENT_ROUNDS
+        self._changes[beat.peer] = CHANGE_FORWARDING_ROUNDS
 
     def forward_renewal(self, record: Record) -> None:
         """Forward a routine heartbeat in the next batch."""
@@ -61,7 +61,7 @@ class Dissemination:
 
     def forward_obituary(self, peer: PeerId) -> None:
         """Schedule a node's death notice (obituary) for forwarding."""
-        self._deaths[peer] = URGENT_ROUNDS
+        self._deaths[peer] = CHANGE_FORWARDING_ROUNDS
 
     def cancel_obituary(self, peer: PeerId) -> None:
         """Stop forwarding a node's death notice (obituary), because the notice is wrong or outdated."""

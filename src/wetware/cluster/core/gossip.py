@@ -82,7 +82,9 @@ MIN_REPLY_GAP_SECONDS: Final = 0.2
 """The minimum time in seconds between two new heartbeats that are created in reply to probes."""
 MAX_OVERDUE_PROBES: Final = 8
 """The maximum number of overdue nodes probed at once. More probes would only add load to a slow cluster."""
-_NO_CHANGE: Final = frozenset({UpsertOutcome.RENEWED, UpsertOutcome.DUPLICATE, UpsertOutcome.STALE})
+_OUTCOMES_WITHOUT_CHANGE: Final = frozenset(
+    {UpsertOutcome.RENEWED, UpsertOutcome.DUPLICATE, UpsertOutcome.STALE}
+)
 
 
 class Gossip:
@@ -156,7 +158,7 @@ class Gossip:
 
     @property
     def lag(self) -> int:
-        """How overloaded this node reports itself to be, from 0 (not at all) to `MAX_LAG_LEVEL`."""
+        """The overload level that this node publishes, from 0 (not overloaded) to `MAX_LAG_LEVEL`."""
         return self._local_health.lag
 
     def is_news(self, beat: Heartbeat, *, spread: bool = False) -> bool:
@@ -322,7 +324,7 @@ class Gossip:
             self._send(asked, probe)
 
     def _probe_overdue(self, now: float) -> None:
-        """Probe nodes whose heartbeats are overdue, since gossip does not reach every node."""
+        """Probe nodes whose heartbeats are overdue, since gossip may not have delivered them here."""
         overdue = [
             record.beat
             for record in self.table
@@ -397,7 +399,7 @@ class Gossip:
                 # The node restarted with an older epoch than its last one and would be ignored, so send it
                 # the newer epoch.
                 self._send(sender, News(tuple(known)))
-        if spread and outcome in _NO_CHANGE and not self._dissemination.has_forwarded(beat):
+        if spread and outcome in _OUTCOMES_WITHOUT_CHANGE and not self._dissemination.has_forwarded(beat):
             # As an observer, this node already has a newer heartbeat. It still forwards the older one,
             # because nodes that already have that would spread a newer one again.
             self._dissemination.forward_renewal(Record(beat, now - age))

@@ -16,7 +16,7 @@ MAX_LOAD: Final = 99.0
 
 
 def coarse_load(load: float, told: float | None) -> float:
-    """Return the load to publish, which changes only when the real load differs by a whole step.
+    """Return the load to publish. It changes only once the real load has moved by at least `LOAD_STEP`.
 
     Args:
         load: runnable processes per processor.

@@ -34,7 +34,7 @@ MIN_DELAY_INTERVALS: Final = 0.25
 """The smallest delay that counts toward the lag, in heartbeat intervals."""
 INTERVALS_PER_LAG_LEVEL: Final = 0.75
 """The delay that adds 1 to the lag, in heartbeat intervals."""
-WINDOW_INTERVALS: Final = 15
+LAG_WINDOW_INTERVALS: Final = 15
 """How long a delay affects the lag, in heartbeat intervals. Time lost to delays does not count."""
 MAX_SAMPLES: Final = 64
 
@@ -110,7 +110,7 @@ class LocalHealth:
             return
         while (
             self._recent_delays
-            and self._recent_delays[0][0] <= self._on_time_seconds - WINDOW_INTERVALS * self._interval
+            and self._recent_delays[0][0] <= self._on_time_seconds - LAG_WINDOW_INTERVALS * self._interval
         ):
             self._recent_delays.popleft()
         # Use the second longest delay: a single one may be a debugger, a suspended machine or a clock jump.

@@ -1,4 +1,6 @@
-"""Challenge-response login: a client proves that it holds an account's key, bound to one TLS connection.
+"""Challenge-response login: a client proves that it holds an account's key.
+
+The proof is valid for only one TLS connection.
 
     node     Login(channel, nonce)          -- challenge -->
     account                                     AccountSigner(key, channel).sign(challenge)
@@ -165,7 +167,7 @@ class AccountSigner:
 
     def __init__(self, key: NodeKey, channel: Channel) -> None:
         if key.peer != channel.local:
-            raise LocalError("an account can only log in on a channel that uses its own key")
+            raise LocalError("cannot log in: the connection was not established with this account's key")
         self._key: NodeKey | None = key
         self.channel = channel
 

@@ -94,7 +94,7 @@ class MemberList:
             self.detector.watch(peer, now, self._lag(peer))
 
     def record_heartbeat(self, beat: Heartbeat, at: float, now: float) -> bool:
-        """Record a member's heartbeat. Return True if it clears a suspicion."""
+        """Record a member's heartbeat. Return True if the member was suspected and no longer is."""
         if not self.detector.record_heartbeat(beat.peer, at, now, beat.lag):
             return False
         if beat.peer in self._reported_dead:

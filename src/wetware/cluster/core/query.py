@@ -131,8 +131,8 @@ def query(
             limit = constraint.count if limit is None else min(limit, constraint.count)
         elif constraint.index.kind != kind:
             raise LocalError(
-                f"the query uses the index {kind}, so its range cannot end at a value of the index "
-                f"{constraint.index.kind}"
+                f"the start and end of a range must use the same index, but the query uses {kind} "
+                f"and its end uses {constraint.index.kind}"
             )
         else:
             ends.append(constraint.index)

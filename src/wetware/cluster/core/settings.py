@@ -57,7 +57,7 @@ class Settings:
                 "will flap"
             )
         if not 0 < self.tick <= self.interval / 4:
-            raise LocalError("the tick must be positive and at most a quarter of the heartbeat interval")
+            raise LocalError("`tick` must be positive and at most a quarter of the heartbeat interval")
         if self.suspect_after < 2 * self.interval:
             raise LocalError(
                 "suspect_after must be at least two heartbeat intervals, to tolerate one lost heartbeat"

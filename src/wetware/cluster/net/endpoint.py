@@ -59,7 +59,7 @@ class Endpoint:
             LocalError: the address is in use or does not belong to this machine, or a name is unknown.
         """
         if self._advertise is not None:
-            _check_brackets(self._advertise)
+            _check_ipv6_brackets(self._advertise)
             self._advertise = await self._resolve_own_name("--advertise", self._advertise)
         if not self.address.is_numeric and not self.address.is_loopback:
             await self._resolve_own_name("--listen", self.address)
@@ -72,7 +72,7 @@ class Endpoint:
         return [stream, beside[0]], [datagram, beside[1]]
 
     async def _resolve_own_name(self, option: str, named: Address) -> Address:
-        """Resolve a name of this machine, and warn if other machines cannot reach the result."""
+        """Resolve a host name of this machine, and warn if other machines cannot reach that address."""
         found = await resolve_address(named)
         if found.is_loopback and not named.is_loopback:
             log.warning(
@@ -83,7 +83,7 @@ class Endpoint:
         return found
 
     def advertised_addresses(self, towards: Iterable[Address] = ()) -> list[Address]:
-        """Return the addresses to advertise to other nodes, most likely first.
+        """Return the addresses to advertise to other nodes, starting with those most likely to be reachable.
 
         Args:
             towards: known destinations; the local addresses that route to them come first.
@@ -109,7 +109,7 @@ class Endpoint:
         return self.address
 
 
-def _check_brackets(advertised: Address) -> None:
+def _check_ipv6_brackets(advertised: Address) -> None:
     """Reject one of this machine's IPv6 addresses if it was written with a port but without brackets.
 
     Without brackets, the port would be parsed as part of the address.

@@ -116,7 +116,7 @@ class Listener:
             next(iter(self._unauthenticated)).refuse()
 
     def untrack_connection(self, connection: _UnauthenticatedPeer) -> None:
-        """Stop tracking an unauthenticated connection, because its hello has arrived or it has closed."""
+        """Stop tracking an unauthenticated connection that has sent its hello message or has closed."""
         self._unauthenticated.pop(connection, None)
 
     def hello_received(self, connection: _UnauthenticatedPeer, transport: asyncio.Transport) -> None:

@@ -29,7 +29,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.cluster.core.datagrams import (
     HEADER_BYTES,
-    SESSION_BYTES,
+    SESSION_ID_BYTES,
     Datagrams,
     ReceivedDatagram,
     TokenBucket,
@@ -116,7 +116,7 @@ class Membership:
     ) -> None:
         self._clock = clock
         self.core = Gossip(me, signer, time.time_ns(), random.SystemRandom(), clock(), settings)
-        self._datagrams = Datagrams(me, ring, ns, secrets.token_bytes(SESSION_BYTES))
+        self._datagrams = Datagrams(me, ring, ns, secrets.token_bytes(SESSION_ID_BYTES))
         self._udp = UdpSocket(sock, self.receive)
         self._sockets = {sock.family: self._udp} | {s.family: UdpSocket(s, self.receive) for s in more}
         self.families = tuple(self._sockets)

@@ -136,7 +136,7 @@ class Peers:
             raise UnreachableError(f"could not reach {peer} within {timeout:g} s: tried {where}") from None
 
     def established(self, peer: PeerId) -> Connection | None:
-        """Return the open connection on which this node has logged in at `peer`, if there is one."""
+        """Return the open connection over which this node is logged in to `peer`, if there is one."""
         found = self._sessions.get(peer)
         return None if found is None or found[0].is_closed else found[0]
 

@@ -46,7 +46,7 @@ class _PendingApproval:
 
 
 class PendingApprovals:
-    """The approval requests of one event loop. Implements `Source`.
+    """The approval requests of one event loop. Implements `ApprovalSource`.
 
     Args:
         clock: Returns the time in seconds.

@@ -242,7 +242,7 @@ class Blobs:
         return path
 
     async def directory(self, cid: BlobCid | str) -> Volume:
-        """Return the blob as a read-only volume, which a spawn on the same node can mount through `dirs`.
+        """Return the blob as a read-only volume, which can be passed in `dirs` to `spawn` on the same node.
 
         Raises the same errors as `fetch`.
         """

@@ -135,7 +135,10 @@ class BlobFetcher:
             return True
 
     async def readable(self, cid: BlobCid, viewer: Viewer) -> bool | None:
-        """Return whether the viewer can read a blob on some node, or None if no reachable node has it."""
+        """Return whether the viewer may read a blob on at least one node.
+
+        Return None if no reachable node has the blob.
+        """
         here = await asyncio.to_thread(self.store.access, cid)
         found = [] if here is None else [viewer.can_read(here)]
 
@@ -243,7 +246,7 @@ class _Fetch:
                 self._holders.clear()
 
     async def _start_incoming(self, manifest: Manifest) -> IncomingBlob | None:
-        """Start the transfer into the store.
+        """Create the `IncomingBlob` through which the downloaded pieces are written to the store.
 
         Return None if another process has fetched the blob meanwhile.
         """

@@ -80,7 +80,9 @@ class InFlightBytes:
         self._size -= size
 
     def add_while_alive(self, user: object, cid: BlobCid, size: int, limit: int) -> None:
-        """Add a blob's size to the account's total, and subtract it once all its users are collected.
+        """Count a blob's size toward the account's total for as long as the object `user` is alive.
+
+        The size is subtracted once all objects that use the blob have been garbage-collected.
 
         A blob with several users is counted once. Raises the same errors as `add`.
         """

@@ -315,10 +315,15 @@ class BlobsServer(SourceServer, Blobs_Server):
                 await self._count_unpinned(store, blob, tree)
                 return {"volume": BlobVolume(tree)}
         await self._check_readable(store, blob)
-        raise NoBlobError(f"the blob {blob} keeps being evicted by other transfers: the store is too full")
+        raise NoBlobError(
+            f"the blob {blob} keeps being evicted to make room for other transfers: the store is too full"
+        )
 
     async def _count_unpinned(self, store: BlobStore, cid: BlobCid, tree: Tree) -> None:
-        """Count an open, unpinned directory toward the account's limit, since it cannot be evicted."""
+        """Count an unpinned directory blob toward the account's storage limit while the directory is open.
+
+        An open directory cannot be evicted, so it occupies space just as a pinned blob does.
+        """
         if self._holder.limit is not None:
             stored = await asyncio.to_thread(store.stored, cid, self._viewer)
             if stored is not None and not stored.pinned:
@@ -381,7 +386,7 @@ class BlobVolume(VolumeServer):
 
     __slots__ = ("_tree",)
 
-    HELD = True
+    KEEP_UNTIL_PROCESS_EXITS = True
 
     def __init__(self, tree: Tree, inside: tuple[str, ...] = ()) -> None:
         super().__init__(tree.path, inside, writable=False)

@@ -211,7 +211,9 @@ class SpaceManager:
     def remove(self, cid: BlobCid) -> None:
         """Remove one blob, even if it is pinned. Raises `LocalError` if a program is using it."""
         if self._in_use(cid):
-            raise LocalError(f"cannot remove the blob {cid}: a program is using it; wait until it exits")
+            raise LocalError(
+                f"cannot remove the blob {cid}: a program is using it; wait until that program exits"
+            )
         self.refresh_index()
         arriving, contents = self._arriving_contents(), self._content_sizes.get(cid.hex, ())
         with self.tracking_changes() as changes:
@@ -253,7 +255,7 @@ class SpaceManager:
         self._indexed_at = changed if changed < _MAX_VERSION_NS else None
 
     def _arriving_contents(self) -> set[str]:
-        """Return the file contents that running transfers need."""
+        """Return the content keys of the files that the transfers in progress need."""
         arriving = set[str]()
         for cid, folder in self._store.incoming_manifests():
             coming = self._store.read_manifest(cid, folder / "manifest")
@@ -300,7 +302,10 @@ class SpaceManager:
         return self._content_sizes.keys()
 
     def sizes(self, name: str) -> Mapping[str, int]:
-        """Return a blob's `charged_sizes`, as of the last call of `refresh_index`."""
+        """Return the bytes that a blob adds to a quota, by content key (see `charged_sizes`).
+
+        The result reflects the last call of `refresh_index`.
+        """
         sizes = self._content_sizes.get(name, {})
         return sizes | {name: self._large_manifests[name]} if name in self._large_manifests else sizes
 
@@ -310,7 +315,9 @@ class SpaceManager:
         return {key for key, count in named.items() if count == self._references[key]}
 
     def blobs_with_reusable_pieces(self, excluded: Collection[str]) -> list[BlobCid]:
-        """Return the blobs that contain a file of several pieces, skipping the blobs in `excluded`.
+        """Return the blobs from which a transfer may copy pieces: those with a file of more than one piece.
+
+        The blobs in `excluded` are skipped.
 
         Every saved session has such files, so only the last few sessions are included.
         """
@@ -327,7 +334,7 @@ class SpaceManager:
         return [BlobCid.from_hex(name) for _, name in used]
 
     def _orphaned_contents(self, arriving: set[str]) -> dict[str, int]:
-        """Return the disk space used by each stored file that no manifest or transfer refers to."""
+        """Find the stored files that no manifest or transfer refers to, and return the disk space of each."""
         with os.scandir(self._root / "contents") as found:
             return {
                 entry.name: size_on_disk(entry.stat().st_size)
@@ -336,11 +343,11 @@ class SpaceManager:
             }
 
     def _in_use(self, cid: BlobCid) -> bool:
-        return _locked_by_others(self._root / "trees" / cid.hex)
+        return _is_locked_by_others(self._root / "trees" / cid.hex)
 
     def drop_unused(self, folder: Path) -> None:
-        """Remove the folder of a transfer, unless a process holds its lock."""
-        if not _locked_by_others(folder):
+        """Remove the folder of a transfer, unless a process has locked the folder."""
+        if not _is_locked_by_others(folder):
             shutil.rmtree(folder, ignore_errors=True)
 
 
@@ -354,7 +361,7 @@ def _unlink(path: Path) -> int:
     return size_on_disk(size)
 
 
-def _locked_by_others(folder: Path) -> bool:
+def _is_locked_by_others(folder: Path) -> bool:
     try:
         descriptor = os.open(folder, os.O_RDONLY | os.O_CLOEXEC)
     except FileNotFoundError:

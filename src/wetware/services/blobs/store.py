@@ -309,7 +309,9 @@ class BlobStore:
         self.hold(cid, Hold("", "pin", name=name))
 
     def hold(self, cid: BlobCid, hold: Hold, limit: int | None = None) -> None:
-        """Record that an account uses a blob, replacing the account's earlier `Hold` of the same kind.
+        """Add a `Hold` record, which states that an account uses a blob.
+
+        It replaces the account's earlier record of the same kind for that blob.
 
         Raises:
             NoBlobError: the blob is not in the store.
@@ -371,7 +373,7 @@ class BlobStore:
             self.release(cid, chosen)
 
     def all_holds(self) -> list[tuple[BlobCid, Sequence[Hold]]]:
-        """Return a (CID, `Hold` records) pair for each blob that has at least one such record."""
+        """Return the CID and the `Hold` records of each blob that has at least one such record."""
         with self.locked():
             return [
                 (BlobCid.from_hex(name), holds)
@@ -386,7 +388,7 @@ class BlobStore:
             return {owner: self.accounts.of(owner).size for owner in owners}
 
     def check_limit(self, owner: str, cid: BlobCid, manifest: Manifest, limit: int) -> None:
-        """Raise `LimitError` if keeping this blob would take the owner beyond `limit` bytes."""
+        """Raise `LimitError` if storing this blob would raise the owner's usage above `limit` bytes."""
         with self.locked():
             self._check_limit(owner, cid, manifest, limit)
 
@@ -398,9 +400,9 @@ class BlobStore:
         added = account.growth(charged_sizes(cid.hex, manifest))
         if used + added > limit:
             raise LimitError(
-                f"an account may keep {format_size(limit)} of blobs on this node; yours has "
-                f"{format_size(used)}, and this blob has {format_size(added)}: unpin or remove blobs, saved "
-                "sessions, jobs or functions first",
+                f"an account may keep {format_size(limit)} of blobs on this node; your account uses "
+                f"{format_size(used)}, and this blob would add {format_size(added)}: unpin or remove blobs, "
+                "saved sessions, jobs or functions first",
                 limit="blobs",
                 used=used + added,
                 allowed=limit,
@@ -428,7 +430,7 @@ class BlobStore:
             return True
 
     def incoming_manifests(self) -> Iterator[tuple[BlobCid, Path]]:
-        """Yield the CID and folder of each transfer, including those left by killed processes."""
+        """Yield the CID and folder of each incoming transfer, even one that a killed process left behind."""
         for path in sorted((self.root / "incoming").iterdir()):
             with contextlib.suppress(LocalError):
                 yield BlobCid.from_hex(path.name), path

@@ -31,7 +31,7 @@ __all__ = ["Tree", "open_tree"]
 
 
 class Tree:
-    """A directory in a blob store, which is not removed while this object is open.
+    """A blob's directory on disk. The blob store does not remove it while this object is open.
 
     Attributes:
         path: the path of the directory.
@@ -78,7 +78,7 @@ def open_tree(store: BlobStore, cid: BlobCid) -> Tree:
                 shutil.rmtree(left, ignore_errors=True)
             draft = trees / f".{secrets.token_hex(8)}"
             try:
-                _link_all(store, cid, manifest, draft)
+                _link_blob_files(store, cid, manifest, draft)
                 draft.rename(path)
             except BaseException:
                 shutil.rmtree(draft, ignore_errors=True)
@@ -86,7 +86,7 @@ def open_tree(store: BlobStore, cid: BlobCid) -> Tree:
         return Tree(path)
 
 
-def _link_all(store: BlobStore, cid: BlobCid, manifest: Manifest, root: Path) -> None:
+def _link_blob_files(store: BlobStore, cid: BlobCid, manifest: Manifest, root: Path) -> None:
     root.mkdir(mode=0o700)
     made = {""}
     for number, entry in enumerate(manifest.entries):

@@ -113,7 +113,10 @@ class Upload:
                 incoming = IncomingBlob(self._store, cid, manifest, viewer=self._viewer)
                 try:
                     if not all(incoming.here):
-                        raise LimitError("the upload was evicted by other transfers: the store is too full")
+                        raise LimitError(
+                            "the uploaded data was evicted to make room for other transfers: "
+                            "the store is too full"
+                        )
                     incoming.finish()
                 finally:
                     incoming.close()

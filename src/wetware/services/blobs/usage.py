@@ -41,7 +41,7 @@ class AccountUsage:
     size: int = 0
 
     def add(self, name: str, sizes: Mapping[str, int]) -> None:
-        """Count a blob, given its digest and its `charged_sizes`."""
+        """Add a blob to the account's usage. `name` is its digest, and `sizes` comes from `charged_sizes`."""
         self.blobs.add(name)
         self.size += self.growth(sizes)
         self.contents.update(sizes.keys())
@@ -56,7 +56,7 @@ class AccountUsage:
         self.size -= self.growth(sizes)
 
     def growth(self, sizes: Mapping[str, int]) -> int:
-        """Return the bytes that a blob with these `charged_sizes` would add."""
+        """Return by how many bytes a blob would increase the usage. `sizes` comes from `charged_sizes`."""
         return sum(size for key, size in sizes.items() if key not in self.contents)
 
 
@@ -71,7 +71,7 @@ class UsageCounter:
         self._counted: dict[str, tuple[set[str], Mapping[str, int]]] = {}  # owners and sizes, by digest
 
     def note_change(self, name: str) -> None:
-        """Record that the holds or the manifest of the blob with this digest have changed."""
+        """Record that a blob's `Hold` records or manifest have changed. `name` is the blob's digest."""
         if len(self._pending) >= _MAX_PENDING_BLOBS:
             self._pending.clear()
             self._holds = None

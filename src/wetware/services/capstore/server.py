@@ -160,7 +160,7 @@ class NodeStore(Generic[K]):
         self._make_shared = shared
 
     async def leave(self) -> None:
-        """Disconnect this store from the cluster-wide names."""
+        """Stop sharing cluster-wide capability names with the other nodes."""
         shared, self._shared, self._make_shared = self._shared, None, None
         if shared is not None:
             await shared.close()
@@ -202,7 +202,7 @@ class NodeStore(Generic[K]):
         self._schedule_sweep()
 
     def sweep(self, *, ping_remote: bool) -> None:
-        """Check whether the providers of the next batch of entries are gone, and mark such entries as lost.
+        """Check the next batch of entries, and mark those whose provider is gone as lost.
 
         If `ping_remote` is true, also ping remote providers.
         """
@@ -226,7 +226,7 @@ class NodeStore(Generic[K]):
                 self.mark_lost(name, held)
 
     def mark_lost(self, name: str, held: Client | RemoteLocation) -> None:
-        """Mark an entry as lost, unless its capability has been replaced since `held` was read."""
+        """Mark an entry as lost, but only if its capability is still `held`."""
         if self.table.mark_lost(name, held):
             self.changed(name)
 

@@ -19,7 +19,10 @@ _SHARED_NAME_PATTERN: Final = re.compile(rf"(tenants/\w{{46,}}/)?{SHARED_PREFIX}
 
 
 def is_shared(name: str) -> bool:
-    """Return True for a cluster-wide name: it starts with `SHARED_PREFIX`, after any tenant prefix."""
+    """Return whether a name is cluster-wide, that is, starts with `SHARED_PREFIX`.
+
+    A leading tenant prefix is ignored.
+    """
     return _SHARED_NAME_PATTERN.match(name) is not None
 
 
@@ -59,7 +62,7 @@ class SharedNames(Protocol):
         """Get a capability from the node that holds it. Raises a `BrokenError` if it is gone."""
 
     def changed(self, name: str) -> None:
-        """Notify the other nodes that an entry provided by this node was lost or deleted."""
+        """Notify the other nodes that one of this node's own entries was lost or deleted."""
 
     async def close(self) -> None:
         """Stop synchronizing the cluster-wide names."""

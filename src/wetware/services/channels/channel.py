@@ -123,7 +123,7 @@ class Channel(Generic[T]):
         return await self._take()
 
     async def _take(self) -> T:
-        """Implement `receive` for a channel whose host does not support `Receiving`."""
+        """Implement `receive` for a channel whose host does not support the `Receiving` RPC interface."""
         call = self.capability.take()
         try:
             answer = await call
@@ -249,7 +249,8 @@ async def select(*cases: Channel[Any] | tuple[Channel[Any], Any], wait: bool = T
         receivers = [case for case in cases if isinstance(case, Channel)]
         if len(receivers) < len(cases) or not wait:
             raise LocalError(
-                "cannot send or poll in a select across nodes: create the channels on one node"
+                "a select over channels on different nodes cannot send or use wait=False: "
+                "create the channels on one node"
             ) from None
         return await _receive_first(receivers)
     if answer.none:

@@ -48,7 +48,10 @@ class Receiver:
         return cls((await Receivable(hook_of(channel)).receiving()).receiving)
 
     async def next(self, read: Callable[[AnyPointerReader], Any]) -> tuple[Any] | None:
-        """Return the next value, decoded by `read`, in a 1-tuple. Return None after the last one."""
+        """Return the next value, decoded by `read`, or None if the channel has no more values.
+
+        The value is wrapped in a 1-tuple, because it may itself be None.
+        """
         self._number = number = self._number + 1
         accepted, self._accepted = self._accepted, []
         try:
@@ -61,11 +64,11 @@ class Receiver:
             raise
         # Defer the acknowledgement, so that it can ride on the next request of the task that gets this value.
         if not self._accepted:
-            self._turns.call_soon(self._settle)
+            self._turns.call_soon(self._send_acknowledgements)
         self._accepted.append(number)
         return (value,)
 
-    def _settle(self) -> None:
+    def _send_acknowledgements(self) -> None:
         accepted, self._accepted = self._accepted, []
         if accepted:
             self._capability.settle(accepted=accepted)

@@ -161,7 +161,10 @@ class _SharedChannel:
         self._quota = quota
 
     def adjust_refcounts(self, *, sends: int, receives: int) -> None:
-        """Adjust the reference counts of the sending (or closing) handles and of the receiving handles."""
+        """Add `sends` and `receives` to the numbers of handles that can send and receive.
+
+        A handle that can close the channel counts as one that can send.
+        """
         self.senders += sends
         self.receivers += receives
         if sends < 0 and not self.senders:
@@ -258,7 +261,7 @@ class _Delivery(Delivery_Server):
         resolve_outcomes(self._item.channel.requeue(self._item))
 
     def released(self) -> None:
-        """Called when the receiver has released the delivery, or is gone."""
+        """Put an unaccepted value back, because the receiver has released this capability or is gone."""
         resolve_outcomes(self._item.channel.requeue(self._item))
 
 
@@ -331,7 +334,9 @@ class _SelectMixin:
             await _wait_resolved(capability)
             handle = local(capability)
             if not isinstance(handle, _Handle):
-                raise UnimplementedError("a channel of this select is on another host")
+                raise UnimplementedError(
+                    "cannot select on these channels together: they are not all hosted in the same place"
+                )
             if ("send" if sends else "receive") not in handle.rights:
                 raise LocalError(
                     f"a channel handle in this select is not allowed to {'send' if sends else 'receive'}"

@@ -1,4 +1,4 @@
-"""Sends a grant's HTTP requests and enforces its limits."""
+"""Sends the requests of an `Http` capability, and enforces the capability's limits."""
 
 from __future__ import annotations
 

@@ -57,7 +57,10 @@ def with_network(
 
 
 def _as_network_capability(given: Any, kind: type[Http | Tcp]) -> Client | Server:
-    """Create a grant from a list of hosts, or return an existing (possibly leashed) capability."""
+    """Create an `Http` or `Tcp` capability from a list of hosts.
+
+    If `given` is already a capability, possibly wrapped in a leash, return that capability.
+    """
     from wetware.capnp.client import Client
     from wetware.capnp.runtime import Server
 
@@ -68,7 +71,9 @@ def _as_network_capability(given: Any, kind: type[Http | Tcp]) -> Client | Serve
 
 
 def network_of(held: Mapping[str, Client | Server], usages: Sequence[Usage]) -> Network | None:
-    """Return the network for a process's sockets, or None if its session has no network capability.
+    """Return the object that implements a process's sockets.
+
+    Return None if the process's session has no network capability.
 
     Traffic is counted in `usages`.
     """
@@ -97,7 +102,7 @@ class AccountNetwork(Generic[K]):
         self._account_by_capability: weakref.WeakKeyDictionary[Any, K] = weakref.WeakKeyDictionary()
 
     def factories(self) -> dict[str, Callable[[K], Server]]:
-        """Return a factory for each capability name, which creates that capability for an account."""
+        """Return, by capability name, a function that creates that network capability for an account."""
         return {name: partial(self._copy_for, server) for name, server in self._granted.items()}
 
     def _copy_for(self, server: CopyableCapability, account: K) -> Server:

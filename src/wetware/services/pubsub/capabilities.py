@@ -257,7 +257,7 @@ class TopicServer(Topic_Server):
 
 
 async def _send_packed_batch(reader: Topic_Reader, messages: Sequence[Message], lost: int) -> bool:
-    """Send one node's messages to a reader as a packed batch.
+    """Send messages that all come from the same node to a reader, as a packed batch.
 
     Return False if the reader does not support packed batches.
     """

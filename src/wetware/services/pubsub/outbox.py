@@ -86,11 +86,15 @@ class OutboxOwner(Protocol):
     def on_acknowledged(self) -> None:
         """Handle a node's acknowledgement of a batch."""
 
-    def lost(self, outbox: Outbox) -> None:
+    def on_receiver_lost(self, outbox: Outbox) -> None:
         """Handle a node that no longer accepts batches."""
 
-    def position(self, name: str) -> Delivery | None:
-        """Return an empty batch with this node's next sequence number, or None if the topic is unknown."""
+    def position_marker(self, name: str) -> Delivery | None:
+        """Return an empty batch that tells another node how many messages this node has sent on a topic.
+
+        The batch carries the next sequence number, from which the receiver detects lost messages. Return None
+        if the topic is unknown.
+        """
 
 
 class Outbox:
@@ -129,7 +133,10 @@ class Outbox:
         return len(self._in_flight) >= BUSY_THRESHOLD_BATCHES
 
     def set_receiver(self, receiver: Relay_Receiver, *, rows: bool) -> None:
-        """Send future batches to `receiver`. `rows` is true if it supports packed batches (`deliverRow`)."""
+        """Send future batches to `receiver`.
+
+        `rows` is true if the receiver supports packed batches (the RPC method `deliverRow`).
+        """
         hook = hook_of(receiver)
         if hook is not self._receiver:
             self._receiver = hook
@@ -175,14 +182,14 @@ class Outbox:
         self._in_flight.remove(answer)
         if answer.failure is not None:
             # The connection is lost, or the node refuses. If it is alive, it will announce its topics again.
-            self._owner.lost(self)
+            self._owner.on_receiver_lost(self)
             return
         self._send_queued_batches()
         if self._topics_with_drops and not self._in_flight:
-            self._catch_up()
+            self._report_dropped_batches()
         self._owner.on_acknowledged()
 
-    def _catch_up(self) -> None:
+    def _report_dropped_batches(self) -> None:
         """Send the latest sequence numbers of the topics whose last batches were dropped.
 
         Otherwise the receiving node would detect the loss only when the next message arrives, which may never
@@ -190,7 +197,7 @@ class Outbox:
         """
         behind, self._topics_with_drops = self._topics_with_drops, set()
         for name in behind:
-            position = self._owner.position(name)
+            position = self._owner.position_marker(name)
             if position is not None:
                 self.put(position)
 

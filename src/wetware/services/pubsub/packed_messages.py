@@ -40,7 +40,7 @@ def unpack_messages(sizes: Iterable[int], contents: bytes, max_messages: int) ->
     ends = list(accumulate(sizes, initial=0))
     if ends[-1] != len(contents) or len(ends) > max_messages + 1:
         raise PackedBatchError(
-            f"{len(ends) - 1} messages of {ends[-1]} bytes were announced (at most {max_messages}), "
-            f"but {len(contents)} bytes were received"
+            f"invalid packed batch: it declares {len(ends) - 1} messages (maximum {max_messages}) "
+            f"with {ends[-1]} bytes in total, and contains {len(contents)} bytes"
         )
     return tuple([contents[start:end] for start, end in pairwise(ends)])

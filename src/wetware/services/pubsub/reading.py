@@ -137,7 +137,7 @@ class RemoteReader(Topic_Reader_Server):
             self.started.set_exception(self._error)
 
     def close(self) -> None:
-        """Unblock the node's pending call, because the subscriber has stopped reading."""
+        """Let the node's pending delivery call return, because the subscriber has stopped reading."""
         self._drained.set()
         if self.started.done() and not self.started.cancelled():
             self.started.exception()

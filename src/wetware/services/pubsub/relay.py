@@ -88,7 +88,7 @@ class Relays:
         self._closed = False
 
     def start(self) -> None:
-        """Attach the relay to the node's topics, and announce them to the other nodes."""
+        """Attach the relay to this node's topics, and announce those topics to the other nodes."""
         self._pubsub.changed = self._on_subscriptions_changed
         self._pubsub.send = self._send
         self._pubsub.spread = self._wait_announced
@@ -143,7 +143,10 @@ class Relays:
         self._forget(peer)
 
     def connection_lost(self, peer: PeerId) -> None:
-        """Announce the topics again to a node whose connection was lost, since it may still be alive."""
+        """Announce this node's topics to `peer` again after losing the connection to it.
+
+        The peer may still be alive.
+        """
         announcer = self._announcers.get(peer)
         if announcer is not None:
             announcer.request_announcement()
@@ -162,7 +165,7 @@ class Relays:
         if peer not in self._cluster_peers.others():
             raise FailedError("only nodes of this cluster can subscribe through the relay")
         if not receiver:
-            raise BatchError("the receiver cannot be null")
+            raise BatchError("cannot subscribe through the relay: the receiver capability is null")
         self._topics.set_peer_subscriptions(peer, names, self._loop.time())
         outbox = self._outboxes.get(peer)
         if not names:
@@ -215,21 +218,28 @@ class Relays:
             self._flush.cancel()
             self._flush = self._loop.call_soon(self._flush_now)
 
-    def lost(self, outbox: Outbox) -> None:
+    def on_receiver_lost(self, outbox: Outbox) -> None:
         """Remove the outbox of a node that no longer accepts batches."""
         outbox.close()
         if self._outboxes.get(outbox.peer) is outbox:
             del self._outboxes[outbox.peer]
             self._topics.forget(outbox.peer)
 
-    def position(self, name: str) -> Delivery | None:
-        """Return an empty batch with this node's next sequence number, or None if the topic is unknown."""
-        position = self._topics.position(name)
+    def position_marker(self, name: str) -> Delivery | None:
+        """Return an empty batch that tells another node how many messages this node has sent on a topic.
+
+        The batch carries the next sequence number, from which the receiver detects lost messages. Return None
+        if the topic is unknown.
+        """
+        position = self._topics.position_marker(name)
         return None if position is None else Delivery(self._key, position)
 
     # --- receiving ---
     def received(self, peer: PeerId, batch: Batch | None) -> None:
-        """Deliver another node's batch to the local subscribers. If `batch` is None, count it as invalid."""
+        """Deliver another node's batch to the local subscribers.
+
+        `batch` is None if the received data was invalid. In that case, only the `refused` counter changes.
+        """
         if batch is None:
             self.refused += 1
         else:
@@ -249,7 +259,7 @@ class _Announcer:
         self.task = relays._loop.create_task(self._run(), name=f"wants of {peer}")  # noqa: SLF001 - a part of it
 
     def request_announcement(self) -> None:
-        """Announce again, because the topics have changed or the node may have forgotten them."""
+        """Announce this node's topics again, because they changed or the peer may have forgotten them."""
         self.announced.clear()
         self._topics_changed.set()
 

@@ -43,7 +43,8 @@ class AddressGrants:
                 raise LocalError(f"{text!r} is not a valid host; use 0.0.0.0 or [::] for all addresses")
             if not every and not address.port:
                 raise LocalError(
-                    f"{text!r} does not grant a port; use {text.removesuffix('0')}* for all ports"
+                    f"{text!r} has port 0, which cannot be granted; "
+                    f"use {text.removesuffix('0')}* for all ports"
                 )
             entries.append((address.host, None if every else address.port))
         return cls(tuple(entries))

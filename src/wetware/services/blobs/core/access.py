@@ -95,7 +95,7 @@ class Viewer(NamedTuple):
         return self.can_read(access) or (self.shared and access.session)
 
     def can_list(self, holds: Sequence[Hold]) -> bool:
-        """Return True if this account sees the blob in listings. The blob must not be a saved session."""
+        """Return True if this account sees the blob in listings. Do not call this for a saved session."""
         if not self.account or any(hold.owner == self.account for hold in holds):
             return True
         if self.operator:

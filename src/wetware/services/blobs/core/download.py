@@ -155,7 +155,7 @@ class Download:
             at = self._states.find(_MISSING, self._start)
             return at if at >= 0 else self._states.find(_MISSING, 0, self._start)
         # Use integer bitmaps: there may be many pieces, and this is called often.
-        wanted = int(self._states[::-1].translate(_MISSING_TO_BIT) or b"0", 2)
+        wanted = int(self._states[::-1].translate(_MISSING_STATE_TO_DIGIT) or b"0", 2)
         both = wanted & int.from_bytes(holder.pieces, "little")
         behind = both >> self._start << self._start
         return _lowest_bit(behind or both)
@@ -214,7 +214,7 @@ class Download:
                 self._states[number] = _MISSING
 
 
-_MISSING_TO_BIT: Final = bytes(ord("1" if state == _MISSING else "0") for state in range(256))
+_MISSING_STATE_TO_DIGIT: Final = bytes(ord("1" if state == _MISSING else "0") for state in range(256))
 
 
 def _lowest_bit(bits: int) -> int:

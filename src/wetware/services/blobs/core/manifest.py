@@ -85,7 +85,7 @@ class Entry(NamedTuple):
 
     @property
     def content(self) -> Content:
-        """The size and piece hashes of the file. Identical files have equal values."""
+        """The size and piece hashes of the file. Files with the same bytes have equal `Content` objects."""
         return Content(self.size, self.pieces)
 
 

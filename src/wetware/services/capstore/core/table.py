@@ -99,7 +99,10 @@ class Table(Generic[C]):
         return len(self._entries)
 
     def live_page(self, after: str, limit: int) -> tuple[list[tuple[str, C]], str]:
-        """Return a page of live capabilities, and the cursor for the next page ("" after the last one)."""
+        """Return a page of the entries that are not lost, and the cursor for the next page.
+
+        The cursor is "" after the last page.
+        """
         names = self._names[(start := bisect_right(self._names, after)) : start + limit]
         capabilities = [(name, self._entries[name].capability) for name in names]
         living = [(name, held) for name, held in capabilities if held is not None]
@@ -139,7 +142,7 @@ class Table(Generic[C]):
         return found, False
 
     def changes(self, prefix: str, since: int) -> tuple[list[Change], int] | None:
-        """Return the changes after revision `since`, and the revision up to which they are complete.
+        """Return a page of the changes after revision `since`, and the last revision that the page covers.
 
         Return None if the records of deletions after `since` have been discarded. The caller must then list
         all entries again.

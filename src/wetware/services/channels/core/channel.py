@@ -93,7 +93,10 @@ class Operation:
 
     @property
     def is_waiting(self) -> bool:
-        """Whether the operation has not completed, and no receiver has provisionally taken its value."""
+        """Whether the operation is still pending.
+
+        A send is not considered pending while a receiver has provisionally taken its value.
+        """
         return not self.done and not self.reserved
 
 
@@ -170,12 +173,12 @@ class Channel(Generic[V]):
         if self._end == "closed":
             raise LocalError("the channel is already closed")
         self._end = self._end or "closed"
-        return _settle(self)
+        return _complete_ready_operations(self)
 
     def on_senders_gone(self) -> list[Outcome]:
         """End the channel, because all handles that could send to it or close it are gone."""
         self._end = self._end or "abandoned"
-        return _settle(self)
+        return _complete_ready_operations(self)
 
     def on_receivers_gone(self) -> list[Outcome]:
         """End the channel, because all handles that could receive from it are gone."""
@@ -183,7 +186,7 @@ class Channel(Generic[V]):
         self._no_receivers = True
         for item in [item for item in self._items.values() if item.sender is None and not item.taken]:
             self._remove(item)
-        return _settle(self)
+        return _complete_ready_operations(self)
 
     # --- operations ---
     def enter(self, case: Case[V]) -> None:
@@ -274,7 +277,7 @@ class Channel(Generic[V]):
         return None
 
     def _first_available(self, besides: Operation | None = None) -> Item[V] | None:
-        """Return the first value that can be received, ignoring values sent by the operation in `besides`."""
+        """Return the first value that can be received, ignoring values that the operation `besides` sends."""
         for item in self._items.values():
             sender = item.sender
             if _is_available(item) and (sender is None or sender.operation is not besides):
@@ -289,7 +292,7 @@ class Channel(Generic[V]):
             done.add(item.sender, "sent")
 
     def accept(self, item: Item[V]) -> list[Outcome]:
-        """Accept a provisionally taken value, which removes it from the channel."""
+        """Confirm the receipt of a provisionally taken value, and remove the value from the channel."""
         if not item.taken or item.number not in self._items:
             return []
         done = _StepOutcomes()
@@ -307,13 +310,17 @@ class Channel(Generic[V]):
         if self._no_receivers if operation is None else operation.done:
             self._remove(item)
         if operation is None or operation.done:
-            return _settle(self)
+            return _complete_ready_operations(self)
         operation.reserved = False
-        return _settle(*[case.channel for case in operation.cases])
+        return _complete_ready_operations(*[case.channel for case in operation.cases])
 
 
 class _StepOutcomes:
-    """The operations completed in one step, and the channels on which further operations may now proceed."""
+    """Collects the effects of one change to a channel.
+
+    These are the operations that have completed, and the channels on which further operations may now
+    proceed.
+    """
 
     __slots__ = ("channels", "outcomes")
 
@@ -342,7 +349,7 @@ def _is_available(item: Item[Any]) -> bool:
     return not item.taken and (item.sender is None or item.sender.operation.is_waiting)
 
 
-def _settle(*channels: Channel[Any]) -> list[Outcome]:
+def _complete_ready_operations(*channels: Channel[Any]) -> list[Outcome]:
     return _StepOutcomes(*channels).run_to_completion()
 
 
@@ -361,7 +368,7 @@ def start(operation: Operation) -> list[Outcome]:
         except LimitError:
             withdraw(operation)
             raise
-        outcomes += _settle(case.channel)
+        outcomes += _complete_ready_operations(case.channel)
         if operation.done:
             break
     return outcomes
@@ -377,4 +384,4 @@ def withdraw(operation: Operation) -> list[Outcome]:
     operation.done, operation.reserved = True, False
     for case in operation.cases:
         case.channel.leave(case)
-    return _settle(*[case.channel for case in operation.cases])
+    return _complete_ready_operations(*[case.channel for case in operation.cases])

@@ -164,7 +164,7 @@ def _split(text: str, whole: str) -> tuple[str, str]:
 
 @dataclass(frozen=True, slots=True)
 class AllowList:
-    """The allow-list of a grant.
+    """The hosts and ports that a network capability may connect to.
 
     Attributes:
         entries: each permits some hosts and ports.

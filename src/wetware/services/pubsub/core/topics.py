@@ -236,8 +236,12 @@ class Topics:
         self._pending.clear()
         return out
 
-    def position(self, name: str) -> Batch | None:
-        """Return an empty batch with this node's next sequence number, or None if the topic is unknown."""
+    def position_marker(self, name: str) -> Batch | None:
+        """Return an empty batch that tells another node how many messages this node has sent on a topic.
+
+        The batch carries the next sequence number, from which the receiver detects lost messages. Return None
+        if the topic is unknown.
+        """
         topic = self._topics.get(name)
         if topic is None:
             return None
