@@ -201,6 +201,7 @@ RUNS = {  # table: the benchmark and its parts
     "services": ("services",),
     "raft": ("raft", "puts"),
     "serving": ("serving",),
+    "jobs": ("work", "rate", "store"),
     "blobs": ("blobs",),
     "crawler": ("crawl",),
     "snippets": ("sandbox", "one", "many", "memory", "neighbours"),
@@ -352,6 +353,22 @@ def computing(found):
     yield f"| --- |{' --- |' * len(ways)}"
     for name in dict.fromkeys(name for name, _ in cells):
         yield f"| {name} | {' | '.join(f'{cells[name, way]:.2f}' for way in ways)} |"
+
+
+def jobs(found):
+    """Build the table of jobs beside pools and Celery, and the table of what a job costs each voter."""
+    rows = {row["what"]: row["value"] for row in found["rows"]}
+    names = [what.removesuffix(": processor time") for what in rows if what.endswith(": processor time")]
+    yield "| | per second | rate of jobs, relative to this | CPU time, ms | of the node's event loop, ms |"
+    yield "| --- | --- | --- | --- | --- |"
+    for name in names:
+        keys = name, f"{names[0]}, beside {name}", f"{name}: processor time", f"{name}: the node's event loop"
+        yield f"| {name} | {' | '.join(format_cell(rows.get(key)) for key in keys)} |"
+    yield "\n| in a cluster of three voters | CPU time of the event loop per job, ms |"
+    yield "| --- | --- |"
+    for what, value in rows.items():
+        if what.startswith("three voters: "):
+            yield f"| {what.partition(': ')[2]} | {format_cell(value)} |"
 
 
 def was_busy(facts):

@@ -1,11 +1,15 @@
 """Benchmark durable jobs against pools, and against Celery tasks with redis-server.
 
-    python benchmarks/work.py [rate] [loss] [--quick]       # the extra `bench`, and Debian's redis-server
+    python benchmarks/work.py [rate] [store] [loss] [--quick]
+
+It needs the extra `bench`, and Debian's redis-server.
 
 Each job doubles a number. Our jobs each run in their own sandbox. Celery's tasks run either directly in its
 worker processes or, for isolation, in one subprocess each. The variants alternate on the same CPUs with the
 same number of workers; compare the ratios. Jobs are stored on disk with one replica; Redis writes its log
 once per second. The CPU time of the node's event loop is the basis of `docs/capacity.md`.
+
+`store` measures what a job costs the store's leader and a follower, while a third node runs all jobs.
 
 Then a busy node and a busy Celery worker are killed while another is available, and the time until their work
 restarts is measured. Celery waits for its visibility timeout, which defaults to an hour and is shortened
@@ -14,6 +18,7 @@ here.
 
 import asyncio
 import contextlib
+import logging
 import os
 import signal
 import socket
@@ -36,6 +41,7 @@ JOBS, ROUNDS = 400, 7
 OURS, APART, PLAIN = "jobs of a cluster", "Celery, a subprocess a task", "Celery, plain tasks"
 LOCAL_POOL, REMOTE_POOL = "node.pool(), this process", "client.pool(), the same node"
 TARGETS = {LOCAL_POOL: ">= 0.7", REMOTE_POOL: "", APART: ">= 4", PLAIN: ">= 0.75"}
+ROLES = ("the leader, which also serves the client", "a follower", "the follower that runs the jobs")
 TIMEOUT_SECONDS = 60
 VISIBILITY_TIMEOUT_SECONDS = 5
 """Seconds after which Redis redelivers a task to another worker."""
@@ -126,18 +132,18 @@ class Celery:
         ended(self.redis)
 
 
-def node(folder, name):
+def node(folder, name, *options):
     """Start a node with a data directory, as a subprocess."""
     env = {**os.environ, "WW_RUNTIME": str(folder), "WW_DATA": f"{folder}/data", "WW_NS": "benchmark"}
     command = [sys.executable, "-c", START, "start", "--json", "--no-multicast", "--data", f"{folder}/{name}"]
-    process = started(command, env=env, stdout=subprocess.PIPE)
+    process = started([*command, *options], env=env, stdout=subprocess.PIPE)
     process.stdout.readline()
     return process
 
 
-async def jobs_done(jobs, numbers):
+async def jobs_done(jobs, numbers, **spec):
     """Run a job for each number, and return the results."""
-    await jobs.use("item * 2")
+    await jobs.use("item * 2", **spec)
     await jobs.add({str(number): number for number in numbers})
     found = [done.value async for done in jobs.results()]
     await jobs.clear()
@@ -216,35 +222,71 @@ async def rates_of(client, local, celery, nodes, count, rounds, report):
         report.add(f"{OURS}, beside {name}", median(ratios), "times", target)
 
 
+async def store_costs(folder, count, rounds, report):
+    """Measure the event loop's CPU time per job on two voters whose policy refuses the jobs."""
+    folder.mkdir(mode=0o700)
+    policy = folder / "policy.toml"
+    policy.write_text('[login]\npolicy = "allow"\ngrant = "all"\nlimits = { memory = "64MiB" }\n')
+    nodes = [node(folder, "leader", "--policy", str(policy))]
+    try:
+        async with wetware.connect(ns="benchmark", runtime=RuntimeDirectory(folder)) as client:
+            jobs = await client.jobs("doubles")
+            await client.store.put("founded", "by the leader")
+            nodes += [node(folder, "follower", "--policy", str(policy)), node(folder, "worker")]
+            while sum("ww.voter=1" in list(each.heartbeat.meta) for each in await client.nodes()) < len(
+                nodes
+            ):
+                await asyncio.sleep(0.1)
+            logging.getLogger("wetware.jobs").setLevel(logging.ERROR)  # the refusals are intended
+            costs = []
+            for numbers in (range(20), *[range(count)] * rounds):
+                before = [event_loop_time(process.pid) for process in nodes]
+                assert len(await jobs_done(jobs, numbers, limits={"memory": "128MiB"})) == len(numbers)
+                after = [event_loop_time(process.pid) for process in nodes]
+                costs.append([1000 * (end - start) / count for start, end in zip(before, after, strict=True)])
+    finally:
+        for process in nodes:
+            ended(process)
+    for role, values in zip(ROLES, zip(*costs[1:], strict=True), strict=True):
+        report.add(f"three voters: {role}", median(values), "ms a job")
+
+
+async def beside_celery(folder, parts, count, rounds, report):
+    """Measure the parts that compare jobs with Celery."""
+    celery, nodes = Celery(folder), [node(folder, "one")]
+    try:
+        async with wetware.connect(ns="benchmark", runtime=RuntimeDirectory(folder)) as client:
+            if "rate" in parts:
+                async with wetware.Node() as local:
+                    await rates_of(client, local, celery, nodes, count, rounds, report)
+            if "loss" in parts:
+                nodes += [node(folder, "two"), node(folder, "three")]
+                await client.queues()
+                await asyncio.sleep(15)  # wait until all three have a replica of the store
+                report.add(f"until work goes on: {OURS}", await after_a_killed_node(client, nodes), "s")
+                taken = await asyncio.to_thread(after_a_killed_worker, celery, folder)
+                note = "given up" if taken >= TIMEOUT_SECONDS else ""
+                report.add(
+                    f"until work goes on: Celery, visibility timeout {VISIBILITY_TIMEOUT_SECONDS} s",
+                    taken,
+                    "s",
+                    note=note,
+                )
+    finally:
+        celery.close()
+        for process in nodes:
+            ended(process)
+
+
 async def main():
-    chosen = parse(__doc__, ["rate", "loss"])
+    chosen = parse(__doc__, ["rate", "store", "loss"])
     count, rounds = (200, 3) if chosen.quick else (JOBS, ROUNDS)
     report = Report("jobs that a cluster keeps")
     with tempfile.TemporaryDirectory() as place:
-        folder = Path(place)
-        celery, nodes = Celery(folder), [node(folder, "one")]
-        try:
-            async with wetware.connect(ns="benchmark", runtime=RuntimeDirectory(folder)) as client:
-                if "rate" in chosen.parts:
-                    async with wetware.Node() as local:
-                        await rates_of(client, local, celery, nodes, count, rounds, report)
-                if "loss" in chosen.parts:
-                    nodes += [node(folder, "two"), node(folder, "three")]
-                    await client.queues()
-                    await asyncio.sleep(15)  # wait until all three have a replica of the store
-                    report.add(f"until work goes on: {OURS}", await after_a_killed_node(client, nodes), "s")
-                    taken = await asyncio.to_thread(after_a_killed_worker, celery, folder)
-                    note = "given up" if taken >= TIMEOUT_SECONDS else ""
-                    report.add(
-                        f"until work goes on: Celery, visibility timeout {VISIBILITY_TIMEOUT_SECONDS} s",
-                        taken,
-                        "s",
-                        note=note,
-                    )
-        finally:
-            celery.close()
-            for process in nodes:
-                ended(process)
+        if {"rate", "loss"} & set(chosen.parts):
+            await beside_celery(Path(place), chosen.parts, count, rounds, report)
+        if "store" in chosen.parts:
+            await store_costs(Path(place, "store"), count, rounds, report)
     report.finish(chosen.json)
 
 
