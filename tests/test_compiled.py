@@ -69,7 +69,7 @@ def test_the_compiled_modules_are_used(package):
 
 
 @pytest.mark.nightly
-def test_mypyc_infers_no_attribute_type_as_none(package):
+def test_mypyc_does_not_infer_that_any_attribute_is_always_none(package):
     """Rule 4 of `compiled_modules`: if it is broken, an error path itself fails with a `TypeError`."""
     files = list(package.glob("c/wetware/__native__compiled*.c"))
     assert len(files) == 2

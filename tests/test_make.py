@@ -161,10 +161,10 @@ def test_error_for_a_failed_step_names_the_step_and_a_remedy(make):
 
 def test_slow_suites_are_discovered_by_name(make, tmp_path):
     (tmp_path / "raft").mkdir()
-    (tmp_path / "raft" / "test_simulation.py").write_text("@pytest.mark.slow\ndef test_x(): ...")
-    (tmp_path / "raft" / "test_log.py").write_text("def test_x(slow_fixture): ...")
+    (tmp_path / "raft" / "test_simulation.py").write_text("@pytest.mark.slow\ndef test_placeholder(): ...")
+    (tmp_path / "raft" / "test_log.py").write_text("def test_placeholder(slow_fixture): ...")
     (tmp_path / "quick").mkdir()
-    (tmp_path / "quick" / "test_log.py").write_text("def test_x(): ...")
+    (tmp_path / "quick" / "test_log.py").write_text("def test_placeholder(): ...")
     (tmp_path / "test_soak.py").write_text("pytestmark = pytest.mark.nightly")
     assert make.slow_suites(tmp_path) == {"raft": tmp_path / "raft", "soak": tmp_path / "test_soak.py"}
 
@@ -173,27 +173,27 @@ MARKED_TESTS = """
 import pytest
 from pytest import mark, param
 
-def test_quick(): ...
+def test_without_a_mark(): ...
 
 @mark.slow
-def test_slow(): ...
+def test_marked_as_slow(): ...
 
 @mark.nightly
-def test_soak(): ...
+def test_marked_as_nightly(): ...
 
 @mark.slow
 @mark.parametrize("nodes", [3, 5, param(50, marks=mark.nightly)])
 @mark.parametrize("seed", [7, 8])
-def test_seeds(seed, nodes): ...
+def test_marked_as_slow_with_several_seeds(seed, nodes): ...
 
 @mark.parametrize("seed", [0, param(1, marks=mark.slow), param(2, marks=mark.slow)])
-def test_extra_seeds(seed): ...
+def test_with_some_seeds_marked_as_slow(seed): ...
 
 @pytest.fixture(params=["shared", param("process", marks=[mark.slow, mark.one_case])])
 def node(): ...
 
 @mark.parametrize("word", ["a", "b"])
-def test_both_ways(node, word): ...
+def test_with_and_without_process_isolation(node, word): ...
 """
 
 
@@ -207,11 +207,11 @@ def test_the_integration_suite_has_each_slow_test_once(tmp_path):
     command = [sys.executable, "-m", "pytest", "--collect-only", "-q", "--disable-warnings"]
     output = subprocess.check_output(command, cwd=tmp_path, env=env, text=True, timeout=60)
     assert [line.partition("::")[2] for line in output.splitlines() if "::" in line] == [
-        "test_slow",
-        "test_seeds[7-3]",
-        "test_seeds[7-5]",
-        "test_extra_seeds[1]",
-        "test_both_ways[process-a]",
+        "test_marked_as_slow",
+        "test_marked_as_slow_with_several_seeds[7-3]",
+        "test_marked_as_slow_with_several_seeds[7-5]",
+        "test_with_some_seeds_marked_as_slow[1]",
+        "test_with_and_without_process_isolation[process-a]",
     ]
 
 
@@ -235,7 +235,7 @@ def test_make_script_is_valid_syntax_in_python_3_7(make):
     ast.parse((ROOT / "make.py").read_text(), feature_version=(3, 7))
 
 
-def test_only_the_standard_library_is_imported(make):
+def test_make_script_imports_only_the_standard_library(make):
     done = subprocess.run(
         [sys.executable, "-S", "-I", str(ROOT / "make.py"), "--help"],
         capture_output=True,

@@ -37,7 +37,7 @@ async def test_operator_sees_all_accounts_and_others_only_their_own(tmp_path):
             )
 
 
-async def test_account_cannot_use_the_monitor_if_its_access_to_jobs_is_leashed(tmp_path):
+async def test_account_cannot_use_the_monitoring_api_if_a_leash_restricts_its_access_to_jobs(tmp_path):
     async with tenant_cluster(tmp_path, ada='grant = "all"\nleash.jobs.only = ["commit"]') as cluster:
         with pytest.raises(RemoteError, match="with no leash"):
             await (await cluster.login("ada")).accounts.monitor().monitor.overview()

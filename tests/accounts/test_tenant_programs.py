@@ -25,7 +25,7 @@ asyncio.run(main())
 WAITER = "async def f():\n    await sleep(3)\n    await sleep(3)\n    return 'done'"
 
 
-async def test_guest_of_a_tenant_can_let_a_child_see_either_a_subtree_or_all_processes_of_the_tenant(
+async def test_tenant_guest_can_give_its_child_access_to_a_subtree_or_to_all_processes_of_the_tenant(
     tmp_path,
 ):
     (tmp_path / "family.py").write_text(FAMILY)

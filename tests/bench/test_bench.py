@@ -51,7 +51,7 @@ async def test_benchmark_variants_run_in_reverse_order_in_every_second_round():
     assert await run_interleaved_async({"a": coroutine}, 2) == {"a": [1, 1]}
 
 
-def test_ratio_is_the_median_of_per_round_ratios():
+def test_benchmark_ratio_is_computed_for_each_round_before_the_median_is_taken():
     # A busy second round slows both variants: the ratio of the medians would be 1.5.
     assert ratio([2.0, 30.0, 3.0], [1.0, 15.0, 2.0]) == 2.0
     assert percentile(range(100), 0.99) == 99

@@ -113,7 +113,7 @@ def test_data_sent_to_a_peer_that_does_not_read_stays_within_the_budget():
     assert not again.done
 
 
-def test_results_for_a_peer_that_does_not_read_fail_as_overloaded():
+def test_calls_fail_as_overloaded_if_the_caller_does_not_read_their_results():
     link, _a, b, root = limited(send_bytes=50_000)
     answers = [root.send(INTERFACE, 0, content()) for _ in range(10)]
     link.settle()

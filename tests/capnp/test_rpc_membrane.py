@@ -97,7 +97,7 @@ async def test_capability_is_unwrapped_on_its_way_back_and_never_wrapped_twice()
     assert local((await wrapped.give(cap=mine)).cap) is mine
 
 
-async def test_capability_keeps_its_identity_when_it_returns_through_a_remote_membrane():
+async def test_capability_is_unwrapped_when_it_returns_through_a_remote_membrane():
     membrane = Membrane()
     inside = Lab()
     mine, theirs = pair(membrane.wrap(await echo_of(inside)))

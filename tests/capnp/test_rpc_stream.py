@@ -49,7 +49,7 @@ async def test_bytes_in_flight_stay_within_the_window():
     assert lab.writes == 200
 
 
-async def test_the_window_can_be_set():
+async def test_flow_control_window_of_streaming_calls_can_be_set():
     lab = Lab()
     lab.gate = asyncio.Event()
     mine, _ = pair(lab)

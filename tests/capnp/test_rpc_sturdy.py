@@ -62,7 +62,7 @@ async def test_named_token_survives_a_restart():
         SturdyRefs(Sealer(KEY), {}.get).restore(SturdyRef(token))
 
 
-async def test_saved_live_capability_is_kept_alive_until_its_reference_is_revoked():
+async def test_sturdy_reference_keeps_its_capability_alive_until_the_reference_is_revoked():
     lab = Lab()
     event = lab.released_event
     refs = SturdyRefs(Sealer(KEY))

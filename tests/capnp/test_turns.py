@@ -107,7 +107,7 @@ def test_event_loop_callback_that_is_already_ready_runs_before_the_callbacks_of_
     assert done == ["another", 1]
 
 
-def test_callbacks_of_a_read_give_way_when_an_event_loop_callback_becomes_ready(loop, turns):
+def test_callbacks_queued_by_a_socket_read_wait_if_an_event_loop_callback_becomes_ready(loop, turns):
     done = []
     read(turns, lambda: loop.call_soon(lambda: done.append("another")), lambda: done.append(1))
     assert not done
@@ -234,7 +234,7 @@ def test_write_is_deferred_until_the_queued_callbacks_have_run(loop):
     assert done == ["written", "another"]
 
 
-def test_write_is_flushed_early_when_nothing_else_is_ready(loop, turns):
+def test_pending_write_is_flushed_early_if_the_event_loop_is_idle(loop, turns):
     done = []
     turns.write_soon(Connection(done))
     loop.call_soon(lambda: None)

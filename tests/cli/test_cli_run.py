@@ -79,7 +79,7 @@ def test_fast_path_builds_the_same_request_as_the_full_parser(requests, words):
 @pytest.mark.parametrize(
     "words", [[], ["run"], ["run", ""], ["run", "-"], ["run", "--json", "x"], ["ps", "x"], ["run", "z" * 60]]
 )
-def test_fast_path_leaves_other_command_lines_to_the_full_parser(requests, words):
+def test_fast_path_leaves_command_lines_that_it_does_not_support_to_the_full_parser(requests, words):
     assert run_fast_path(words) is None
     assert not requests
 

@@ -107,7 +107,7 @@ async def test_capability_is_registered_again_when_a_node_returns(nodes):
     assert nodes.held()["b"] == {"http": (1, "live")}
 
 
-async def test_provider_replaces_its_own_entries_after_reconnecting(nodes):
+async def test_provider_overwrites_its_entries_from_an_earlier_connection_after_reconnecting(nodes):
     """Entries from the old connection may still look live, but belong to the same provider."""
     one = Provider("http", Thing())
     await one.update(nodes, nodes.servers)

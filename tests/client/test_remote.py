@@ -78,7 +78,7 @@ async def test_spawn_under_an_ended_parent_fails(there, here):
     assert here.ps() == []
 
 
-async def test_spawning_with_numbered_set_puts_the_pid_ppid_and_cid_before_the_arguments(there, c_program):
+async def test_numbered_option_puts_the_pid_ppid_and_cid_before_the_arguments(there, c_program):
     """The name is only for display, and is not passed as an argument."""
     program = c_program("env_args").read_bytes()
     process = await there.spawn(program, name="crawler", args=["a"], numbered=True, stdout="pipe")

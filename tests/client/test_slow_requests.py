@@ -30,11 +30,11 @@ def run(request, fail_after=None):
 
 
 @pytest.mark.parametrize(("seconds", "checks"), [(1, []), (25, [10, 20])])
-def test_node_is_checked_after_each_interval_until_it_answers(seconds, checks):
+def test_liveness_of_the_node_is_checked_periodically_until_a_slow_request_is_answered(seconds, checks):
     assert run(lambda: asyncio.sleep(seconds, "answer")) == ("answer", checks, 0)
 
 
-def test_failed_check_cancels_the_request_and_is_raised():
+def test_failed_liveness_check_cancels_the_request_and_raises_its_own_error():
     cancelled = []
 
     async def request():
@@ -47,5 +47,5 @@ def test_failed_check_cancels_the_request_and_is_raised():
     assert (run(request, fail_after=20), cancelled) == ((NodeLostError, [10, 20], 0), [True])
 
 
-def test_timeout_of_the_request_itself_is_raised_unchanged():
+def test_timeout_error_raised_by_the_request_reaches_the_caller_unchanged():
     assert run(lambda: asyncio.wait_for(asyncio.sleep(1000), 15)) == (TimeoutError, [10], 0)

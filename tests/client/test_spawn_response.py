@@ -26,7 +26,9 @@ def calls(monkeypatch):
 
 
 @pytest.mark.parametrize(("old_node", "expected"), [(False, ["reason"]), (True, ["info", "reason"])])
-async def test_only_an_old_node_is_asked_for_the_pid(tmp_path, monkeypatch, calls, old_node, expected):
+async def test_pid_is_requested_separately_only_if_an_old_node_omits_it_from_the_spawn_response(
+    tmp_path, monkeypatch, calls, old_node, expected
+):
     spawn = ExecutorFacade.spawn
 
     async def without_started(self, **arguments):

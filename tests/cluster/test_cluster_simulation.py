@@ -87,7 +87,7 @@ def test_random_histories_converge(seed):
 
 @pytest.mark.nightly
 @pytest.mark.parametrize("seed", MORE)
-def test_more_random_histories_converge(seed):
+def test_membership_converges_in_a_larger_set_of_random_histories(seed):
     history(seed)
 
 

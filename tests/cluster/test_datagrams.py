@@ -141,7 +141,7 @@ def test_corrupted_datagrams_are_dropped(pair):
         assert bert.receive(bytes(datagram)) is None
 
 
-def test_replay_window_matches_an_unbounded_set():
+def test_replay_window_accepts_each_counter_once_and_rejects_counters_that_are_too_old():
     chance = random.Random(9)
     for _ in range(200):
         window, seen, highest, counter = ReplayWindow(), set(), 0, 0

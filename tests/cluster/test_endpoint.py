@@ -57,7 +57,9 @@ async def test_advertised_name_that_resolves_to_loopback_logs_a_warning(bound, m
     assert "--advertise: anna resolves to 127.0.1.1 on this machine" in caplog.text
 
 
-async def test_advertised_name_prefers_its_non_loopback_address(bound, monkeypatch):
+async def test_non_loopback_address_is_advertised_if_the_host_name_also_resolves_to_loopback(
+    bound, monkeypatch
+):
     async def addresses(host, port):
         hosts = ["127.0.0.1"] if host == "127.0.0.1" else ["127.0.1.1", "10.0.0.7"]
         return [(socket.AF_INET, socket.SOCK_STREAM, 0, "", (found, port or 0)) for found in hosts]

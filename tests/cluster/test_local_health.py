@@ -36,7 +36,7 @@ def play(lateness, gaps):
     return lags
 
 
-def test_only_repeated_lateness_counts_as_lag():
+def test_node_counts_as_lagging_only_if_its_timer_is_late_repeatedly():
     lags = play(LocalHealth(0.1, 1.0), [0.1, 0.3, 3600, 0.1, 0.34, 0.1])
     assert lags == [0] * 6  # one stall, and delays below the threshold
     lags = play(LocalHealth(0.1, 1.0), [0.5, 0.5, 0.1, 2.0, 0.1, 3.0, 0.1])

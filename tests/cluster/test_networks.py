@@ -52,7 +52,7 @@ def test_hosts_discover_each_other_by_multicast(fleet, lan):
     assert len({line.split(b":")[0] for line in done.stdout.splitlines()}) == 4
 
 
-def test_cluster_splits_and_merges_with_a_network_partition(fleet, lan):
+def test_cluster_splits_during_a_network_partition_and_merges_again_afterwards(fleet, lan):
     """Each side removes the other and keeps working."""
     (lone_host, lone), *others = lan
     lone_host.cut()

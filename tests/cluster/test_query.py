@@ -105,7 +105,7 @@ def test_range_that_ends_past_the_last_entry_returns_the_remaining_entries(snaps
     assert run(snapshot, From(host("alpha")), To(host("")), reverse=True) == [3, 1, 5]
 
 
-def test_range_is_rejected_if_its_start_and_its_end_use_different_indexes(snapshot):
+def test_range_query_is_rejected_if_its_two_bounds_refer_to_different_indexes(snapshot):
     for selector, end in [(All(), host("a")), (From(host("a")), meta("a=b")), (Match(host("a")), ident(1))]:
         with pytest.raises(LocalError, match="must use the same index"):
             query(snapshot, selector, [To(end)])

@@ -16,7 +16,7 @@ def ring(me, *others):
     return made
 
 
-def test_successors_and_predecessors_wrap_around():
+def test_successors_and_predecessors_wrap_around_the_ends_of_the_ring():
     made = ring(3, 1, 2, 4, 5)
     assert made.successors(2) == [peer(4), peer(5)]
     assert made.successors(9) == [peer(4), peer(5), peer(1), peer(2)]
@@ -32,7 +32,7 @@ def test_successors_and_predecessors_wrap_around():
 
 
 @given(st.sets(st.integers(0, 60), min_size=1, max_size=30), st.integers(1, 8))
-def test_node_is_a_predecessor_of_each_of_its_successors(members, count):
+def test_successor_and_predecessor_relations_in_the_ring_are_inverses(members, count):
     """With the same members, A is a successor of B exactly if B is a predecessor of A."""
     rings = {me: ring(me, *(members - {me})) for me in members}
     for a in members:

@@ -78,7 +78,7 @@ def test_entry_of_a_killed_node_is_removed(directory):
     assert not left.exists()
 
 
-def test_entry_of_a_restarted_node_is_not_cleaned_up(directory):
+def test_closing_an_old_registration_keeps_the_entry_of_the_restarted_node(directory):
     old = directory.register(entry(1, started=1.0))
     new = directory.register(entry(1, started=2.0))
     old.close()

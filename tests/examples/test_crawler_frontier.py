@@ -32,7 +32,7 @@ def test_first_result_for_a_page_wins():
     assert [state.members[number].fetched for number in (1, 2)] == [1, 0]
 
 
-def test_hosts_of_a_dead_worker_are_released():
+def test_web_hosts_claimed_by_a_dead_worker_are_released():
     state = frontier()
     state.report(Report(1, claims=["a.test"]))
     state.report(Report(2, lost=[1], at=5.0))

@@ -126,7 +126,7 @@ def test_loading_a_tls_certificate_explains_the_limitation(python):
 
 
 # --- 4: threads and processes of the machine ---
-def test_too_many_threads_get_a_hint(python):
+def test_error_for_too_many_threads_includes_a_hint(python):
     source = "import threading as t\nwhile True: t.Thread(target=t.Event().wait, daemon=True).start()"
     assert python(source).endswith("a guest can have at most 512: start fewer threads, or raise --memory")
 

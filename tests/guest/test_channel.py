@@ -192,7 +192,7 @@ async def test_host_that_is_blocked_on_a_full_channel_continues_when_the_guest_r
 # --- the descriptors ---
 
 
-async def test_imports_of_a_module_determine_whether_it_gets_a_listener_or_a_stream(
+async def test_kind_of_rpc_channel_that_a_module_gets_depends_on_whether_it_imports_sock_accept(
     node, channel_c, c_program
 ):
     """A module that imports `sock_accept` gets a listener, and others a stream. An option overrides this."""

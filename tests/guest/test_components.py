@@ -317,7 +317,7 @@ RANDOM = """
 """
 
 
-async def test_random_request_larger_than_memory_traps(node):
+async def test_requesting_more_random_bytes_than_fit_in_memory_traps(node):
     core = """(import "host" "random" (func $random (param i64 i32)))
         (func (export "run") (result i32) (call $random (i64.const -1) (i32.const 0)) (i32.const 0))"""
     instance = """(core instance $host (export "random" (func $random')))

@@ -121,7 +121,7 @@ def test_unrecognized_component_is_left_unchanged(change):
     assert fuse(source) is source
 
 
-def test_fusing_a_corrupted_component_raises_no_error():
+def test_merging_the_modules_of_a_corrupted_component_raises_no_error():
     source, chosen = linked(), random.Random(3)
     for _ in range(300):
         damaged = bytearray(source)

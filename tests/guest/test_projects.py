@@ -164,7 +164,7 @@ asyncio.run(main())
 """
 
 
-async def test_a_guest_runs_a_bundle_with_its_executor(node, tmp_path, bundle):
+async def test_guest_can_spawn_a_built_python_archive_through_its_executor(node, tmp_path, bundle):
     from wetware import Dir
 
     (tmp_path / "parent.py").write_text(PARENT)
@@ -183,7 +183,7 @@ async def test_a_guest_runs_a_bundle_with_its_executor(node, tmp_path, bundle):
     assert said == [*SAID, "exec 0", *SAID, "cached 0", f"spawn {words}"]
 
 
-def test_a_trace_shows_the_calls_of_a_bundle(shell, tmp_path, python_guests):
+def test_trace_option_shows_the_calls_made_by_a_built_python_archive(shell, tmp_path, python_guests):
     (tmp_path / "app.py").write_text(
         "import asyncio\nfrom wetware.guest import connect\nasync def main():\n"
         "    async with connect() as host: await host.executor.ps()\nasyncio.run(main())\n"

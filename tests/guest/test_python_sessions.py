@@ -214,7 +214,7 @@ async def test_guest_that_handles_the_pause_event_is_not_forcibly_suspended(node
     process.kill()
 
 
-async def test_the_consensus_core_runs_in_a_guest(node):
+async def test_raft_core_runs_in_a_guest(node):
     process = await node.spawn(PROGRAMS / "raft_core.py", stdout="capture", stderr="capture")
     async with asyncio.timeout(CAP):
         assert await process.wait() == 0, await process.stderr.read()

@@ -136,7 +136,7 @@ async def test_monotonic_clock_starts_with_the_run(node):
     assert 0 <= passed <= time.monotonic() - before
 
 
-async def test_prestarted_interpreter_is_stopped_if_the_run_that_takes_it_is_refused(node, monkeypatch):
+async def test_prestarted_interpreter_is_stopped_if_the_run_assigned_to_it_is_refused(node, monkeypatch):
     waiting = await warm_up(node)
     monkeypatch.setattr(node._parts[2].memory, "allowed", 0)
     with pytest.raises(LimitError):

@@ -138,7 +138,9 @@ async def test_exec_passes_arguments_like_the_go_implementation(world):
     assert (await cached.wait()).exit_code == 0
 
 
-async def test_exec_starts_programs_one_at_a_time(world, monkeypatch):
+async def test_exec_method_starts_a_program_only_after_the_previous_one_has_logged_in_or_ended(
+    world, monkeypatch
+):
     """The next program starts once the previous one has its session or has ended."""
     monkeypatch.setattr(executor_capability, "MAX_SESSION_POLLS", 1 << 30)
     root, view = await world.root()
@@ -158,7 +160,7 @@ async def test_exec_starts_programs_one_at_a_time(world, monkeypatch):
     assert pid in await pids(view)
 
 
-async def test_spawning_with_numbered_set_puts_the_pid_ppid_and_cid_before_the_arguments(world):
+async def test_numbered_option_puts_the_pid_ppid_and_cid_before_the_arguments(world):
     program = await world.node.load(PRINT_ARGS)
     process = world.executor.start(
         {"program": program, "name": "n", "args": ["x"], "stdout": "capture", "numbered": True}

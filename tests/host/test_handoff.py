@@ -213,7 +213,7 @@ async def test_capabilities_for_processes_and_sessions_are_proxied_and_break_whe
         await held.info()
 
 
-def test_channels_and_exported_objects_are_the_only_built_in_objects_that_can_be_handed_off():
+def test_only_channels_and_exported_objects_can_be_handed_off_among_built_in_server_classes():
     import wetware.kv.server  # noqa: F401 - has the leases
 
     def descendants(kind):
@@ -387,7 +387,7 @@ async def pass_promise(cluster, box):
 
 
 @pytest.mark.parametrize("first", [0, 1], ids=["host", "recipient"])
-async def test_graceful_close_waits_for_a_passed_promise(cluster, first):
+async def test_closing_a_connection_waits_until_a_promise_that_was_passed_on_has_resolved(cluster, first):
     box = SlowBox()
     connections, cap = await pass_promise(cluster, box)
     asyncio.get_running_loop().call_soon(box.ready.set)

@@ -107,7 +107,7 @@ def test_process_exit_removes_the_link_state():
     assert len(pairs) == 0
 
 
-def test_request_in_progress_is_completed_even_if_all_requests_are_withdrawn():
+def test_link_step_in_progress_is_completed_even_if_all_link_requests_are_withdrawn():
     pairs = LinkCoordinator()
     pairs.request("ab", 1, linked=True)
     pairs.request("ab", 2, linked=False)

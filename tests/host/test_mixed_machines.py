@@ -25,7 +25,7 @@ async def mixed():
         yield cluster, [(await cluster.client(number)).node for number in range(2)]
 
 
-async def test_same_cid_runs_on_both_engines(mixed):
+async def test_same_cid_runs_on_nodes_with_different_cpu_architectures(mixed):
     cluster, (native, other) = mixed
     one = await native.spawn(EXIT_7)
     two = await other.spawn(one.cid)  # fetches the bytecode from the first node, but compiles it itself
@@ -52,7 +52,7 @@ async def test_code_compiled_for_another_engine_is_refused(tmp_path):
     assert engines[0].target != engines[1].target
 
 
-async def test_program_output_is_the_same_on_both_engines(mixed, c_program):
+async def test_program_output_is_the_same_on_both_cpu_architectures(mixed, c_program):
     """Like all large remote programs, this one is compiled in a child process."""
     _, nodes = mixed
     said = []
@@ -63,7 +63,7 @@ async def test_program_output_is_the_same_on_both_engines(mixed, c_program):
     assert said[0][1] == 12
 
 
-async def test_exit_reasons_are_the_same_on_both_engines(mixed):
+async def test_exit_reasons_are_the_same_on_both_cpu_architectures(mixed):
     _, nodes = mixed
     for node in nodes:
         trapped = await node.spawn(b'(module (func (export "_start") unreachable))')
@@ -75,7 +75,7 @@ async def test_exit_reasons_are_the_same_on_both_engines(mixed):
         assert await spinning.monitor() == Killed()
 
 
-async def test_links_work_across_engines(mixed):
+async def test_links_work_between_nodes_with_different_cpu_architectures(mixed):
     _, (native, other) = mixed
     one, two = await native.spawn(SLEEP), await other.spawn(SLEEP)
     await one.link(two)

@@ -290,7 +290,7 @@ async def test_cancelled_link_request_leaves_both_sides_consistent(world, by, ve
     await until(lambda: not any(entry.foreign or entry.monitors for entry in entries))
 
 
-async def test_undoing_an_old_link_does_not_remove_the_link_that_replaced_it(world):
+async def test_rolling_back_an_old_link_does_not_remove_a_newer_link_between_the_same_processes(world):
     """The rollback refers to an earlier link between the two processes, which has been replaced."""
     one, two = await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)
     decides, follows = sorted(range(2), key=lambda number: world.members[number].me.binary)
@@ -310,7 +310,7 @@ async def test_undoing_an_old_link_does_not_remove_the_link_that_replaced_it(wor
     assert sum(world.links()) == 0
 
 
-async def test_only_the_coordinating_node_may_serialize_link_requests(world):
+async def test_link_requests_sent_to_the_wrong_one_of_the_two_nodes_are_rejected(world):
     one, two = await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)
     decides, follows = sorted(range(2), key=lambda number: world.members[number].me.binary)
     to_the_other = await world.members[decides].peering(world.members[follows].me)

@@ -157,7 +157,7 @@ async def test_empty_store_is_replaced_by_a_store_with_data(nodes):
     assert (await first.get("a")).value == b"of bert"
 
 
-async def test_replica_does_not_claim_to_be_empty_while_it_waits_for_a_quorum(nodes):
+async def test_replica_does_not_report_an_empty_store_while_it_waits_for_a_quorum(nodes):
     stores = await nodes.start("anna", "bert", "cleo")
     await stores[0].put("a", "1")
     await nodes.voters("anna", "bert", "cleo")

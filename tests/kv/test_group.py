@@ -46,12 +46,12 @@ def test_requests_are_routed_to_replicas():
     assert choose_route("anna", copies) == Route("at", ("bert", "cleo"))
 
 
-def test_routing_a_request_fails_if_no_node_has_a_data_directory():
+def test_store_request_fails_if_no_node_has_a_data_directory():
     with pytest.raises(BrokenError, match="--data"):
         choose_route("anna", {})
 
 
-def test_empty_or_superseded_store_is_replaced_by_the_other_store():
+def test_replica_of_an_empty_or_superseded_store_is_dropped_when_another_store_is_found():
     empty_a, empty_b = ReplicaState("a", 1), ReplicaState("b", 1)
     assert must_drop_replica(empty_a, full("b"))
     assert not must_drop_replica(full("b"), empty_a)

@@ -50,7 +50,7 @@ async def restart(host, backup=None):
         *(pytest.param(a, marks=pytest.mark.slow) for a in ("old copy", "hot copy", "clone", "new machine")),
     ],
 )
-def test_a_node_with_the_wrong_disk_rejoins_as_a_new_member(monkeypatch, action):
+def test_node_whose_disk_was_replaced_or_rolled_back_rejoins_as_a_new_member(monkeypatch, action):
     async def run(world):
         a, b, c = world.hosts
         await put(a, "first")

@@ -64,7 +64,7 @@ async def test_grants_limit_reads_and_writes_by_prefix(service, store, names, re
                     await call
 
 
-async def test_grant_without_the_store_gives_no_handle(service):
+async def test_account_gets_no_store_handle_if_its_grant_does_not_include_the_store(service):
     assert service.handle_for_grant("ada", Grant(frozenset({"blobs"}))) is None
 
 

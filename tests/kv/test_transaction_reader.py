@@ -49,7 +49,7 @@ def test_duplicate_key_is_rejected(names):
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_damaged_message_is_rejected_or_matches_the_generated_classes(seed):
+def test_damaged_transaction_is_rejected_or_decodes_as_it_does_with_the_generated_classes(seed):
     rng = random.Random(seed)
     whole = words(generated(rng))
     for _ in range(50):

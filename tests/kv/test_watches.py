@@ -37,7 +37,7 @@ async def waiting_watch(handle, store=None, since=0):
     return task
 
 
-async def test_writes_of_one_turn_arrive_in_one_response_and_other_keys_do_not_end_a_watch(service, embedded):
+async def test_watch_ignores_other_keys_and_returns_simultaneous_writes_in_one_response(service, embedded):
     handle = service.handle("ada")
     watch = await waiting_watch(handle)
     await embedded.commit(Transaction(puts={"other": b""}))

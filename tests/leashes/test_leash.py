@@ -110,7 +110,7 @@ async def test_dry_run_makes_no_calls():
     assert [each.done for each in calls] == [False] * 4
 
 
-async def test_function_approves_or_denies_calls():
+async def test_approval_callback_can_approve_or_deny_calls():
     shop, calls = Shop(), []
 
     async def decide(call):

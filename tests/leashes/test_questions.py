@@ -205,7 +205,9 @@ async def test_requests_are_visible_from_another_node_only_to_the_addressee(tmp_
             await given_up(each)
 
 
-async def test_request_made_while_the_control_socket_closes_is_visible(tmp_path, monkeypatch):
+async def test_approval_request_can_be_listed_even_if_it_is_made_while_the_control_socket_closes(
+    tmp_path, monkeypatch
+):
     """The request is made in every possible loop iteration."""
     monkeypatch.setenv("WW_RUNTIME", str(tmp_path))
     questions = local_approval_requests()

@@ -77,7 +77,7 @@ async def test_isolated_component_runs(tmp_path):
 
 @pytest.mark.nightly
 @pytest.mark.timeout(900)
-async def test_command_node_runs_python_and_resumes_existing_sessions(tmp_path, monkeypatch):
+async def test_node_in_command_mode_runs_python_and_resumes_existing_sessions(tmp_path, monkeypatch):
     """Existing sessions still resume and save, alongside those of the faster interpreter."""
     monkeypatch.setattr("wetware.wasm.python.interpreters.RECOMPILE_DELAY_SECONDS", 3600)
     where = {"command": True, "cache_dir": tmp_path / "cache", "blob_dir": tmp_path / "blobs"}

@@ -250,7 +250,7 @@ async def test_pausing_an_ended_process_has_no_effect(node):
 # --- several nodes ---
 
 
-async def test_process_of_another_node_is_rejected(node):
+async def test_process_of_another_embedded_node_is_rejected_as_a_parent_or_link_target(node):
     async with Node(runners=1) as other:
         here, there = await node.spawn(SLEEPING), await other.spawn(SLEEPING)
         for refused in (here.link, here.unlink):
@@ -382,7 +382,7 @@ async def test_cancellation_closes_the_node():
     assert processes[0].reason.kind == "shutdown"
 
 
-async def test_process_handle_outlives_its_node():
+async def test_process_handle_stays_usable_after_its_node_has_closed():
     async with asyncio.timeout(CAP), Node(runners=1) as node:
         process = await node.spawn(saying("kept"), stdout="capture")
         await process.wait()

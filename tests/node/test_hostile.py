@@ -248,7 +248,7 @@ async def test_host_call_at_maximum_recursion_depth_traps(node):
     assert await contained(node, program) == Trapped("call stack exhausted")
 
 
-async def test_host_calls_from_large_frames_are_contained(node):
+async def test_host_calls_near_the_stack_limit_end_the_guest_without_harming_the_node(node):
     """Each frame takes a kilobyte, so the last host call happens at varying distances from the limit."""
     keep = " ".join(f"(local $k{i} i64)" for i in range(128))
     use = " ".join(f"(local.set $k{i} (i64.load (i32.const {8 * i})))" for i in range(128))

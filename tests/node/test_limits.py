@@ -89,7 +89,7 @@ async def test_declared_minimum_memory_is_checked_at_spawn(node):
 
 
 @pytest.mark.parametrize("memory", [0, 1, PAGE - 1])
-async def test_only_a_program_without_memory_runs_under_a_limit_below_one_page(node, memory):
+async def test_memory_limit_below_one_page_admits_only_programs_that_have_no_linear_memory(node, memory):
     assert await end_of(node, EMPTY, Limits(memory=memory)) == Exited(0)
     with pytest.raises(LimitError):
         await node.spawn(guest(""), limits=Limits(memory=memory))
@@ -258,7 +258,7 @@ async def test_process_that_can_list_directories_is_charged_for_extra_memory_map
 
 
 @IN_THE_NODE
-async def test_many_memories_hit_the_map_limit(node, monkeypatch):
+async def test_processes_with_many_linear_memories_reach_the_limit_on_memory_maps(node, monkeypatch):
     """A process is charged for its maps, so a few with a hundred memories cannot crowd out the rest."""
     many = await node.load(guest(SLEEP_BODY, "poll_oneoff", before="(memory 1)" * 99))
     before = MEMORY_MAP_BUDGET.used

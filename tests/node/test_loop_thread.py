@@ -120,7 +120,7 @@ async def test_guest_that_replies_quickly_runs_on_the_event_loop_thread(node):
     assert await peer.process.monitor() == Killed()
 
 
-async def test_guest_that_computes_for_long_is_kept_off_the_event_loop(node):
+async def test_guest_that_computes_for_a_long_time_is_kept_off_the_event_loop_thread(node):
     peer = await spawned(node)
     program = peer.process.fiber.program
     while not peer.on_loop:
@@ -182,7 +182,7 @@ async def test_reading_a_reply_byte_by_byte_empties_the_reader_only_once():
     assert reader.emptied == 1
 
 
-async def test_guest_that_only_yields_moves_from_the_event_loop_to_a_runner_thread(node):
+async def test_guest_that_calls_yield_in_a_loop_is_moved_from_the_event_loop_to_a_runner_thread(node):
     process = await node.spawn(YIELDING, raw=True, channel="stream")
     peer = Peer(node, process)
     async with asyncio.timeout(CAP):
@@ -204,7 +204,7 @@ async def test_guest_with_directories_stays_on_runner_threads(node, tmp_path):
     assert not peer.on_loop
 
 
-async def test_guest_on_the_loop_can_be_paused_and_killed(node):
+async def test_guest_running_on_the_event_loop_thread_can_be_paused_and_killed(node):
     peer = await spawned(node)
     while not peer.on_loop:
         await peer.trip()

@@ -287,7 +287,7 @@ async def test_referenced_program_can_be_spawned_after_cache_eviction(node):
     assert await end_of(node, program) == Exited(0)
 
 
-async def test_program_from_another_node_is_refused(node):
+async def test_spawning_a_program_object_loaded_by_another_node_is_refused(node):
     async with Node(runners=1) as other:
         program = await other.load(EMPTY)
         with pytest.raises(LocalError, match=r"another node"):

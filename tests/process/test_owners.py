@@ -22,7 +22,7 @@ def end(table, entry):
     table.handle(Released(entry))
 
 
-def test_spawn_beyond_the_owners_limit_is_refused():
+def test_spawn_beyond_the_process_limit_of_the_owning_account_is_refused():
     table, owner = ProcessTable(), Owner("somebody", 2)
     one, two = spawn(table, owner=owner), spawn(table, owner=owner)
     for _ in range(2):

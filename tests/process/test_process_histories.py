@@ -411,7 +411,7 @@ def test_replaying_a_recorded_history_reproduces_the_process_table():
         assert all(line.startswith("InternalError") for line in refused), "what is refused is a comment"
 
 
-def test_most_truncated_recordings_can_be_replayed():
+def test_most_process_transcripts_can_be_replayed_even_if_their_beginning_is_missing():
     """With only the last stimuli recorded, nearly every transcript can still be played to its end."""
     played = 0
     for seed in range(300):

@@ -118,7 +118,7 @@ def test_a_process_without_links_or_watchers_allocates_no_collections():
     assert not hasattr(entry, "__dict__")
 
 
-def test_snapshot_queries_the_scheduler_only_for_live_processes():
+def test_process_listing_asks_the_scheduler_only_about_live_processes():
     table = ProcessTable()
     alive, paused, ending = (spawn(table, now=float(n)) for n in range(3))
     starting = table.handle(Spawn(alive.pid, now=3.5, what="hers"))[0].entry

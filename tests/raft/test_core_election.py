@@ -98,7 +98,7 @@ def test_randomized_timeout_is_between_one_and_two_election_timeouts():
     assert seen == set(range(10, 20))
 
 
-def test_candidate_without_a_result_campaigns_in_a_new_term():
+def test_candidate_campaigns_again_in_a_new_term_if_its_election_times_out():
     node = Node()
     node.tick(10)
     node.work()

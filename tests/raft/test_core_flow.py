@@ -243,7 +243,7 @@ def test_a_follower_reported_unreachable_is_probed():
     assert (append.to, append.index, len(append.entries)) == (2, 1, 1)
 
 
-def test_reporting_a_follower_as_unreachable_changes_nothing_while_it_is_probed():
+def test_reporting_a_follower_as_unreachable_changes_nothing_if_it_is_already_in_the_probe_state():
     node = Node()
     node.lead()
     node.raw.report_unreachable(2)
@@ -303,7 +303,7 @@ def test_commit_index_is_sent_again_to_a_lagging_follower_after_a_heartbeat():
     assert [(message.to, message.commit) for message in node.sent(T.APP)] == [(3, 2)]
 
 
-def test_window_is_cleared_in_a_new_term():
+def test_inflight_window_of_a_follower_is_cleared_in_a_new_term():
     node = Node(max_inflight_messages=1)
     node.lead()
     node.acknowledge(2, 3)
@@ -359,7 +359,7 @@ def test_paused_follower_catches_up_after_a_heartbeat():
     assert appends(node) == [(3, 1)]
 
 
-def test_announcing_a_commit_sends_a_paused_follower_the_entries_that_it_lacks():
+def test_paused_follower_is_sent_its_missing_entries_when_the_leader_announces_a_commit():
     node = holding(3)
     node.raw.propose(b"x")
     node.work()

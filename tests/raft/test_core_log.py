@@ -227,7 +227,7 @@ def test_committed_entries_are_held_back_while_too_many_bytes_are_being_applied(
     assert [entry.index for entry in log.next_committed(allow_unstable=True)] == [3, 4]
 
 
-def test_delivery_pauses_when_the_limit_truncated_the_batch():
+def test_delivery_of_committed_entries_pauses_after_a_batch_was_cut_short_by_the_size_limit():
     log = log_with((1,) * 3, max_applying_size=2 * ENTRY_OVERHEAD + 5)
     log.commit_to(3)
     log.accept_committed(2, 2 * ENTRY_OVERHEAD, allow_unstable=True)
@@ -236,7 +236,7 @@ def test_delivery_pauses_when_the_limit_truncated_the_batch():
     assert log.has_next_committed(allow_unstable=True)
 
 
-def test_delivery_does_not_pause_below_the_limit():
+def test_delivery_of_committed_entries_continues_while_their_size_is_below_the_limit():
     log = log_with((1,) * 3, max_applying_size=2 * ENTRY_OVERHEAD + 5)
     log.commit_to(2)
     log.accept_committed(2, 2 * ENTRY_OVERHEAD, allow_unstable=True)
@@ -245,7 +245,7 @@ def test_delivery_does_not_pause_below_the_limit():
     assert [entry.index for entry in log.next_committed(allow_unstable=True)] == [3]
 
 
-def test_committed_entries_are_delivered_before_they_are_stored_only_with_allow_unstable():
+def test_only_the_allow_unstable_option_delivers_committed_entries_that_are_not_yet_stored():
     log = log_with((1,), (1, 1))
     log.commit_to(3)
     assert [entry.index for entry in log.next_committed(allow_unstable=False)] == [1]
@@ -257,7 +257,7 @@ def test_committed_entries_are_delivered_before_they_are_stored_only_with_allow_
     assert [entry.index for entry in log.next_committed(allow_unstable=False)] == [2]
 
 
-def test_nothing_is_delivered_while_a_snapshot_is_pending():
+def test_no_committed_entry_is_delivered_until_a_pending_snapshot_is_applied():
     log = log_with((1, 1))
     log.restore(Snapshot(5, 2, STATE))
     log.append(entries(6, 2))

@@ -56,7 +56,7 @@ def test_node_with_an_empty_log_joins_and_catches_up(v1):
     assert group[2].data() == [b"after"], "what was before is in the snapshot that it was sent"
 
 
-def test_change_takes_effect_when_applied():
+def test_membership_change_takes_effect_only_when_its_entry_is_applied():
     group = Group(1, 2, 3, nodes={4: joiner(4)})
     leader = group.elect(1)
     group.down = {2, 3}
@@ -136,7 +136,7 @@ def test_only_one_change_can_be_pending():
     assert len(pending(node)) == 1
 
 
-def test_follower_reports_no_obstacle_to_a_membership_change():
+def test_follower_skips_the_validation_of_a_membership_change():
     assert Node().raw.conf_change_problem(ConfChange.add_voter(4)) is None
 
 

@@ -293,13 +293,13 @@ def test_entering_probe_state_resets_the_next_index_and_inflights():
     )
 
 
-def test_probe_state_without_a_match_starts_at_index_1():
+def test_probing_starts_at_index_1_if_no_entry_is_known_to_match():
     one = progress(FlowState.REPLICATE, 0, 9)
     one.become_probe()
     assert one.next == 1
 
 
-def test_probe_state_after_a_snapshot_starts_after_the_snapshot_index():
+def test_probing_that_follows_a_snapshot_begins_at_the_entry_after_the_snapshot():
     one = progress()
     one.become_snapshot(20)
     assert (one.state, one.next, one.pending_snapshot, one.sent_commit) == (FlowState.SNAPSHOT, 21, 20, 20)
@@ -325,7 +325,7 @@ def test_sending_entries_to_a_follower_in_the_probe_state_pauses_further_sends()
     assert (one.next, one.paused, one.sent_commit, len(one.inflights)) == (5, True, 8, 0)
 
 
-def test_sending_while_replicating_fills_the_window():
+def test_appends_sent_in_the_replicate_state_fill_the_inflight_window():
     one = progress(FlowState.REPLICATE)
     one.sent(3, 10, 7)
     assert (one.next, one.paused, len(one.inflights), one.sent_commit) == (8, False, 1, 7)

@@ -394,7 +394,7 @@ def test_two_apply_batches_can_be_in_flight_within_the_size_limit():
     assert node.raw.applied == 3
 
 
-def test_each_committed_entry_is_delivered_for_applying_as_soon_as_it_is_stored():
+def test_each_committed_entry_is_handed_out_to_be_applied_as_soon_as_it_is_stored():
     node = async_leader()
     first, _, _ = parts(node.raw.ready())
     node.raw.propose(b"x")

@@ -72,7 +72,7 @@ def test_responses_to_earlier_heartbeats_do_not_confirm_a_read():
     assert node.read_states == [ReadState(1, b"old")]
 
 
-def test_a_later_round_confirms_earlier_reads_in_order():
+def test_response_to_one_heartbeat_confirms_all_earlier_reads_in_order():
     node = established()
     for name in (b"a", b"b", b"c"):
         node.raw.read_index(name)
@@ -195,7 +195,7 @@ def test_followers_and_learners_read_through_the_leader(settings):
     assert leader.read_states == []
 
 
-def test_two_readers_may_use_the_same_context():
+def test_reads_on_different_members_may_use_the_same_request_context():
     group = Group(1, 2, 3)
     group.elect(1)
     for reader in (1, 2, 3):
@@ -240,7 +240,7 @@ def test_read_without_a_leader_raises():
         node.raw.read_index(b"r")
 
 
-def test_read_message_must_have_exactly_one_request():
+def test_read_index_message_must_contain_exactly_one_request():
     node = established()
     for several in ([], [Entry(), Entry()]):
         with pytest.raises(ProtocolError, match="requests; expected exactly one"):

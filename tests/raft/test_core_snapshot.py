@@ -87,7 +87,7 @@ class Wrapped:
         return getattr(self.storage, name)
 
 
-def test_a_storage_without_any_snapshot_sends_none():
+def test_leader_sends_no_snapshot_if_its_storage_has_none():
     storage = storage_with((1,) * 5, term=1, commit=5)
     storage.compact(3)
     node = Node(storage=storage, applied=5)
@@ -142,7 +142,7 @@ def test_unreachable_report_does_not_abort_a_snapshot_transfer():
     assert node.progress(2).state is FlowState.SNAPSHOT
 
 
-def test_acknowledged_snapshot_starts_replication():
+def test_replication_to_a_follower_starts_when_it_acknowledges_the_snapshot():
     node = compacted(11, last=14)
     needs_snapshot(node)
     node.work()
@@ -295,7 +295,7 @@ def test_a_node_restarts_from_its_snapshot():
     assert node.log.term(10) == 3
 
 
-def test_log_returns_a_received_snapshot_before_it_is_stored():
+def test_received_snapshot_can_be_read_from_the_log_even_before_it_is_stored():
     node = Node(storage=storage_with(term=1))
     node.step(T.SNAP, 2, snapshot=Snapshot(11, 1, THREE, b"fresh"))
     assert node.log.snapshot().data == b"fresh"

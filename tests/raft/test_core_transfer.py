@@ -34,7 +34,7 @@ def test_leadership_transfers_to_an_up_to_date_follower(settings):
     assert group.leader() is leader
 
 
-def test_the_transferee_campaigns_at_once_and_without_pre_vote():
+def test_target_of_a_leadership_transfer_campaigns_at_once_and_skips_the_pre_vote():
     node = Node(check_quorum=True, pre_vote=True)
     node.step(T.HEARTBEAT, 2, term=1)
     node.work()
@@ -62,7 +62,7 @@ def test_follower_forwards_a_transfer_request():
     assert group.leader() is group[3]
 
 
-def test_transfer_without_a_leader_is_dropped():
+def test_leadership_transfer_request_is_dropped_if_there_is_no_leader():
     node = Node()
     node.raw.transfer_leader(2)
     assert node.work() == []
@@ -137,7 +137,7 @@ def test_repeated_request_does_not_extend_a_transfer():
     assert node.raw.status().transferee == 0
 
 
-def test_new_request_replaces_a_transfer():
+def test_new_leadership_transfer_replaces_a_pending_one():
     node = behind()
     node.raw.transfer_leader(3)
     node.raw.transfer_leader(2)
@@ -145,7 +145,7 @@ def test_new_request_replaces_a_transfer():
     assert node.raw.status().transferee == 2
 
 
-def test_transfer_to_self_aborts_a_transfer():
+def test_transferring_leadership_to_the_current_leader_aborts_a_pending_transfer():
     node = behind()
     node.raw.transfer_leader(3)
     node.raw.transfer_leader(1)

@@ -102,7 +102,7 @@ def test_violation_reports_the_linearizable_prefix():
     assert violation.unexplained.output == 1
 
 
-def test_operation_that_returns_before_it_is_called_is_rejected():
+def test_history_is_rejected_if_an_operation_ends_before_it_starts():
     with pytest.raises(LocalError, match="returns before it is called"):
         check_register(history(("a", 5, 4, GET, None)))
 
@@ -121,7 +121,7 @@ def test_exceeding_the_search_limit_raises():
     assert caught.value.allowed == 500
 
 
-def test_unanswered_writes_do_not_blow_up_the_search():
+def test_linearizability_check_stays_fast_when_many_writes_have_no_response():
     """Each write may have taken effect at any later time, so trying all subsets would never finish."""
     lost = [(n, 10 * n, None, ("put", f"lost {n}"), None) for n in range(40)]
     seen = [

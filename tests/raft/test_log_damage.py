@@ -164,7 +164,7 @@ def unacknowledged_log(batches, *, commit=0):
     return fs, [name for name in fs.names() if name.endswith(".segment")]
 
 
-def test_damage_followed_by_later_batches_is_detected():
+def test_damaged_batch_is_detected_if_intact_batches_follow_it():
     """The end-of-log marker was lost in a power failure, and no commit index was written."""
     fs, names = unacknowledged_log(3)
     assert len(names) == 1

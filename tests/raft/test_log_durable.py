@@ -261,7 +261,7 @@ def test_updating_only_the_commit_index_does_not_write_to_disk():
         assert log.initial_state()[0] == HardState(1, 1, 7)
 
 
-def test_commit_of_a_membership_change_is_synced():
+def test_commit_index_is_synced_to_disk_when_it_reaches_a_membership_change():
     """Otherwise a member could apply the change, be killed, and then need votes of removed members."""
     fs = SimulatedDisk(random.Random(0))
     log = opened(fs)
@@ -339,7 +339,9 @@ def test_second_writer_is_refused(fs):
     opened(fs).close()
 
 
-def test_without_flock_a_new_writer_locks_out_the_previous_one(tmp_path, monkeypatch):
+def test_if_flock_is_unavailable_a_new_log_writer_makes_the_writes_of_the_previous_one_fail(
+    tmp_path, monkeypatch
+):
     monkeypatch.setattr("wetware.raft.log.files._FLOCK", False)
     old = opened(tmp_path)
     old.save(HardState(1, 1, 0), numbered(1, 3))

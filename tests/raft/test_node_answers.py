@@ -60,7 +60,7 @@ async def test_raft_reply_is_returned_in_the_rpc_response_instead_of_a_separate_
     assert not peer.got
 
 
-async def test_peer_without_piggyback_support_gets_a_separate_call(group):
+async def test_reply_is_sent_in_a_separate_call_if_the_peer_cannot_take_it_in_the_rpc_response(group):
     node, peer = group
     call = ask(node, takes=False)
     await until(lambda: peer.got)
@@ -80,7 +80,7 @@ async def test_each_raft_reply_is_returned_exactly_once_when_calls_are_concurren
     assert all(not answer.answer for answer in [await call for call in others])
 
 
-async def test_reply_is_sent_in_a_separate_call_if_the_peer_cancelled_its_own(group):
+async def test_reply_is_sent_in_a_separate_call_if_the_peer_cancelled_the_call_that_would_carry_it(group):
     node, peer = group
     heard = Message(MessageType.HEARTBEAT_RESP, to=1, from_=2, term=1)  # needs no reply
     call = Raft(hook_of(node.capability)).send(msg=encode_batch([heard]), takes_answer=True)

@@ -65,7 +65,7 @@ def test_newcomer_is_a_learner_until_nearly_caught_up():
     assert len(leader.queue) == 0
 
 
-def test_slow_newcomer_does_not_delay_others():
+def test_new_member_that_catches_up_slowly_does_not_delay_the_promotion_of_others():
     leader = Leader(1)
     for one in (2, 3, 4):
         leader.want(one, one, Goal.VOTER)

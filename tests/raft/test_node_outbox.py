@@ -41,7 +41,7 @@ def test_overflow_drops_the_oldest_appends_first():
     assert outbox.take(10**6) == [vote(term) for term in (2, 3, 4, 5)]
 
 
-def test_bytes_are_bounded_and_a_large_message_is_queued_alone():
+def test_outbox_stays_within_its_byte_limit_except_for_a_single_oversized_message():
     outbox = Outbox(max_messages=100, max_bytes=1000)
     for index in range(1, 30):
         outbox.push(app(index, 100))

@@ -40,7 +40,7 @@ def test_unknown_and_duplicate_confirmations_are_ignored():
     assert context != ReadQueue(8, max_waiting=1, retry_seconds=1).take(0)
 
 
-def test_request_is_retried_with_a_new_context():
+def test_each_retry_of_a_read_index_request_uses_a_new_context():
     reads = queue()
     reads.enqueue("a", 9)
     first = reads.take(0)

@@ -164,7 +164,7 @@ async def test_five_members_join_concurrently_through_different_members(tmp_path
             assert await node.get(b"a") == b"1"
 
 
-async def test_joining_member_that_lookup_cannot_find_is_reached_through_its_capability(tmp_path):
+async def test_new_member_without_a_known_address_is_reached_through_the_capability_used_to_add_it(tmp_path):
     async with site_of(tmp_path, 1) as site:
         hidden = tmp_path / "hidden"
         hidden.mkdir()

@@ -59,7 +59,7 @@ def test_slower_follower_is_paused_after_a_latency_comparison():
     assert leader.entry(3) == {3: 1}
 
 
-def test_paused_follower_gets_entries_with_the_commit_notification():
+def test_paused_follower_receives_its_missing_entries_together_with_the_commit_index():
     leader = Leader()
     leader.try_out(3)
     leader.node.acknowledge(2)
@@ -69,7 +69,7 @@ def test_paused_follower_gets_entries_with_the_commit_notification():
     assert leader.told()[2] == 5
 
 
-def test_slow_commit_resumes_all_followers_and_starts_a_new_latency_comparison():
+def test_all_followers_are_resumed_and_their_latencies_compared_again_if_a_commit_is_slow():
     leader = Leader()
     leader.try_out(3)
     leader.node.raw.propose(b"x")
@@ -98,7 +98,7 @@ def test_slow_commit_threshold_adapts_to_the_typical_latency():
     assert leader.thrifty.late == MAX_TIMEOUT_SECONDS
 
 
-def test_faster_follower_is_selected_in_the_next_latency_comparison():
+def test_latency_comparison_keeps_the_faster_follower_and_pauses_the_slower_one():
     leader = Leader()
     leader.try_out(3)
     leader.look(PROBE_INTERVAL_SECONDS)

@@ -25,7 +25,7 @@ def test_writes_use_the_io_thread_until_disk_latency_is_measured() -> None:
     assert 0 < until_here(WriteLatency(), FAST) < 20
 
 
-def test_only_small_writes_run_on_the_loop() -> None:
+def test_only_small_log_writes_run_on_the_event_loop_thread() -> None:
     pace = settled()
     assert pace.can_write_inline(0)
     assert pace.can_write_inline(10_000)
@@ -47,7 +47,7 @@ def test_the_slower_a_write_is_the_longer_later_writes_stay_off_the_event_loop()
     assert until_here(slower, FAST) > 5 * until_here(slow, FAST)
 
 
-def test_slow_disk_always_uses_the_thread() -> None:
+def test_writes_to_a_slow_disk_always_run_on_the_io_thread() -> None:
     assert until_here(WriteLatency(), SLOW) == 10_000
     pace = settled()
     pace.record_duration(SLOW)
@@ -60,7 +60,7 @@ def test_writes_return_to_the_event_loop_after_a_single_disk_stall() -> None:
     assert 1000 < until_here(pace, FAST) < 10_000
 
 
-def test_loop_time_lost_to_slow_writes_is_bounded() -> None:
+def test_slow_disk_writes_block_the_event_loop_only_for_a_bounded_total_time() -> None:
     pace, lost, writes = settled(), 0.0, 10_000
     for number in range(writes):
         took = 0.010 if number % 50 == 0 else FAST

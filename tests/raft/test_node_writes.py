@@ -70,7 +70,7 @@ def test_write_stays_within_the_size_limit_unless_a_single_append_exceeds_it():
     assert len(queue(append((1, 1), (1, 2)), max_bytes=5).next().entries) == 2
 
 
-def test_snapshot_is_written_separately():
+def test_snapshot_is_not_merged_with_other_appends_into_one_write():
     snapshot = Snapshot(9, 2, MEMBERS, b"state")
     waiting = queue(append((1, 5)), append(snapshot=snapshot, term=2, answer="s"), append((2, 10)))
     assert places(waiting.next()) == [(1, 5)]

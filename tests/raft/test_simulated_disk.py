@@ -47,7 +47,7 @@ def test_file_contents_are_durable_only_after_a_file_sync():
     assert seen == {(("f", b""),), (("f", b"abc"),), (("f", b"\0\0\0"),)}
 
 
-def test_sectors_are_lost_independently():
+def test_power_loss_keeps_or_loses_each_unsynced_sector_independently():
     def prepare(fs):
         file = written(fs, data=b"a" * 3 * SECTOR_BYTES)
         file.write_at(0, b"b" * 3 * SECTOR_BYTES)
@@ -61,7 +61,7 @@ def test_sectors_are_lost_independently():
     assert len(seen) == 8
 
 
-def test_a_sector_keeps_the_order_of_its_writes():
+def test_power_loss_never_keeps_a_later_write_to_a_sector_without_the_earlier_ones():
     def prepare(fs):
         file = written(fs, data=b"....")
         file.write_at(0, b"1")
@@ -70,7 +70,7 @@ def test_a_sector_keeps_the_order_of_its_writes():
     assert {state[0][1] for state in outcomes(prepare)} == {b"....", b"1...", b"12.."}
 
 
-def test_rename_is_atomic_but_may_be_lost():
+def test_power_loss_leaves_a_renamed_file_under_either_its_old_or_its_new_name():
     def prepare(fs):
         written(fs, "old", b"x")
         fs.rename("old", "new")
@@ -88,7 +88,7 @@ def test_power_loss_can_undo_a_rename_but_keep_a_later_removal():
     assert (("two.new", b"2"),) in outcomes(prepare)
 
 
-def test_truncation_may_be_lost():
+def test_power_loss_may_undo_an_unsynced_truncation():
     def prepare(fs):
         file = written(fs, data=b"abcd")
         file.truncate(2)
@@ -123,7 +123,7 @@ def test_failed_sync_loses_data_on_power_loss():
     assert fs.contents("f") == b"abc"
 
 
-def test_full_disk_writes_what_fits():
+def test_write_to_a_nearly_full_disk_stores_the_bytes_that_fit_and_then_fails():
     fs = disk(capacity=4)
     file = fs.create("f")
     with pytest.raises(OSError, match="space") as caught:

@@ -63,7 +63,7 @@ def test_simulations_with_40_seeds_pass_and_inject_every_kind_of_fault():
 
 @pytest.mark.nightly
 @pytest.mark.parametrize("first", range(1000, 3000, 50))
-def test_many_seeds_pass(first):
+def test_simulation_passes_with_many_seeds(first):
     for seed in range(first, first + 50):
         simulate(seed, 3000)
 

@@ -191,7 +191,7 @@ HANDLERS = {
 
 
 @pytest.mark.parametrize("path", OURS, ids=lambda path: path.stem)
-def test_project_specific_traces_match(path):
+def test_raft_core_reproduces_the_traces_written_for_this_project(path):
     hold(path, HANDLERS[path.stem.partition("_")[0]]())
 
 

@@ -53,7 +53,7 @@ async def test_concurrent_calls_overlap(node):
     assert result.value == ["opened", None], result.stderr
 
 
-async def test_calls_start_in_order_when_some_need_the_connection(node):
+async def test_calls_start_in_order_even_if_some_are_direct_and_others_use_the_rpc_connection(node):
     seen = []
     source = (
         "import asyncio\n"
@@ -96,7 +96,7 @@ async def test_interrupt_reaches_a_snippet_that_only_makes_calls(node, source):
         assert (await python.run("await echo(2)")).value == 2
 
 
-async def test_failure_of_the_capability_keeps_its_kind(node):
+async def test_disconnected_error_of_a_capability_reaches_the_snippet_as_a_disconnected_error(node):
     class Gone(HostObject_Server):
         async def call(self, **_):
             raise BrokenError("the shop has closed")
@@ -105,7 +105,7 @@ async def test_failure_of_the_capability_keeps_its_kind(node):
     assert "DisconnectedError: the shop has closed" in result.stderr
 
 
-async def test_open_call_fails_in_a_fork_and_completes_in_the_original(node):
+async def test_pending_call_fails_in_a_forked_session_and_completes_in_the_original_session(node):
     gate = Gate()
     async with node.interpreter(capabilities={"wait": gate}) as python:
         await python.run("import asyncio\ntask = asyncio.create_task(wait())\nawait asyncio.sleep(0)")
@@ -128,7 +128,7 @@ class Guest:
         callback()
 
 
-async def test_guest_that_reads_no_replies_cannot_make_the_host_hold_more(monkeypatch):
+async def test_host_pauses_calls_if_the_guest_does_not_read_the_replies(monkeypatch):
     monkeypatch.setattr(direct_calls, "PAUSE_BYTES", 150)
     started = []
     calls, guest = DirectCalls({"f": exported(lambda: started.append(1) or "x" * 100)}, ()), Guest()
@@ -152,7 +152,7 @@ async def test_reply_beyond_the_unread_limit_becomes_an_error(monkeypatch):
     assert calls.take(guest, 1) == 'r"opened"'
 
 
-async def test_call_is_refused_if_it_is_not_granted_too_large_repeated_or_late():
+async def test_ungranted_oversized_duplicate_and_late_calls_are_refused():
     calls, guest = DirectCalls({"f": exported(echo)}, ()), Guest()
     assert not calls.send(guest, 1, "g", "", b"")
     assert not calls.send(guest, 1, "f", "", bytes(MAX_CALL_BYTES + 1))

@@ -258,7 +258,7 @@ async def test_old_style_sqlite_lock_directory_blocks_others_until_its_process_e
 
 @pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["shared", "process"])
-async def test_forked_session_keeps_its_file_state_but_not_its_connections_to_host_databases(
+async def test_fork_of_a_session_keeps_the_file_state_but_loses_connections_to_host_databases(
     node, dirs, database, isolation
 ):
     begin = f"""{CONNECT}

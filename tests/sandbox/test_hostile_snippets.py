@@ -88,7 +88,7 @@ async def wrongly_ended(node, targets, expected, sources):
 
 
 @pytest.mark.parametrize("expected", SNIPPETS)
-async def test_sample_of_hostile_snippets_ends_as_expected(node, targets, expected):
+async def test_every_twentieth_hostile_snippet_has_the_expected_outcome(node, targets, expected):
     assert await wrongly_ended(node, targets, expected, SNIPPETS[expected][::20]) == []
 
 

@@ -64,7 +64,7 @@ async def test_exception_ends_only_the_snippet(node):
     ],
 )
 @pytest.mark.parametrize("isolation", ["shared", "process"])
-async def test_an_interruption_keeps_the_state(node, patient, source, isolation):
+async def test_variables_survive_the_interruption_of_a_snippet(node, patient, source, isolation):
     async def tool():
         await asyncio.sleep(0)
 
@@ -155,7 +155,7 @@ async def test_invalid_arguments_are_rejected(node):
         node.interpreter(stdin="x")
 
 
-async def test_cpu_time_of_short_snippets_adds_up_without_the_start(node):
+async def test_cpu_times_of_snippets_add_up_to_the_process_total_and_exclude_startup(node):
     async with node.interpreter() as python:
         await python.run("0")
         process = python._process

@@ -72,7 +72,7 @@ def test_sessions_can_be_removed_if_the_index_cannot_be_written(store, session, 
 
 
 @pytest.mark.parametrize("quota", [None, 1 << 30])
-def test_saving_again_lists_no_large_folder_and_reads_few_manifests(store, tmp_path, monkeypatch, quota):
+def test_saving_a_session_does_not_scan_the_other_saved_sessions(store, tmp_path, monkeypatch, quota):
     def save(number, name):
         files = {"session.json": b"%3d" % number * (PIECE_BYTES // 2), "interpreter.image": b"image"}
         kept.put(put(store, write_files(tmp_path / f"session{number}", files), private=True), name)
@@ -89,7 +89,9 @@ def test_saving_again_lists_no_large_folder_and_reads_few_manifests(store, tmp_p
     assert len({path for path in read if path.parent.name == "manifests"}) <= 10
 
 
-def test_content_survives_if_another_process_has_stored_a_blob_that_needs_it(store, session, tmp_path):
+def test_removing_a_blob_keeps_files_shared_with_a_blob_that_another_process_has_stored(
+    store, session, tmp_path
+):
     first, other = session(0), BlobStore(store.root)
     files = {"session.json": b"other", "interpreter.image": b"image"}
     second = put(other, write_files(tmp_path / "other", files))

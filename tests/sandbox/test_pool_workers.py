@@ -56,7 +56,7 @@ places, os.getcwd(), [os.listdir(name) for name in "abc"]"""
     assert result.value == [["/tmp/a", "/tmp/b", "/tmp/c"], "/tmp", [["file"]] * 3], result.stderr
 
 
-async def test_initializer_sets_up_its_worker_and_callbacks_see_the_main_program(node):
+async def test_chdir_in_a_pool_initializer_affects_the_worker_but_not_the_result_callbacks(node):
     source = f"""{PRELUDE}
 seen = []
 with multiprocessing.Pool(1, os.chdir, ["/tmp"]) as pool:

@@ -22,14 +22,14 @@ async def value(node, source, **options):
     return result.value
 
 
-async def test_no_ready_module_is_visible_before_its_import(node):
+async def test_preloaded_standard_modules_are_absent_from_sys_modules_until_they_are_imported(node):
     source = "[*ready._ready.keys() & sys.modules], len(ready._ready) - len(ready.COMMON_MODULES)"
     visible, dependencies = await value(node, source)
     assert visible == []
     assert dependencies > 0
 
 
-async def test_every_common_module_is_imported_without_being_executed(node):
+async def test_every_common_standard_module_is_imported_from_its_preloaded_copy(node):
     source = "for name in ready.COMMON_MODULES: __import__(name)\nsorted(ready._ready.keys() - ready._used)"
     assert await value(node, source) == []
 
@@ -37,7 +37,7 @@ async def test_every_common_module_is_imported_without_being_executed(node):
 @pytest.mark.parametrize(
     "chosen", ["['statistics', 'doctest']", pytest.param("ready.COMMON_MODULES", marks=pytest.mark.slow)]
 )
-async def test_ready_import_adds_the_same_modules_and_names_as_executing_it(node, chosen):
+async def test_importing_a_preloaded_module_has_the_same_effect_as_executing_it(node, chosen):
     for name in await value(node, chosen):
         was_ready, *revealed = await value(node, DESCRIBE, values={"name": name})
         was_ready_too, *executed = await value(node, "ready._ready.clear()" + DESCRIBE, values={"name": name})
@@ -67,11 +67,11 @@ async def test_module_sees_the_environment_of_its_process(node):
     assert await value(node, source, env={"PYREPL_TRACE": "/tmp/trace"}) == "/tmp/trace"
 
 
-async def test_module_that_imports_main_gets_that_of_its_process(node):
+async def test_ready_module_that_imports_dunder_main_gets_the_main_module_of_the_running_process(node):
     assert await value(node, "import rlcompleter\nrlcompleter.__main__ is sys.modules['__main__']") is True
 
 
-async def test_import_hook_can_block_a_ready_module(node):
+async def test_import_hook_can_block_the_import_of_a_preloaded_standard_module(node):
     source = (
         "class Blocker:\n"
         "    def find_spec(self, name, *_):\n"
@@ -87,7 +87,7 @@ async def test_module_is_executed_again_after_its_removal(node):
     assert await value(node, source) is False
 
 
-async def test_module_of_the_program_replaces_a_ready_module_and_its_dependency(node):
+async def test_modules_of_the_program_take_precedence_over_preloaded_standard_modules(node):
     content = BytesIO()
     with zipfile.ZipFile(content, "w") as archive:
         archive.writestr("__main__.py", "import csv, argparse\nprint(csv.mine, argparse._('a'))")

@@ -14,7 +14,7 @@ def written(reply, after=b""):
     return bytearray(b"before" + f"{TOKEN}{len(content):08x}".encode() + content + after)
 
 
-def test_reply_is_removed_from_the_output():
+def test_result_record_of_a_snippet_is_extracted_from_the_captured_output():
     output = written({"value": 1, "files": [["a/b", 2]]}, b"hiafter")
     assert extract_reply(output, TOKEN) == {"value": 1, "files": {"a/b": b"hi"}}
     assert output == b"beforeafter"

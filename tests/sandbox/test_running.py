@@ -26,7 +26,7 @@ async def place(request, node):
         yield (await cluster.client()).node
 
 
-async def test_on_output_streams_output(place):
+async def test_output_callback_receives_output_while_the_snippet_runs(place):
     told = []
 
     def answers(text):
@@ -98,7 +98,7 @@ class Ended:
         raise BrokenError("the connection was lost")
 
 
-async def test_broken_output_stream_is_reported_as_node_lost():
+async def test_run_ends_with_the_reason_node_lost_if_its_output_stream_breaks():
     assert await ActiveRun(Ended(b"a", breaks=True)).finish() == (NodeLost("anna"), None)
     whole = ActiveRun(Ended(b"a", b"b"))
     assert await whole.finish() == (Exited(0), None)

@@ -358,7 +358,7 @@ async def test_compromised_worker_cannot_forge_saved_state(node):
             os.ftruncate(file.descriptor, 0)
 
 
-def test_mutated_session_description_is_refused_or_refers_only_to_its_own_data():
+def test_mutated_session_metadata_is_refused_or_stays_within_the_saved_memory_and_files():
     """An accepted description refers only to its own memory and files."""
     rng = random.Random(7)
     files = [SavedFile("a", 2, 5, b"12"), SavedFile("b", 3, 5, None), SavedFile("b/c", 4, 5, "a")]

@@ -69,7 +69,7 @@ def test_script_without_dependencies_is_unchanged():
     assert script_with_packages(b"# /// script\n# ///\n", print) is None
 
 
-def test_only_single_python_files_get_packages(index, tmp_path):
+def test_script_dependencies_are_installed_only_for_single_file_python_programs(index, tmp_path):
     index("first", files={"first.py": ""})
     script, source = tmp_path / "app.py", HEAD.format('"first"')
     script.write_bytes(source.encode("utf-16"))  # as some shells save it

@@ -38,7 +38,7 @@ def test_later_session_reuses_unchanged_pages(pages):
     assert [run.size for run in second if run.file is not first[0].file] == [PAGE_BYTES]
 
 
-def test_accounts_share_no_pages(pages):
+def test_saved_sessions_of_different_accounts_share_no_memory_pages(pages):
     """A session references whole files, so another account's files would expose pages that it never had."""
     shared = SharedPages()
     of_ada = shared.deduplicate_runs(memory(pages), "ada")

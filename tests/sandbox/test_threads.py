@@ -106,7 +106,7 @@ await both_ended()
     assert (result.stderr, result.value) == ("", [[None, None], b"late"])
 
 
-async def test_threads_of_a_snippet_call_granted_functions_at_the_same_time(node):
+async def test_several_threads_in_a_snippet_can_call_a_granted_function_concurrently(node):
     arrived = asyncio.Barrier(3)
 
     async def double(number):

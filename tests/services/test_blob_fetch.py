@@ -189,7 +189,7 @@ async def test_cancelled_fetch_can_be_resumed(blob, fetcher):
     assert content(fetcher, blob) == FILES
 
 
-async def test_partial_holders_together_complete_a_blob(blob, fetcher):
+async def test_blob_is_assembled_from_nodes_that_each_hold_only_part_of_it(blob, fetcher):
     count = blob.manifest.count
     parts = [set(range(0, count, 2)), set(range(1, count, 2))]
     fetcher.peers = Others(*(Kept(blob, part=part) for part in parts))

@@ -297,7 +297,7 @@ async def test_entry_is_marked_as_lost_when_its_provider_dies(place):
     assert await anext(watching) == Entry("a", 3, "live")
 
 
-async def test_watcher_is_notified_of_a_loss_without_a_lookup(place):
+async def test_watcher_is_notified_when_a_provider_dies_even_if_nobody_looks_the_name_up(place):
     provider, user = place.client("provider"), place.client("user")
     await provider.set("a", Thing())
     watching = user.watch()

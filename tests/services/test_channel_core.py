@@ -195,7 +195,7 @@ def test_withdrawn_operations_are_skipped():
     )
 
 
-def test_operation_fails_when_the_other_side_is_gone():
+def test_channel_operation_fails_when_all_senders_or_all_receivers_are_gone():
     tell(Bench(c=1), "s1: c!1 -> s1 sent\non_senders_gone c\nr1: c? -> r1 got 1\nr2: c? -> r2 abandoned")
     bench = Bench(c=1)
     tell(bench, "s1: c!1 -> s1 sent\ns2: c!2\non_receivers_gone c -> s2 abandoned\ns3: c!3 -> s3 abandoned")

@@ -501,7 +501,7 @@ async def test_revoked_account_loses_its_channels():
     assert await other.receive() == "x"
 
 
-def test_capacity_is_limited():
+def test_channel_with_an_excessive_capacity_is_rejected():
     with pytest.raises(LimitError, match="must be 0 to"):
         new_channel(1 << 30)
 

@@ -60,7 +60,7 @@ def test_invalid_url_is_rejected(text):
         parse_url(text)
 
 
-def test_relative_location_is_resolved():
+def test_relative_redirect_location_is_resolved_against_the_request_url():
     base = parse_url("https://example.org/a/b?c")
     assert str(resolve_location(base, "d")) == "https://example.org/a/d"
     assert str(resolve_location(base, "/d?e#f")) == "https://example.org/d?e"

@@ -117,7 +117,7 @@ async def test_messages_missed_while_disconnected_are_counted():
         assert (await take(messages, 1)) == [(posts[1].me, b"5", 3)]
 
 
-async def test_slow_node_loses_messages_without_blocking_others(monkeypatch):
+async def test_messages_for_a_slow_node_are_dropped_without_delaying_other_nodes(monkeypatch):
     """The slow node's queue is bounded, and it learns how much it missed even if no message follows."""
     monkeypatch.setattr(outbox, "MAX_QUEUED_BATCHES", 5)
     async with PubSubNetwork(3) as posts, listening(posts[1], posts[2], buffer=60_000) as (slow, good):

@@ -105,7 +105,7 @@ async def test_slow_server_applies_backpressure(peer):
     assert received == b"".join(bytes([at]) * (1 << 20) for at in range(total))
 
 
-async def test_read_works_after_write_fails(peer):
+async def test_data_can_be_read_from_a_connection_while_writes_to_it_are_blocked(peer):
     connection = (await client(Tcp(peer.at)).connect()).connection
     _, writer = await peer.accepted.get()
     # more than the socket buffers hold

@@ -76,7 +76,7 @@ def test_requests_queue_until_the_first_process_starts():
     assert dispatcher.add(WorkerSlot()) == ["b"]
 
 
-def test_each_process_gets_only_one_request_if_the_once_option_is_set():
+def test_once_option_sends_only_one_request_to_each_process():
     dispatcher = Dispatcher(once=True)
     first, second = slots(dispatcher, 2)
     assert dispatcher.offer("a") is first

@@ -35,7 +35,7 @@ def test_each_request_target_form_is_parsed_into_path_query_and_host(url, path, 
     assert sorted(dict(headers)) == [b"accept", b"host"]
 
 
-def test_options_asterisk_is_accepted():
+def test_options_request_may_have_an_asterisk_as_its_target():
     assert read(b"*", method="OPTIONS")[1] == b"*"
 
 

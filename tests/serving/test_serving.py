@@ -254,7 +254,7 @@ async def test_application_exception_gets_500(node):
     assert (await get(process.site.address)).status == 200
 
 
-async def test_header_injection_gets_500(url):
+async def test_response_header_with_a_line_break_results_in_status_500(url):
     """A header value with a line break would inject another header or response."""
     answer = await get(url, "/smuggle")
     assert (answer.status, answer.headers["connection"]) == (500, "close")

@@ -130,7 +130,7 @@ def test_pings_are_answered_until_close():
         (frame(8, b"\x03\xed"), 1002),
     ],
 )
-def test_protocol_violation_closes_with_its_code(wrong, code):
+def test_protocol_violation_closes_the_websocket_with_the_matching_close_code(wrong, code):
     chat = Chat()
     chat.says(wrong, frame(1, b"more"))
     (closed,) = chat.gets()

@@ -192,7 +192,9 @@ def test_entry_larger_than_the_cache_is_not_stored(tmp_path, caplog):
     ("where", "what"),
     [(tempfile, "mkstemp"), (Path, "write_bytes"), (Path, "replace")],
 )
-def test_full_disk_only_logs_a_warning(cache, monkeypatch, caplog, where, what):
+def test_storing_a_cache_entry_on_a_full_disk_logs_a_warning_instead_of_raising(
+    cache, monkeypatch, caplog, where, what
+):
     def full(*args, **kwargs):
         raise OSError(28, "No space left on device")
 

@@ -238,7 +238,7 @@ async def test_compiler_process_is_not_reused_after_a_large_module(output, proce
     assert gone(first)
 
 
-async def test_limits_reset_for_each_module(output, processes):
+async def test_compile_limits_are_reset_for_each_module(output, processes):
     """One module's CPU time does not count against the next, and no rlimit persists."""
     for _ in range(3):
         await run(output, "compute_a_little", processes=processes, cpu_seconds=1)

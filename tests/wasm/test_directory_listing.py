@@ -71,7 +71,7 @@ def test_malformed_entry_ends_the_listing(damage):
 
 
 @pytest.mark.parametrize("window", [4096, listing.MAX_LISTING_BYTES])
-def test_component_lists_every_file(tmp_path, monkeypatch, window):
+def test_directory_listing_for_a_component_returns_every_file(tmp_path, monkeypatch, window):
     monkeypatch.setattr("wetware.wasm.wasi2.file_store.MAX_LISTING_BYTES", window)
     names = {f"file-{number}" for number in range(500)}
     for name in names:

@@ -177,7 +177,7 @@ def test_changed_files_are_reported_once(tree):
     assert tree.changed() == {}
 
 
-def test_tree_is_saved_and_restored(tree, memory):
+def test_file_tree_is_saved_and_restored(tree, memory):
     tree.put("sub/a", b"1")
     tree.symlink("sub/a", 3, "link")
     for folder in ("empty", "x.db.lock"):  # an open transaction needs its lock after the restore
@@ -211,6 +211,6 @@ def test_restore_recreates_hard_links_only_between_files_with_equal_content(tree
     assert [read(tree, name) for name in "abc"] == [b"new", b"new", b"differs"]
 
 
-def test_forged_snapshot_cannot_change_the_devices_of_other_processes(tree):
+def test_restoring_a_forged_snapshot_cannot_change_the_mode_of_the_shared_dev_null(tree):
     tree.restore([SavedFile("dev/null", 9, 0, None, 0o400)])
     assert DEVICES.content["null"].mode == 0o666

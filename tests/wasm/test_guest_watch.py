@@ -39,7 +39,9 @@ def watch(roused):
     return SimpleNamespace(lock=threading.Lock(), start_watching=roused.append)
 
 
-def test_busy_guest_is_signalled_while_a_message_from_the_node_is_unread(pipe, watch):
+def test_busy_guest_is_interrupted_repeatedly_while_its_worker_has_an_unread_message_from_the_node(
+    pipe, watch
+):
     guest = Guest()
     signals = SignalInterrupter(guest, watch, pipe[0])
     signals.begin()
@@ -54,7 +56,7 @@ def test_busy_guest_is_signalled_while_a_message_from_the_node_is_unread(pipe, w
     assert guest.signals == 2
 
 
-def test_a_guest_is_signalled_until_it_has_read_its_stdin(pipe, watch):
+def test_guest_is_interrupted_only_while_it_has_unread_stdin(pipe, watch):
     guest = Guest()
     signals = SignalInterrupter(guest, watch, pipe[0])
     guest.unread = 7

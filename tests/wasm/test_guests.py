@@ -17,7 +17,7 @@ def test_c_programs_build(c_program, engine, name):
 
 
 @pytest.mark.parametrize("name", build.names("wat"))
-def test_wat_programs_translate(wat_program, engine, name):
+def test_wat_test_programs_convert_to_valid_modules(wat_program, engine, name):
     wasmtime.Module.validate(engine, wasmtime.wat2wasm(wat_program(name).read_text()))
 
 

@@ -39,7 +39,7 @@ def test_memory_is_unchanged_if_a_listed_offset_holds_an_unexpected_instruction(
     assert memory == before
 
 
-def test_memory_without_an_object_list_is_unchanged():
+def test_memory_is_unchanged_if_it_has_no_list_of_objects_to_make_immortal():
     memory = bytearray(b"\1\0\0\0" * 100)
     assert make_immortal(memory) == 0
     assert memory == b"\1\0\0\0" * 100

@@ -209,7 +209,7 @@ def test_separately_compiled_modules_can_share_tags_and_constants():
 
 
 @pytest.mark.parametrize(("source", "stores"), [("places", 1), ("other", 6000)])
-def test_only_libraries_and_large_modules_become_separate_units(source, stores):
+def test_only_libraries_and_large_modules_of_a_component_are_compiled_separately(source, stores):
     """A module of addresses differs per program. A code module is shared, so it is extracted."""
     places = " ".join(
         f'(global (export "place {number:030}") i32 (i32.const {number}))' for number in range(900)

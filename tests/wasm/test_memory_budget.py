@@ -69,7 +69,7 @@ def test_empty_module_needs_no_budget():
     assert (budget.memory_bytes, budget.table_elements) == (0, 0)
 
 
-def test_minimum_above_the_limit_is_refused():
+def test_module_whose_minimum_memory_exceeds_the_limit_is_refused():
     with pytest.raises(LimitError, match="needs 1 GiB of memory to start") as error:
         memory_budget([MemoryType(16384)], [], MB)
     assert (error.value.limit, error.value.used, error.value.allowed) == ("memory", 1 << 30, MB)

@@ -170,7 +170,7 @@ async def test_request_returns_no_code_while_the_compiler_is_unavailable_and_suc
     await code.close()
 
 
-async def test_first_requester_is_charged_for_compilation(open_code, compiler):
+async def test_compile_time_is_charged_to_the_first_process_that_requests_the_module(open_code, compiler):
     compiler.takes = 0.25
     code, first, second = open_code(), Process(), Process()
     for process in (first, second):
@@ -194,7 +194,9 @@ async def test_cpu_time_and_bytes_are_limited_per_program(open_code, compiler, m
     await other.close()
 
 
-async def test_unknown_path_returns_no_code_immediately(open_code, compiler):
+async def test_bytecode_request_for_an_unknown_path_returns_nothing_and_starts_no_compiler(
+    open_code, compiler
+):
     assert open_code().take(Process(), "../secret") == b""
     assert not compiler.started
 

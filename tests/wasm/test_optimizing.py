@@ -52,6 +52,6 @@ def test_failing_wasm_opt_is_logged_and_skipped(tool, caplog):
 
 
 @pytest.mark.skipif(shutil.which("wasm-opt") is None, reason="needs wasm-opt (Debian: binaryen)")
-def test_binaryen_accepts_our_flags():
+def test_wasm_opt_accepts_our_flags_and_shrinks_a_module():
     [made] = modules(optimize(component(LARGE)))
     assert len(made) < len(LARGE)

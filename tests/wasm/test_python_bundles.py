@@ -279,7 +279,7 @@ def test_requirements_and_their_dependencies_are_installed_from_local_wheels(app
 
 
 @pytest.mark.parametrize("named", ["requirements.txt", "pyproject.toml"])
-def test_markers_are_evaluated_for_the_guest(app, tmp_path, named):
+def test_environment_markers_of_requirements_are_evaluated_for_the_guest_platform(app, tmp_path, named):
     """This covers the program's own requirements and those of its dependencies."""
     links = tmp_path / "links"
     host, guest = f"sys_platform == '{sys.platform}'", "sys_platform == 'wasi'"
@@ -374,7 +374,7 @@ def test_package_with_optional_native_code_is_bundled_without_that_code(accelera
     assert build(accelerated).content == built.content
 
 
-def test_hash_pin_is_refused_for_a_package_whose_native_code_is_removed(accelerated):
+def test_requirement_with_a_hash_is_refused_if_native_code_must_be_removed_from_its_wheel(accelerated):
     (accelerated / "requirements.txt").write_text(f"markupsafe==3.0 --hash=sha256:{'0' * 64}\n")
     with pytest.raises(
         BundleError,

@@ -33,7 +33,7 @@ def test_each_package_is_reported_once():
     assert older == ["shapes 1.1 is used instead of 2.0"]
 
 
-def test_pip_backtracking_over_optional_native_code_is_detected():
+def test_pip_is_detected_trying_older_versions_only_because_of_optional_native_code():
     lines = [
         "  Downloading shapes-2.0-py3-none-any.whl (1 kB)",
         f"{SKIPPED}{INDEX}/Fast_Maths-2.0-cp314-cp314-linux_x86_64.whl (from {INDEX})",
@@ -61,12 +61,12 @@ def test_downgrade_due_to_native_code_is_reported():
     assert told(lines, ("my_shapes", "1.10"))[1] == []
 
 
-def test_release_candidate_is_not_a_downgrade():
+def test_no_downgrade_is_reported_if_a_newer_release_candidate_is_installed():
     lines = [f"{SKIPPED}{INDEX}/shapes-1.10-cp314-cp314-linux_x86_64.whl (from {INDEX})"]
     assert told(lines, ("shapes", "1.11rc1"))[1] == []
 
 
-def test_downgrade_due_to_a_native_dependency_is_reported():
+def test_warning_is_given_if_an_older_version_is_used_because_the_newest_needs_native_code():
     lines = [
         "  Downloading shapes-2.0-py3-none-any.whl (1 kB)",
         f"{SKIPPED}{INDEX}/shapes_core-2.0-cp314-cp314-linux_x86_64.whl (from {INDEX})",
@@ -92,7 +92,7 @@ def test_skipped_prerelease_is_not_reported_as_a_downgrade():
     assert told(lines, ("shapes", "1.9"))[1] == []
 
 
-def test_pinned_version_is_not_a_downgrade():
+def test_no_downgrade_is_reported_if_the_requirement_pins_an_old_version():
     lines = [
         "Collecting shapes==1.9",
         f"{SKIPPED}{INDEX}/shapes-2.0-cp314-cp314-linux_x86_64.whl (from {INDEX})",

@@ -56,7 +56,7 @@ def test_path_inside_the_directory_is_found(inside, path, kind):
         *("/proc/self/fd/0", "file/below", "fifo", "socket", "x" * 5000),
     ],
 )
-def test_path_that_the_quick_lookup_cannot_resolve_is_left_to_the_engine(inside, path):
+def test_quick_stat_returns_no_result_for_a_path_that_it_cannot_resolve(inside, path):
     assert inside.find(0, path, follow=True) is None
 
 
@@ -72,7 +72,7 @@ def test_lookup_records_whether_it_followed_a_symlink(inside):
         assert inside.followed is followed
 
 
-def test_deleted_directory_falls_back_to_the_engine(tmp_path):
+def test_quick_stat_returns_no_result_if_the_granted_directory_was_deleted(tmp_path):
     assert QuickStat([tmp_path / "gone"]).find(0, "file", follow=True) is None
 
 

@@ -83,7 +83,7 @@ def test_module_without_table_growth_is_unchanged():
         assert report_refused_table_growth(source) is source
 
 
-def test_instrumentation_preserves_indices():
+def test_instrumenting_table_growth_keeps_existing_indices_unchanged():
     source = wat_to_wasm(
         growing('(memory 1) (global i32 (i32.const 7)) (table $t 1 funcref) (export "t" (table 0))')
     )

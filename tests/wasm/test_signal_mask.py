@@ -29,7 +29,7 @@ def handler():
     signal.signal(signal.SIGUSR1, before)
 
 
-def test_handler_is_deferred_until_the_mask_is_released(handler):
+def test_signal_handler_is_deferred_until_the_signal_mask_is_released(handler):
     mask = SignalMask.acquire("node")
     with mask:
         with mask:
@@ -54,7 +54,7 @@ def test_signal_handler_is_wrapped_once_for_many_nodes(handler):
     assert signal.getsignal(signal.SIGUSR1) is handler
 
 
-def test_saved_and_restored_handler_is_wrapped_once(handler):
+def test_signal_handler_is_wrapped_only_once_even_if_it_is_saved_and_restored_repeatedly(handler):
     """Timeout utilities save the handler, replace it, and restore it."""
     mask = SignalMask.acquire("node")
     for _ in range(12):
@@ -89,7 +89,7 @@ def test_signal_mask_can_be_released_from_a_thread_other_than_the_main_one(handl
     assert signal.getsignal(signal.SIGUSR1) is handler
 
 
-def test_handlers_are_not_wrapped_from_other_threads(handler):
+def test_signal_handlers_are_wrapped_only_from_the_main_thread(handler):
     masks = []
     thread = threading.Thread(target=lambda: masks.append(SignalMask.acquire("node")))
     thread.start()

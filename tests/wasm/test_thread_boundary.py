@@ -128,7 +128,7 @@ def test_threads_share_the_memory(start):
     assert start(main, "(i32.store (i32.const 100) (i32.const 7))").reason == Exited(7)
 
 
-def test_no_thread_sees_a_memory_size_larger_than_the_real_size(start):
+def test_memory_size_seen_by_a_guest_thread_never_exceeds_the_real_size(start):
     thread = f"(drop (memory.grow (i32.const 3))) (i32.store (i32.const {(PAGES + 1) * PAGE}) (i32.const 7))"
     main = f"""{RUN_THREAD} {require(f"(i32.eq (memory.size) (i32.const {PAGES}))")}
         (drop (memory.grow (i32.const 2))) {require(f"(i32.load (i32.const {(PAGES + 1) * PAGE}))")}
@@ -148,7 +148,7 @@ def test_access_beyond_the_shared_memory_traps_in_a_thread(start):
     assert "out-of-bounds" in str(reason)
 
 
-def test_growth_in_a_thread_is_charged_once_and_limited(start):
+def test_memory_growth_in_a_guest_thread_is_charged_once_and_stops_at_the_memory_limit(start):
     grow = "(loop $again (br_if $again (i32.ne (memory.grow (i32.const 16)) (i32.const -1))))"
     fiber = start(f"{RUN_THREAD} {grow} {WAIT}", grow + FOREVER, memory=16 << 20)
     assert 12 << 20 < fiber.threads.memory.size <= fiber.memory_bytes <= 16 << 20
@@ -246,7 +246,7 @@ def test_forged_mistyped_or_closed_handle_ends_the_process(start, misuse):
         (("inputs", "u32", ""), "(call $wrong (i32.const 1))"),
     ],
 )
-def test_host_function_with_a_wrong_type_ends_the_process(start, declared, call):
+def test_calling_a_host_function_imported_with_the_wrong_type_ends_the_process(start, declared, call):
     assert start(call, imports={"wrong": ("ww:guest/host", *declared)}).reason == Trapped(WRONG_TYPE_MESSAGE)
 
 
@@ -254,7 +254,7 @@ def test_deadlock_ends_the_process(start):
     assert start(RUN_THREAD + FOREVER, FOREVER).reason == Trapped(threads.DEADLOCK_MESSAGE)
 
 
-def test_only_an_interpreter_may_import_the_threads_interface():
+def test_only_the_python_interpreter_may_import_the_threads_interface():
     info = read_component(component(""))
     assert check_component(info, runs="go-on", threads=True) == []
     (problem,) = check_component(info, runs="go-on")

@@ -148,12 +148,12 @@ def with_code(body, size=SMALL_MODULE_BYTES):
     ],
     ids=["no loop", "one that fills memory", "a long one", "one with a result"],
 )
-def test_unsuitable_loops_are_unchanged(body):
+def test_loops_that_cannot_be_unrolled_are_left_unchanged(body):
     source = with_code(body)
     assert unroll(source) is source
 
 
-def test_small_module_is_unchanged():
+def test_loops_of_a_small_module_are_not_unrolled():
     assert unroll(with_code(LOOP, size=10)) == with_code(LOOP, size=10)
     assert len(unroll(with_code(LOOP))) > len(with_code(LOOP))
 

@@ -84,9 +84,7 @@ async def test_job_fails_if_its_stored_arguments_ask_for_access_to_network_hosts
         assert f"cannot take `{name}`" in str(done.reason)
 
 
-async def test_starting_without_a_spawn_request_still_respects_account_limits_and_revocation(
-    tmp_path, monkeypatch
-):
+async def test_direct_start_of_a_process_respects_account_limits_and_revocation(tmp_path, monkeypatch):
     async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
         guests, ada = cluster.nodes[0].guests, cluster.keys["ada"].peer
         executor = guests.tenant(ada, AccountLimits(processes=1, memory=1 << 20), own_only=True)

@@ -207,7 +207,7 @@ async def reserve():
 """
 
 
-async def test_function_that_cannot_be_saved_runs_once_and_can_be_cancelled_cleanly(node, monkeypatch):
+async def test_function_runs_once_and_can_be_cancelled_even_if_its_state_cannot_be_saved(node, monkeypatch):
     async def full(*_arguments):
         raise LimitError("the disk is nearly full")
 

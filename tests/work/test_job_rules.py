@@ -278,7 +278,7 @@ async def test_job_that_ends_on_a_full_disk_is_not_run_again(world):
 
 
 @simulated
-async def test_invalid_arguments_are_rejected_by_the_call(world):
+async def test_invalid_job_arguments_are_rejected_before_anything_is_stored(world):
     jobs = world.queue()
     for call in (
         jobs.add("ada"),
@@ -349,7 +349,7 @@ async def test_conflict_on_one_result_does_not_affect_the_writes_that_are_sent_w
 
 
 @pytest.mark.parametrize(("backlog", "delay"), [({}, 0), ({"next": 0}, MAX_DELAY_SECONDS)])
-def test_writing_a_result_is_briefly_delayed_only_if_more_jobs_are_ready(backlog, delay):
+def test_job_result_is_written_after_a_short_delay_only_if_more_jobs_are_ready_to_run(backlog, delay):
     async def scenario(world):
         jobs = world.queue()
         await jobs.use("1")
@@ -364,7 +364,7 @@ def test_writing_a_result_is_briefly_delayed_only_if_more_jobs_are_ready(backlog
 
 
 @simulated
-async def test_claim_that_arrives_after_the_lease_has_expired_uses_no_attempt(world):
+async def test_claiming_a_job_after_the_lease_has_expired_does_not_count_as_an_attempt(world):
     async def expire_lease_once(keys):
         if "job/a" in keys and not expired:
             expired.extend(world.store.leases)

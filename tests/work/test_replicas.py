@@ -39,7 +39,7 @@ def test_exit_of_an_updated_replica_rolls_the_service_back():
     assert (same, copies[0].version) == (service, 1)
 
 
-def test_old_replica_is_surplus_only_once_its_replacement_is_ready():
+def test_old_replica_is_removed_only_after_its_replacement_is_ready():
     service, old = Service(version=2, before=1), Replica(version=1, ready=True, holder=7)
     assert surplus_slot(service, {0: old, 1000: Replica(version=2, holder=8)}) is None
     assert surplus_slot(service, {0: old, 1000: Replica(version=2, ready=True)}) == 0

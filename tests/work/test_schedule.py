@@ -78,7 +78,7 @@ def test_jobs_keep_their_submission_order_after_a_node_restart():
     assert keys(jobs.next(1, 9, first)) == ["d", "c", "b", "a"]
 
 
-def test_paused_work_is_skipped():
+def test_scheduler_skips_paused_jobs_and_paused_queues():
     jobs = schedule(job("a"), job("b"), job("c", "other"))
     jobs.pause(job("a"))
     jobs.pause(job("", "other"))
@@ -151,7 +151,7 @@ def test_concurrency_limit_holds_across_nodes():
     assert len(jobs.next(0, 9, first)) == 3
 
 
-def test_rate_limit_spaces_the_starts():
+def test_rate_limit_spreads_job_start_times_evenly():
     """Ten tasks at two per second."""
     jobs, now, begun = schedule(*(job(str(number)) for number in range(10)), rate=2.0), 100.0, []
     while len(begun) < 10:

@@ -76,7 +76,7 @@ def test_job_that_hits_a_limit_is_reported_with_the_limit_instead_of_its_output(
     assert str(Limit("deadline", 30, 30)) in records.problems()["failed_jobs"].detail
 
 
-def test_results_loaded_at_startup_do_not_increment_the_counters():
+def test_job_results_that_existed_at_startup_are_not_counted_in_the_metrics():
     index = WorkIndex()
     index.apply("work/ada/q/done/a", FAILED, 1, NOW)
     index.finish_loading(Counters())

@@ -29,7 +29,7 @@ def test_records_of_the_first_version_are_readable():
     assert Job.read(plain_data.encode(STORED_JOB)) == Job(item=["a", 1], begun=1, holder=7)
 
 
-def test_plain_records_use_only_fields_of_the_first_version():
+def test_records_without_new_options_use_only_the_fields_of_the_first_format_version():
     assert plain_data.decode(Job(item=3, begun=1, holder=7).content()).keys() <= STORED_JOB.keys()
     assert plain_data.decode(QueueConfig("item", tries=2).content()).keys() <= STORED_USE.keys()
     assert (
