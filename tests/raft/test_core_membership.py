@@ -136,7 +136,7 @@ def test_only_one_change_can_be_pending():
     assert len(pending(node)) == 1
 
 
-def test_follower_skips_the_validation_of_a_membership_change():
+def test_valid_membership_change_passes_the_check_on_a_follower():
     assert Node().raw.conf_change_problem(ConfChange.add_voter(4)) is None
 
 

@@ -7,7 +7,7 @@ Invariants:
 1. A host has one owner at a time: the first worker whose claim is committed. Crawl delays, robots.txt and
    single pages therefore need no consensus (test_first_claim_of_a_host_wins).
 2. A claim is a lease. It ends when its owner is reported dead or is silent for `LEASE_TICKS` ticks. Any
-   worker can then fetch the unreported pages (test_hosts_of_a_dead_worker_are_released).
+   worker can then fetch the unreported pages (test_web_hosts_claimed_by_a_dead_worker_are_released).
 3. A page has one result: the first that is committed (test_first_result_for_a_page_wins).
 4. A page is fetched if a path of at most `depth` links leads to it, in whatever order the paths are found
    (test_same_pages_are_crawled_regardless_of_the_order_of_fetching).

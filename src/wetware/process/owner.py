@@ -4,7 +4,8 @@ Invariants:
 
 1. A process belongs to the owner given in its spawn, or else to the owner of the requesting process.
    Ownership is therefore inherited at any depth (test_descendants_inherit_the_owner).
-2. A process counts from its spawn until it is released (test_spawn_beyond_the_owners_limit_is_refused).
+2. A process counts from its spawn until it is released
+   (test_spawn_beyond_the_process_limit_of_the_owning_account_is_refused).
 3. Only the table modifies an owner, except for its limit.
 
 The named tests are in `tests/process/test_owners.py`.

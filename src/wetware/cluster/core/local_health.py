@@ -10,7 +10,8 @@ Invariants:
    node is declared dead because of unread messages, and a flood slows failure detection without stopping it
    (test_failure_detector_clock_slows_down_while_the_node_lags).
 3. A single stall does not count as lag. A node that is repeatedly late publishes its lag and gets
-   proportionally longer timeouts, up to `MAX_LAG_LEVEL` (test_only_repeated_lateness_counts_as_lag,
+   proportionally longer timeouts, up to `MAX_LAG_LEVEL`
+   (test_node_counts_as_lagging_only_if_its_timer_is_late_repeatedly,
    test_measured_lag_returns_to_zero_after_the_timer_has_been_punctual_for_a_full_window).
 
 The named tests are in `tests/cluster/test_local_health.py`. Source: Dadgar, Phillips, Currey: Lifeguard:

@@ -9,7 +9,7 @@ Invariants:
    matches or precedes it. Both ends are inclusive, and include all nodes with equal keys
    (test_range_bounds_are_inclusive).
 3. `to` must use the same index as the selector
-   (test_range_is_rejected_if_its_start_and_its_end_use_different_indexes).
+   (test_range_query_is_rejected_if_its_two_bounds_refer_to_different_indexes).
 4. `limit` counts nodes per query and must be positive. All constraints apply together
    (test_query_with_several_limits_uses_the_smallest_one).
 5. A node is returned once, even if several of its `meta` entries match
