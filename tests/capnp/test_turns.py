@@ -60,7 +60,7 @@ class Connection:
     def __init__(self, done):
         self.done = done
 
-    def flush_turn(self):
+    def flush_pending_output(self):
         self.done.append("written")
 
 

@@ -66,9 +66,9 @@ CHANGE_LETTERS = {
 LETTERS = {kind: letter for letter, kind in CHANGE_LETTERS.items()}
 MISFITS = {
     ConfChangeProblem.NO_VOTER: "removed all voters",
-    ConfChangeProblem.MANY_VOTERS: "more than one voter changed without entering joint config",
+    ConfChangeProblem.MULTIPLE_VOTER_CHANGES: "more than one voter changed without entering joint config",
     ConfChangeProblem.NOT_JOINT: "can't leave a non-joint config",
-    ConfChangeProblem.NOTHING_TO_JOIN: "can't make a zero-voter config joint",
+    ConfChangeProblem.JOINT_WITHOUT_VOTERS: "can't make a zero-voter config joint",
 }
 
 

@@ -17,7 +17,7 @@ from wetware.raft.core import (
     Snapshot,
     Transition,
 )
-from wetware.raft.core.confchange import ConfChangeProblem, Membership, MisfitError
+from wetware.raft.core.confchange import ConfChangeProblem, InapplicableChangeError, Membership
 from wetware.raft.core.errors import ConfChangeError, ProtocolError, RefusedError
 
 ADD, REMOVE, LEARN = ChangeType.ADD_VOTER, ChangeType.REMOVE, ChangeType.ADD_LEARNER
@@ -230,7 +230,7 @@ def test_a_change_that_leaves_no_voter_is_refused_when_it_is_proposed(wish):
     node.work()
     before = node.log.last_index
     assert node.raw.conf_change_problem(wish) is ConfChangeProblem.NO_VOTER
-    with pytest.raises(MisfitError) as refused:
+    with pytest.raises(InapplicableChangeError) as refused:
         node.raw.propose_conf_change(wish)
     assert refused.value.misfit is ConfChangeProblem.NO_VOTER
     assert "no voter" in str(refused.value)

@@ -9,8 +9,8 @@ from hypothesis import strategies as st
 from wetware.errors import InternalError
 from wetware.raft.core import Change, ChangeType, ConfChange, Transition
 from wetware.raft.core.confchange import (
+    InapplicableChangeError,
     Membership,
-    MisfitError,
     apply,
     apply_simple_change,
     enter_joint,
@@ -146,7 +146,7 @@ def test_membership_invariants_hold_for_any_changes(changes):
     for change in changes:
         try:
             after = apply(members, change)
-        except MisfitError:
+        except InapplicableChangeError:
             continue
         assert after.voters
         assert Membership.from_conf_state(after.conf_state()) == after
@@ -169,7 +169,7 @@ def test_joint_and_simple_changes_give_the_same_membership(changes):
     members = Membership(frozenset({1, 2, 3}), learners=frozenset({4}))
     try:
         direct = apply_simple_change(members, changes)
-    except MisfitError:
+    except InapplicableChangeError:
         return
     assert leave_joint(enter_joint(members, changes, auto_leave=True)) == direct
 

@@ -13,8 +13,8 @@ from wetware.raft.log.records import (
     Kind,
     Record,
     SegmentHeader,
+    contains_later_batch,
     encode_batch,
-    is_later_batch,
     read_batch,
     read_record,
 )
@@ -90,20 +90,20 @@ def test_later_batch_is_found_at_any_offset_after_damage():
     second, _, _ = batch(b"acknowledged after it", offset=len(first), prev=crc, number=1)
     for length in (1, 10, len(first)):
         data = b"\xff" * length + bytes(first[length:]) + bytes(second)
-        assert is_later_batch(data, 0, salt=SALT, batch=0)
+        assert contains_later_batch(data, 0, salt=SALT, batch=0)
 
 
 def test_remainder_of_a_torn_write_is_not_mistaken_for_a_valid_batch():
     data, offsets, _ = batch(b"torn", b"reached the disk", b"reached it too")
     torn = bytes(offsets[1]) + bytes(data[offsets[1] :])
     assert read(torn) == ([], 0)
-    assert not is_later_batch(torn, 0, salt=SALT, batch=0)
+    assert not contains_later_batch(torn, 0, salt=SALT, batch=0)
 
 
 def test_random_data_containing_the_salt_is_not_mistaken_for_a_valid_batch():
     rng = random.Random(1)
     noise = b"".join(SALT.to_bytes(4, "little") + rng.randbytes(rng.randint(0, 80)) for _ in range(500))
-    assert not is_later_batch(noise, 0, salt=SALT, batch=0)
+    assert not contains_later_batch(noise, 0, salt=SALT, batch=0)
 
 
 def test_records_inside_an_entry_payload_are_not_mistaken_for_a_valid_batch():
@@ -112,7 +112,7 @@ def test_records_inside_an_entry_payload_are_not_mistaken_for_a_valid_batch():
     data, _, _ = batch(bytes(inner))
     torn = bytearray(data)
     torn[20] ^= 1
-    assert not is_later_batch(bytes(torn), 0, salt=SALT, batch=0)
+    assert not contains_later_batch(bytes(torn), 0, salt=SALT, batch=0)
 
 
 @pytest.mark.interpreted  # compiled modules do not call `__len__` on subclasses of bytes

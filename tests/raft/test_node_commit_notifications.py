@@ -92,7 +92,7 @@ def test_commit_index_is_announced_after_a_delay_unless_an_append_has_carried_it
 def test_follower_that_recently_proposed_learns_the_commit_index_immediately():
     node, notifications = leading()
     notifications.send(1.0)
-    notifications.request_from(2)
+    notifications.record_request(2)
     notifications.send(1.0)
     assert told(node) == [(2, 1, 0)], "also of what waits already"
     commit(node)

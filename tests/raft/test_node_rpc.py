@@ -304,7 +304,7 @@ async def test_stalled_snapshot_transfer_is_aborted(tmp_path):
 
         server.snapshot = snapshot
         port = CapabilityPort(await site.member(1), lambda _: None, Options(send_timeout=0.2), bytes)
-        with pytest.raises(BrokenError, match="stopped accepting"):
+        with pytest.raises(BrokenError, match="sending the snapshot timed out"):
             await port.send_snapshot(b"head", b"x" * 1000)
 
 

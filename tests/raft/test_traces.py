@@ -18,8 +18,8 @@ from raft_interaction import Interaction
 from wetware.raft.core import ConfState
 from wetware.raft.core.confchange import (
     ConfChangeProblem,
+    InapplicableChangeError,
     Membership,
-    MisfitError,
     apply_simple_change,
     enter_joint,
     leave_joint,
@@ -103,7 +103,7 @@ class Memberships:
                 changed = leave_joint(members)
             else:
                 raise ValueError(f"line {directive.line}: unknown command {directive.command}")
-        except MisfitError as error:
+        except InapplicableChangeError as error:
             if error.misfit is ConfChangeProblem.JOINT:
                 entering = directive.command == "enter-joint"
                 return (

@@ -1,4 +1,4 @@
-"""Limits how often a granted capability may be used. All holders of the capability share one counter."""
+"""Limits how many times a granted capability may be used. All its holders share one counter."""
 
 from __future__ import annotations
 
@@ -37,11 +37,11 @@ class UsageLimiter:
         self._noun = what
 
     def has_limit_for(self, *kinds: str) -> bool:
-        """Return whether any of these kinds has its own limit."""
+        """Return whether any of these kinds of use has a limit of its own."""
         return any(kind in self._remaining for kind in kinds)
 
     def consume(self, *kinds: str) -> None:
-        """Count one use against the limits for `kinds`, or against the total limit.
+        """Count one use against the limit of each of `kinds`, or against the total limit if none has one.
 
         Raises `LimitError` if no use is left.
         """

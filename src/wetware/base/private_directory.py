@@ -93,7 +93,8 @@ def private_directory(path: Path, *, variable: str = "WW_CACHE", readable: bool 
         problem = _describe_problem(real, own=True, readable=readable)
         if problem and made:
             raise UnsafeDirectoryError(
-                f"{problem}, and its file system ignores chown and chmod; {other}, on another file system"
+                f"{problem}, and its file system ignores chown and chmod; "
+                f"set {variable} to a directory on another file system"
             )
         for above in real.parents:
             problem = problem or _describe_problem(above, own=False, readable=True)

@@ -18,7 +18,7 @@ __all__ = ["process_group"]
 
 @contextlib.contextmanager
 def process_group(command: Sequence[str], **options: Any) -> Iterator[subprocess.Popen[str]]:
-    """Run a command for the duration of the block, and kill its process group if the block is interrupted.
+    """Run a command during a `with` block, and kill its process group if the block is interrupted.
 
     Ctrl-C in the terminal reaches only this process, which then ends the command's processes. Killed
     processes cannot clean up, so their temporary files go to a private directory that is removed afterwards.

@@ -15,17 +15,17 @@ from wetware.base import plain_data
 
 __all__ = [
     "MAX_FILE_BYTES",
-    "MAX_VALUE",
+    "MAX_VALUE_BYTES",
     "SNIPPET_FILENAME",
     "decode",
     "default_fields",
     "encode",
-    "encode_next",
+    "encode_persistent_request",
 ]
 
 SNIPPET_FILENAME: Final = "<snippet>"
 """The name of a snippet in its tracebacks."""
-MAX_VALUE: Final = 4 << 20
+MAX_VALUE_BYTES: Final = 4 << 20
 """The maximum size of a snippet's value, encoded as plain data."""
 MAX_FILE_BYTES: Final = 16 << 20
 """The maximum total size of a run's files."""
@@ -43,7 +43,7 @@ def default_fields() -> dict[str, Any]:
         "values": {},
         "files": {},
         "max_files": MAX_FILE_BYTES,
-        "max_value": MAX_VALUE,
+        "max_value": MAX_VALUE_BYTES,
         "large_numbers": True,
         "granted": [],
         "capabilities": [],
@@ -55,31 +55,31 @@ _SUFFIX: Final = "," + plain_data.encode(_DEFAULT_FIELDS)[1:].decode()
 _TOKEN_OFFSET: Final = len(_PREFIX)
 _TOKEN_END: Final = _TOKEN_OFFSET + _TOKEN_LENGTH
 _SOURCE_OFFSET: Final = _TOKEN_END + len(_SEPARATOR)
-_NEXT_PREFIX: Final = '{"source":"'
-_NEXT_SEPARATOR: Final = ',"name":"'
-_NEXT_SUFFIX: Final = ',"stdin":{"$bytes":""},"values":{},"files":{}}'
+_PERSISTENT_REQUEST_PREFIX: Final = '{"source":"'
+_PERSISTENT_REQUEST_SEPARATOR: Final = ',"name":"'
+_PERSISTENT_REQUEST_SUFFIX: Final = ',"stdin":{"$bytes":""},"values":{},"files":{}}'
 
 
-def encode_next(source: str, name: str) -> bytes:
-    """Encode a persistent interpreter's request for a snippet without input, values or files."""
+def encode_persistent_request(source: str, name: str) -> bytes:
+    """Encode a request to run a snippet in a persistent interpreter, without stdin, values or files."""
     quote = encode_basestring_ascii
-    return f'{{"source":{quote(source)},"name":{quote(name)}{_NEXT_SUFFIX}'.encode()
+    return f'{{"source":{quote(source)},"name":{quote(name)}{_PERSISTENT_REQUEST_SUFFIX}'.encode()
 
 
-def _decode_next(content: str) -> dict[str, Any] | None:
-    if not content.startswith(_NEXT_PREFIX):
+def _decode_persistent_request(content: str) -> dict[str, Any] | None:
+    if not content.startswith(_PERSISTENT_REQUEST_PREFIX):
         return None
-    source, end = scanstring(content, len(_NEXT_PREFIX))
-    if not content.startswith(_NEXT_SEPARATOR, end):
+    source, end = scanstring(content, len(_PERSISTENT_REQUEST_PREFIX))
+    if not content.startswith(_PERSISTENT_REQUEST_SEPARATOR, end):
         return None
-    name, end = scanstring(content, end + len(_NEXT_SEPARATOR))
-    if end != len(content) - len(_NEXT_SUFFIX):
+    name, end = scanstring(content, end + len(_PERSISTENT_REQUEST_SEPARATOR))
+    if end != len(content) - len(_PERSISTENT_REQUEST_SUFFIX):
         return None
     return {"source": source, "name": name, "stdin": b"", "values": {}, "files": {}}
 
 
 def encode(token: str, source: str) -> bytes:
-    """Encode a first request. Raises `LocalError` if the source text cannot be sent."""
+    """Encode the first request to a new interpreter. Raises `LocalError` if `source` cannot be sent."""
     return b"".join(
         (_PREFIX.encode(), token.encode(), b'","source":', plain_data.encode(source), _SUFFIX.encode())
     )
@@ -87,8 +87,8 @@ def encode(token: str, source: str) -> bytes:
 
 def decode(content: str) -> dict[str, Any] | None:
     """Decode a request that this module has encoded. Return None if it has a different format."""
-    if content.endswith(_NEXT_SUFFIX):
-        return _decode_next(content)
+    if content.endswith(_PERSISTENT_REQUEST_SUFFIX):
+        return _decode_persistent_request(content)
     if not content.endswith(_SUFFIX) or not content.startswith(_SEPARATOR, _TOKEN_END):
         return None
     source, end = scanstring(content, _SOURCE_OFFSET)

@@ -21,7 +21,7 @@ for _power, _letter in enumerate("kmgt", start=1):
         f"{_letter}i": 1024**_power,
         _letter: 1024**_power,
     }
-_LARGEST_SIZE = 2**63 - 1
+_MAX_SIZE_BYTES = 2**63 - 1
 
 _DURATION_PATTERN = re.compile(r"([0-9]+(?:\.[0-9]+)?)\s*([a-zµ]+)[\s,]*", re.IGNORECASE)
 _DURATION_UNITS = {
@@ -37,7 +37,7 @@ _DURATION_UNITS = {
     )
     for spelling in spellings.split()
 }
-_LONGEST_DURATION = 100 * 365 * 86400.0
+_MAX_DURATION_SECONDS = 100 * 365 * 86400.0
 
 
 def parse_size(text: str) -> int:
@@ -53,7 +53,7 @@ def parse_size(text: str) -> int:
     # integers bypass float, which would lose digits
     number = match[1]
     size = int(number) * factor if "." not in number else int(float(number) * factor)
-    if size > _LARGEST_SIZE:
+    if size > _MAX_SIZE_BYTES:
         raise ValueError(f"{text!r} is too large for a size")
     return size
 
@@ -76,7 +76,7 @@ def parse_duration(text: str) -> float:
         ):
             raise ValueError(f"{text!r} is not a duration; write it like 10s, 250ms or 1m30s")
         seconds = sum(number * _DURATION_UNITS[unit] for number, unit in parts)
-    if seconds > _LONGEST_DURATION:
+    if seconds > _MAX_DURATION_SECONDS:
         raise ValueError(f"{text!r} is too long for a duration")
     return seconds
 

@@ -67,11 +67,15 @@ def accessors(name: str, kind: str, type_: Any, offset: int, default: Any) -> Ac
     match kind:
         case "Bool":
             values = {"at": offset >> 3, "mask": 1 << (offset & 7)}
-            read = instantiate(templates.read_true_bool if default else templates.read_bool, **values)
+            read = instantiate(
+                templates.read_bool_defaulting_to_true if default else templates.read_bool, **values
+            )
             return Accessors(
                 read,
                 read,
-                instantiate(templates.write_true_bool if default else templates.write_bool, **values),
+                instantiate(
+                    templates.write_bool_defaulting_to_true if default else templates.write_bool, **values
+                ),
             )
         case "Void" | "VoidMember":
             return Accessors(

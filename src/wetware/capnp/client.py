@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeVar
 
 from wetware.capnp import hooks
 from wetware.capnp.errors import refusal
-from wetware.capnp.rpc.stream import null_error, start_stream
+from wetware.capnp.rpc.stream import null_client_error, start_stream
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
@@ -57,7 +57,7 @@ class Client:
         """Start a call."""
         hook = self._hook
         if hook is None:
-            raise null_error(self)
+            raise null_client_error(self)
         return hook.send(interface_id, method_id, content, hints)
 
     def _stream(self, interface_id: int, method_id: int, content: Any) -> Awaitable[None]:
@@ -67,7 +67,7 @@ class Client:
         """
         hook = self._hook
         if hook is None:
-            raise null_error(self)
+            raise null_client_error(self)
         return start_stream(hook, interface_id, method_id, content)
 
     def _release(self) -> None:
@@ -121,7 +121,8 @@ def unbatched(client: C) -> C:
 def no_server_hook(server: hooks.ServerBase) -> hooks.Hook:
     """Raise an error, because a server cannot become a capability until the RPC layer is loaded."""
     raise LocalError(
-        f"cannot turn {type(server).__qualname__} into a capability before the RPC layer is imported"
+        f"cannot turn {type(server).__qualname__} into a capability: "
+        "the RPC layer (`wetware.capnp.rpc`) has not been imported yet"
     )
 
 

@@ -43,7 +43,7 @@ __all__ = [
 
 
 def declare(cls: Any) -> None:
-    """Record the declarations in a generated class's body, and the globals of the class's module.
+    """Record a generated class's declared members, and the globals of the module that defines it.
 
     Call this directly from `__init_subclass__`, because it looks for the module two stack frames up.
     """
@@ -237,7 +237,7 @@ def field_aliases(cls: Any) -> frozenset[str]:
 
 
 def int64_fields(cls: Any) -> frozenset[str]:
-    """Return a struct's 64-bit integer fields, which are strings in JSON."""
+    """Return the names of a struct's 64-bit integer fields, whose values are written as JSON strings."""
     fields = fields_of(reader_of(cls)).items()
     return frozenset(name for name, one in fields if one.annotation()[0] in ("Int64", "UInt64"))
 
@@ -292,7 +292,7 @@ class InitFieldMethod(Member):
 
 
 def group_extent(group: Any) -> tuple[tuple[tuple[int, int], ...], tuple[int, ...]]:
-    """Return the data and pointers that a group occupies, in the format of `runtime.reset`."""
+    """Return the positions of a group's data fields and pointers, in the form that `runtime.reset` takes."""
     data: set[tuple[int, int]] = set()
     pointers: set[int] = set()
     if "which" in group._declared:
@@ -314,7 +314,7 @@ def group_extent(group: Any) -> tuple[tuple[tuple[int, int], ...], tuple[int, ..
 
 
 class PipelinedField(Member):
-    """A capability in pending results, or a struct that contains capabilities.
+    """A field of results that have not arrived yet: a capability, or a struct with capabilities.
 
     Args:
         path: its pointer index. Empty for a group.

@@ -64,7 +64,7 @@ class Pipeline:
         return self._answer.pipeline((*self._path, *path))
 
     def _inside(self, kind: type[P], *path: int) -> P:
-        """Return the struct that will be at `path` in the struct."""
+        """Return a pipeline for the nested struct that will be at `path` once this struct arrives."""
         return kind(self._answer, (*self._path, *path))
 
 

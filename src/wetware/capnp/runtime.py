@@ -354,7 +354,7 @@ def adapt_aliases(cls: type[Server]) -> None:
 
 
 def with_parameter_aliases(method: Any, renamed: dict[str, str]) -> Any:
-    """Wrap a method that declares some parameters under legacy names, so that current names work."""
+    """Wrap a method that uses former parameter names, so that it can be called with the current names."""
 
     @wraps(method)
     def call(self: Server, **given: Any) -> Any:

@@ -80,12 +80,12 @@ def write_bool(self: Any, value: Any) -> None:
     put_bool(self, "at", "mask", value)
 
 
-def read_true_bool(self: Any) -> Any:
+def read_bool_defaulting_to_true(self: Any) -> Any:
     o = self._o + "at"
     return o >= self._p or self._s[o] & "mask" == 0
 
 
-def write_true_bool(self: Any, value: Any) -> None:
+def write_bool_defaulting_to_true(self: Any, value: Any) -> None:
     put_bool(self, "at", "mask", not value)
 
 

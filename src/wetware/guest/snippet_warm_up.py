@@ -47,7 +47,7 @@ def _run(source: str, values: dict[str, object]) -> None:
         content = plain_data.encode({**first, "capabilities": ["tool"]})
     else:
         content = snippet_request.encode(token, source)
-    snippet_request.decode(snippet_request.encode_next(source, token).decode())
+    snippet_request.decode(snippet_request.encode_persistent_request(source, token).decode())
     imports: Any = host._host  # noqa: SLF001 - so that the real wrappers are warmed up too
     main_module, streams = sys.modules.get("__main__"), (sys.stdout, sys.stderr)
     fakes = {

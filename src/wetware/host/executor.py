@@ -45,7 +45,7 @@ from wetware.process.stimuli import Kill, Released, ShutdownAll, Spawn, Started,
 from wetware.process.table import ProcessTable
 from wetware.services.outbound.grants import network_of
 from wetware.spawn.process_info import ProcessInfo
-from wetware.spawn.waiting import deadline_of
+from wetware.spawn.waiting import deadline_excluding_approvals
 from wetware.wasm.engine import Engine
 from wetware.wasm.fiber import Fiber
 from wetware.wasm.limits import Limits
@@ -181,7 +181,7 @@ class Executor:
             capabilities = plan.get("capabilities")
             if capabilities:  # each process has its own names and sockets
                 fiber.network = network_of(capabilities, process.usages)
-                fiber.deadline = deadline_of(limits.deadline, capabilities.values())
+                fiber.deadline = deadline_excluding_approvals(limits.deadline, capabilities.values())
                 # A trace lists the messages on the connection, so a traced process must send its calls there.
                 if connect is not None and isinstance(fiber, Fiber) and not plan.get("trace"):
                     fiber.calls = process.open_direct_calls(capabilities)

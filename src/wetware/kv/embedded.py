@@ -260,7 +260,7 @@ class EmbeddedEngine:
 
     async def _put(self, entry: bytes) -> Committed:
         answer: asyncio.Future[Answer] = asyncio.get_running_loop().create_future()
-        self.node.ask_put(answer, b"", entry)
+        self.node.put_nowait(answer, b"", entry)
         return decode_commit_result(await answer)
 
     async def get(self, keys: Sequence[str]) -> tuple[list[Item], int]:
@@ -288,7 +288,7 @@ class EmbeddedEngine:
         """
         answer = CommitAnswer(context, Store.CommitResults.Builder, render)
         answer.node, answer.latency, answer.started = self.node, latency, perf_counter()
-        self.node.ask_put(answer, b"", commit_entry(transaction))
+        self.node.put_nowait(answer, b"", commit_entry(transaction))
         return answer
 
     async def events(self, prefix: str, since: int) -> tuple[list[Event], int]:

@@ -14,21 +14,21 @@ from wetware.process.states import ENDING
 if TYPE_CHECKING:
     from wetware.process.entry import Entry
 
-__all__ = ["begin_end", "end", "linked_exit_reason"]
+__all__ = ["end", "enter_ending_state", "linked_exit_reason"]
 
 
 def end(entry: Entry, cause: ExitReason, out: list[Instruction]) -> None:
-    """Start ending a process and append its `Stop` instruction to `out`.
+    """Start ending a process, and append a `Stop` instruction for the process to the list `out`.
 
     No effect if it is already ending.
     """
     if entry.live:
         entry.cause = cause
-        begin_end(entry)
+        enter_ending_state(entry)
         out.append(Stop(entry, cause))
 
 
-def begin_end(entry: Entry) -> None:
+def enter_ending_state(entry: Entry) -> None:
     """Move a process to the `ending` state.
 
     From then on, its requests are ignored, and neither it nor its descendants can spawn processes.

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.errors import InternalError
 from wetware.process.ending import end, linked_exit_reason
 from wetware.process.entry import is_live_requester
-from wetware.process.errors import init_error, limit_reached_error
+from wetware.process.errors import init_process_error, limit_reached_error
 from wetware.process.instructions import EndForeign, Instruction
 from wetware.process.reasons import Linked, NodeLost
 from wetware.process.states import EXITED
@@ -69,7 +69,7 @@ class Links:
         if not is_live_requester(stimulus.by):
             return _NO_INSTRUCTIONS
         if a is self._init or b is self._init:
-            raise init_error("linked")
+            raise init_process_error("linked")
         if a is b:
             return _NO_INSTRUCTIONS
         for dead, other in ((a, b), (b, a)):
@@ -96,7 +96,7 @@ class Links:
         if not is_live_requester(stimulus.by):
             return _NO_INSTRUCTIONS
         if entry is self._init:
-            raise init_error("linked")
+            raise init_process_error("linked")
         if isinstance(peer, int):
             raise InternalError(
                 f"a remote process cannot be identified by an integer: {peer} would be read as a local pid"
@@ -118,7 +118,7 @@ class Links:
             self._forget(entry, peer)
         return _NO_INSTRUCTIONS
 
-    def foreign_ended(self, stimulus: ForeignEnded) -> Sequence[Instruction]:
+    def on_remote_process_ended(self, stimulus: ForeignEnded) -> Sequence[Instruction]:
         """Handle a `ForeignEnded` event, which reports that a linked remote process has exited."""
         peer, reason = stimulus.peer, stimulus.reason
         origin = peer
@@ -135,7 +135,7 @@ class Links:
         return out
 
     # --- the end of a process ---
-    def released(self, entry: Entry, out: list[Instruction]) -> None:
+    def end_linked_processes(self, entry: Entry, out: list[Instruction]) -> None:
         """End the processes that were linked to an exited process, starting with the local processes."""
         if entry.links:
             signal = linked_exit_reason(entry)

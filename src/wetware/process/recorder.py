@@ -76,7 +76,7 @@ class Recorder:
         """Records a stimulus that is about to be handled."""
 
     def spawned(self, entry: Entry, stimulus: Spawn) -> None:
-        """Replace the most recently recorded event, a spawn, with a record of the process that it created."""
+        """Replace the last recorded event, a `Spawn`, with a record of the process that was created."""
         if self._ring:
             self._ring[-1] = (entry, stimulus.by, stimulus.link_to, stimulus.monitors)
 
@@ -181,7 +181,7 @@ class _Writer:
             if hasattr(stimulus, name):
                 words.append(self._name(getattr(stimulus, name)))
         if hasattr(stimulus, "peer"):
-            words.append(_as_word(stimulus.peer))
+            words.append(_escape_word(stimulus.peer))
         if hasattr(stimulus, "token"):
             words.append(self._token(stimulus.token))
         if hasattr(stimulus, "reason"):
@@ -215,7 +215,7 @@ def _referenced_entries(record: Any) -> Iterator[Entry]:
     yield from (entry for entry in named if entry is not None)
 
 
-def _as_word(text: object) -> str:
+def _escape_word(text: object) -> str:
     """Return `text` as one word that the transcript parser cannot mistake for an option, comment or pid."""
     word = re.sub(r"[\s=#]+", "_", str(text)) or "_"
     return f"_{word}" if word.isdigit() and not isinstance(text, int) else word
@@ -229,13 +229,13 @@ def _format_reason(reason: ExitReason | None) -> str:
         case Killed(int(by)):
             return f"killed {by}"
         case Limit(which, used, allowed):
-            return f"limit {_as_word(which)}" + ("" if None in (used, allowed) else f" {used} {allowed}")
+            return f"limit {_escape_word(which)}" + ("" if None in (used, allowed) else f" {used} {allowed}")
         case Trapped(message):
-            return "trapped " + " ".join(_as_word(word) for word in message.split()[:20])
+            return "trapped " + " ".join(_escape_word(word) for word in message.split()[:20])
         case NodeLost(node):
-            return f"node-lost {_as_word(node)}"
+            return f"node-lost {_escape_word(node)}"
         case Linked(origin, via, lost):
-            return f"linked {_as_word(origin)} {_as_word(via)}" + (" lost" if lost else "")
+            return f"linked {_escape_word(origin)} {_escape_word(via)}" + (" lost" if lost else "")
         case None:
             return ""
     return reason.kind

@@ -85,7 +85,7 @@ NEXT_STATES: Final[Mapping[Lifecycle, frozenset[Lifecycle]]] = {
 
 
 def diagram() -> str:
-    """Return `TRANSITIONS` as a Mermaid state diagram, with the scheduler's states inside `alive`."""
+    """Return `TRANSITIONS` as a Mermaid diagram. The scheduler's states appear as substates of `alive`."""
     lines = ["stateDiagram-v2"]
     lines += [f"    {way.source or '[*]'} --> {way.target}: {way.cause}" for way in TRANSITIONS]
     lines += [

@@ -52,7 +52,7 @@ _DEFAULT_KILL_REASON = Killed()
 
 @record(slots=True)
 class Spawn:
-    """A request to spawn a process. The table's first instruction in response is `Start`, with the new entry.
+    """A request to spawn a process. The table responds first with a `Start` for the new process.
 
     Attributes:
         ppid: the parent's pid. If it is 0 or unknown, the requesting process becomes the parent, so that the
@@ -168,7 +168,7 @@ class Resume:
 
 @record(slots=True)
 class HandlerRegistered:
-    """The guest has registered or dropped its pause and resume handler.
+    """An event: the guest has registered or removed its handler for pause and resume requests.
 
     A guest that drops its handler while paused is suspended.
     """

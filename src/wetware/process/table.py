@@ -27,9 +27,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import ClosedError, InternalError, WetwareError
-from wetware.process.ending import begin_end, end
+from wetware.process.ending import end, enter_ending_state
 from wetware.process.entry import FIRST_PID, INIT_PID, MAX_PID, Entry, is_live_requester
-from wetware.process.errors import EndingError, illegal_stimulus_error, init_error, limit_reached_error
+from wetware.process.errors import (
+    EndingError,
+    illegal_stimulus_error,
+    init_process_error,
+    limit_reached_error,
+)
 from wetware.process.instructions import Instruction, Release, Start
 from wetware.process.links import Links
 from wetware.process.owner import ACCOUNT_PROCESSES_LIMIT_NAME
@@ -125,7 +130,7 @@ class ProcessTable:
             Unlink: self.links.unlink,
             LinkForeign: self.links.link_foreign,
             UnlinkForeign: self.links.unlink_foreign,
-            ForeignEnded: self.links.foreign_ended,
+            ForeignEnded: self.links.on_remote_process_ended,
             Wait: self.watchers.wait,
             CancelWait: self.watchers.cancel_wait,
             Monitor: self.watchers.monitor,
@@ -150,7 +155,7 @@ class ProcessTable:
     def snapshot(
         self, activity: Callable[[Entry], Activity] | None = None, *, root: Entry | None = None
     ) -> list[Row]:
-        """Return a row for every process, ordered by pid.
+        """Return a listing of the processes, with one `Row` for each, ordered by pid.
 
         Args:
             activity: returns the scheduler's state of an alive process: runnable, running or waiting.
@@ -217,7 +222,7 @@ class ProcessTable:
             raise EndingError(f"process {parent.pid} {ended}; choose another parent")
         if link_to is not None:
             if link_to is self.init:
-                raise init_error("linked")
+                raise init_process_error("linked")
             if not link_to.live:
                 raise EndingError(f"cannot link to process {link_to.pid}: it is ending")
             self.links.check_limit(link_to)
@@ -308,7 +313,7 @@ class ProcessTable:
         if not is_live_requester(stimulus.by):
             return _NO_INSTRUCTIONS
         if stimulus.entry is self.init:
-            raise init_error("killed")
+            raise init_process_error("killed")
         out: list[Instruction] = []
         end(stimulus.entry, stimulus.reason, out)
         return out
@@ -329,7 +334,7 @@ class ProcessTable:
             entry.reason = entry.cause or stimulus.reason
         else:
             entry.reason = stimulus.reason
-            begin_end(entry)
+            enter_ending_state(entry)
         return (Release(entry),)
 
     def _on_released(self, stimulus: Released) -> Sequence[Instruction]:
@@ -351,8 +356,8 @@ class ProcessTable:
         entry.budgets = ()
 
         out: list[Instruction] = []
-        self.watchers.released(entry, out)
-        self.links.released(entry, out)
+        self.watchers.notify_exit(entry, out)
+        self.links.end_linked_processes(entry, out)
         if entry.children:
             killed = Killed(pid)
             orphans = self.init.children = self.init.children or {}
@@ -369,14 +374,14 @@ class ProcessTable:
         if not is_live_requester(stimulus.by):
             return _NO_INSTRUCTIONS
         if stimulus.entry is self.init:
-            raise init_error("paused")
+            raise init_process_error("paused")
         return pause(stimulus.entry, force=stimulus.force)
 
     def _resume(self, stimulus: Resume) -> Sequence[Instruction]:
         if not is_live_requester(stimulus.by):
             return _NO_INSTRUCTIONS
         if stimulus.entry is self.init:
-            raise init_error("resumed")
+            raise init_process_error("resumed")
         return resume(stimulus.entry)
 
     def _on_handler_registered(self, stimulus: HandlerRegistered) -> Sequence[Instruction]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from wetware.process.errors import illegal_stimulus_error, init_error, limit_reached_error
+from wetware.process.errors import illegal_stimulus_error, init_process_error, limit_reached_error
 from wetware.process.instructions import AnswerWait, Instruction, NotifyMonitor
 from wetware.process.states import EXITED
 
@@ -58,7 +58,7 @@ class Watchers:
     ) -> dict[Hashable, None]:
         entry, token = stimulus.entry, stimulus.token
         if entry is self._init:
-            raise init_error("waited for" if name == "waits" else "monitored")
+            raise init_process_error("waited for" if name == "waits" else "monitored")
         tokens = held or {}
         if token in tokens:
             raise illegal_stimulus_error(stimulus, entry)
@@ -82,8 +82,8 @@ class Watchers:
         return _NO_INSTRUCTIONS
 
     @staticmethod
-    def released(entry: Entry, out: list[Instruction]) -> None:
-        """Notify the callers that wait for an exited process, and then the callers that monitor it."""
+    def notify_exit(entry: Entry, out: list[Instruction]) -> None:
+        """Answer the pending `Wait` requests for an exited process, and then its `Monitor` requests."""
         reason = entry.reason
         assert reason is not None
         if entry.waits:

@@ -82,7 +82,7 @@ def expiry(after: float | str | None) -> float:
 def _snippet_request(source: str, name: str, inputs: dict[str, object]) -> bytes:
     if inputs:
         return request({"source": source, "name": name, **inputs})
-    return framed(snippet_request.encode_next(source, name))
+    return framed(snippet_request.encode_persistent_request(source, name))
 
 
 class Interpreter:

@@ -14,7 +14,7 @@ import secrets
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base import plain_data
-from wetware.base.snippet_request import MAX_VALUE
+from wetware.base.snippet_request import MAX_VALUE_BYTES
 from wetware.errors import LocalError
 from wetware.process.reasons import Limit
 from wetware.wasm.python.bundle import MAIN, BundleError, check_name, pack
@@ -35,7 +35,7 @@ __all__ = [
 
 SNIPPET_RUNNER_PROGRAM: Final = pack({MAIN: RUN_SNIPPETS})
 
-MAX_REPLY_BYTES: Final = 3 * MAX_VALUE
+MAX_REPLY_BYTES: Final = 3 * MAX_VALUE_BYTES
 """The maximum size of a reply in bytes: the value, displayed items and file names, but not file contents."""
 
 _LENGTH_HEX_DIGITS: Final = 8
@@ -68,7 +68,7 @@ def exceeded_limit(reply: Mapping[str, Any] | None, output: bytearray, token: st
     """
     if reply is None:
         return Limit("reply", None, MAX_REPLY_BYTES) if token.encode() in output else None
-    return Limit("value", reply["too_large"], MAX_VALUE) if "too_large" in reply else None
+    return Limit("value", reply["too_large"], MAX_VALUE_BYTES) if "too_large" in reply else None
 
 
 def result_fields(reply: Mapping[str, Any] | None) -> dict[str, Any]:

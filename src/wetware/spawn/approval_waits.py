@@ -36,13 +36,13 @@ def approval_notifier_for(capabilities: Iterable[object]) -> dict[str, Asking_Se
 
 
 class _ApprovalWaitNotifier(Asking_Server):
-    """Reports whether a call is waiting for approval, which is the case while one of `watches` runs."""
+    """Reports whether any call is waiting for approval. During a wait, a stopwatch in `watches` runs."""
 
     def __init__(self, watches: list[Stopwatch]) -> None:
         self._watches = watches
 
     async def changed(self, *, asked: bool, context: Any) -> Any:
-        """Wait until the "waiting for approval" state differs from `asked`, and return the new state."""
+        """Wait until "a call is waiting for approval" differs from the bool `asked`; return the new value."""
         changed_event = asyncio.Event()
         for watch in self._watches:
             watch.watchers.append(changed_event.set)
@@ -57,7 +57,7 @@ class _ApprovalWaitNotifier(Asking_Server):
 
 
 async def track_approval_waits(notifier: Asking, watch: Stopwatch) -> None:
-    """Run the stopwatch `watch` whenever the remote spawner reports that it is waiting for approval.
+    """Keep the stopwatch `watch` running while the remote spawner reports a wait for approval.
 
     Return when the connection to the spawner fails.
     """

@@ -117,7 +117,7 @@ def _instance_of(kind: type) -> object:
 
 
 def as_capability(given: object) -> Client | Server:
-    """Convert a value of `capabilities` to a capability.
+    """Convert one value of the `capabilities` argument of `spawn` to a capability.
 
     A client or server is returned as is. For a process, channel or store, its capability is returned. Any
     other value goes through `exported`, which raises `LocalError` if it cannot be exported.
@@ -135,7 +135,7 @@ def methods_of(held: Client | Server) -> Collection[str] | None:
 
 
 class _ExportedObject(HostObject_Server):
-    """The server for an exported function or object. A function's method name is ""."""
+    """The RPC server for an exported object or function. A function is served as a method named ""."""
 
     __slots__ = ("_allowance", "_methods", "_semaphore")
 

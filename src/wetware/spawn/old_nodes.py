@@ -1,4 +1,4 @@
-"""Detects that a capability is missing because the node is too old, not because of its policy."""
+"""Detects when a capability is missing because the node is too old, rather than because of a policy."""
 
 from __future__ import annotations
 

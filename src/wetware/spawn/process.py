@@ -211,7 +211,7 @@ class ProcessHandle:
     @overload
     async def bootstrap(self, kind: type[C]) -> C: ...
     async def bootstrap(self, kind: type[C] | None = None) -> Client | C:
-        """Wait for the capability that the program offers, and return it. Equivalent to calling `client`."""
+        """Wait for the capability that the program offers, and return it. An alias of `client()`."""
         return await (self.client() if kind is None else self.client(kind))
 
     async def __aenter__(self) -> Self:

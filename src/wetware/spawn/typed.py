@@ -96,7 +96,9 @@ def _type_hints(function: Callable[..., Any]) -> dict[str, Any]:
     try:
         return typing.get_type_hints(target)
     except NameError as error:  # a type imported only under TYPE_CHECKING
-        raise TypeError(f"the host's function has a type that is not known at run time: {error}") from None
+        raise TypeError(
+            f"a type hint of the host's function cannot be resolved at run time: {error}"
+        ) from None
 
 
 def _convert(value: Any, kind: Any, name: str) -> Any:
@@ -167,7 +169,7 @@ def _convert_fields(value: Any, concrete: Any, name: str) -> Any:
     if dataclasses.is_dataclass(concrete):
         return concrete(**fitted)  # type: ignore[operator]  # it is a class
     if missing := concrete.__required_keys__ - value.keys():
-        raise TypeError(f"{name} has no {min(missing)!r}")
+        raise TypeError(f"{name} is missing the required key {min(missing)!r}")
     return fitted
 
 

@@ -16,10 +16,10 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Iterable
     from contextlib import AbstractAsyncContextManager
 
-__all__ = ["deadline_of", "time_limit"]
+__all__ = ["deadline_excluding_approvals", "time_limit"]
 
 
-def deadline_of(seconds: float | None, given: Iterable[object]) -> Deadline | None:
+def deadline_excluding_approvals(seconds: float | None, given: Iterable[object]) -> Deadline | None:
     """Return a deadline that pauses while any of the `given` capabilities waits for approval.
 
     Returns None if there is no time limit, or if no capability can wait for approval.
@@ -34,7 +34,7 @@ def deadline_of(seconds: float | None, given: Iterable[object]) -> Deadline | No
 
 def time_limit(seconds: float, given: Iterable[object]) -> AbstractAsyncContextManager[asyncio.Timeout]:
     """Like `asyncio.timeout`, but pause while any of the `given` capabilities waits for approval."""
-    deadline = deadline_of(seconds, given) if given else None
+    deadline = deadline_excluding_approvals(seconds, given) if given else None
     return asyncio.timeout(seconds) if deadline is None else _pausing_time_limit(seconds, deadline)
 
 

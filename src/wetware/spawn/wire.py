@@ -56,7 +56,7 @@ _PASS_THROUGH_ARGUMENTS: Final = tuple(
 
 
 class Spawner(Protocol):
-    """The object that requests a process: a client's `RemoteNode`, or a guest's `Host`."""
+    """The party that asks for a process to be spawned: a client's `RemoteNode`, or a guest's `Host`."""
 
     session: Session
 
@@ -70,7 +70,7 @@ class Spawner(Protocol):
 
 # --- writing ---
 def new_request(spec: SpawnSpec, spawner: Spawner, *, output: str, inherits: bool) -> SpawnRequest_Builder:
-    """Build the request for a process, without its program.
+    """Build the `SpawnRequest` for a new process. The caller still has to set the program.
 
     Args:
         spec: The spawn arguments.
@@ -206,7 +206,7 @@ def _detached_copy(value: Any) -> Any:
 
 
 def session_arguments(session: Session) -> dict[str, Any]:
-    """Convert the grants in a spawner's session to spawn arguments."""
+    """Return the spawn arguments that correspond to the capabilities in a spawner's `Session`."""
     local = session.local
     return {
         "view": session.view or None,

@@ -29,7 +29,7 @@ UNBOUND_KINDS = frozenset({"parameter", "method_parameter"})
 
 
 def bind_type(nodes: Mapping[int, Node], t: Type, around: Brand) -> Type:
-    """Substitute the type parameters in `t` with the bindings (brand) of the enclosing schema node."""
+    """Replace the type parameters in `t` with the types that the enclosing schema node binds them to."""
     match t.kind:
         case "parameter":
             for scope, bindings in around:

@@ -85,7 +85,7 @@ class GeneratedNode:
 
 
 def write_node(plan: NamingPlan, node: Node, brand: Brand, units: dict[str, GeneratedNode]) -> None:
-    """Write the classes of a node, and the classes of any generic instantiations that are still missing."""
+    """Write the classes of a schema node, and of any generic instantiations that are not written yet."""
     if not isinstance(node, (EnumNode, StructNode, InterfaceNode)) or plan.is_empty(node):
         return
     own = GeneratedNode()

@@ -353,7 +353,7 @@ class NamingPlan:
         return "_rt.AnyPointerBuilder" if build else "_rt.AnyPointerReader"
 
     def element_type(self, t: Type, *, build: bool) -> str:
-        """Return the Python type of a list element. Inner lists and pointers are typed as readers."""
+        """Return the Python type of a list element. Only struct elements can have a builder type."""
         return self.read_type(t, build=build and t.kind == "struct")
 
     def assignable_type(self, t: Type) -> str:
@@ -391,7 +391,7 @@ class NamingPlan:
     def supports_pipelining(
         self, node: StructNode, brand: Brand = (), seen: frozenset[int] = frozenset()
     ) -> bool:
-        """Return whether this struct contains capabilities that support promise pipelining."""
+        """Return whether this struct has capability fields that can be called before the struct arrives."""
         if node.id in seen:
             return False
         seen |= {node.id}

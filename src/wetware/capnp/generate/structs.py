@@ -133,7 +133,7 @@ class StructWriter:
         )
 
     def field(self, one: Member) -> list[str]:
-        """Return the source lines that declare a field, its legacy alias and its `has_` property."""
+        """Return the source lines that declare a field, with its former name and its `has_` property."""
         arguments = [] if one.type is None else [str(one.field.offset)]
         if one.field.tag is not None:
             arguments.append(str(one.field.tag) if arguments else f"tag={one.field.tag}")
@@ -209,7 +209,7 @@ class StructWriter:
         return [*out, f"class {self.name}_Promise({inherit}_rt.PendingCall[{self.name}]): __slots__ = ()"]
 
     def capabilities(self) -> list[str]:
-        """Return the lines for the members that support promise pipelining."""
+        """Return the source lines that declare the fields that can be used before the struct arrives."""
         out = []
         names = Names(frozenset({"done", "cancel"}))
         for one in self.members:

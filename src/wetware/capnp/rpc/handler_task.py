@@ -31,7 +31,7 @@ _EMPTY_RESULTS: Final = MessageBuilder()
 
 
 class HandlerTask:
-    """An asyncio task that is created in advance, and runs the handler of the next call.
+    """An asyncio task that is created ahead of time, ready to run the handler of the next call.
 
     Args:
         loop: the event loop.
@@ -67,7 +67,7 @@ class HandlerTask:
         self.task._log_destroy_pending = False  # type: ignore[attr-defined]  # noqa: SLF001 - as asyncio does
 
     def _on_task_done(self, _task: asyncio.Task[None]) -> None:
-        """Cancel the handler if its task was cancelled before it started running."""
+        """Cancel the call's handler if this task was cancelled before the task could run."""
         if self.started or self.handler is None or self.call is None:
             return
         try:
@@ -126,7 +126,7 @@ class HandlerTask:
 def _resume(
     handler: Coroutine[Any, Any, Any], waits_for: Any, error: BaseException | None
 ) -> Generator[Any, None, Any]:
-    """Continue a coroutine that was started outside this task and is suspended on the object `waits_for`.
+    """Continue a coroutine that was started outside this task. `waits_for` is what it last yielded.
 
     An exception references its traceback's frames, which reference the call's arguments. No frame may keep
     the exception, or that cycle would keep the arguments alive until the next garbage collection.
@@ -154,7 +154,7 @@ def _resume(
 def settle_with_result(call: LocalCall, result: Any) -> None:
     """Complete a call whose handler has returned."""
     if result is None:
-        if not call.is_linked:
+        if not call.is_tail_call:
             call.finish(_EMPTY_RESULTS, None)
     elif result is hooks.LATER:
         if call.cancel_requested:

@@ -319,7 +319,7 @@ class Membrane:
         for wrapper in list(self._wrappers.values()):
             wrapper.inner = BrokenCap(error)
         for answer in list(self.under_way):
-            answer.fail_revoked(error)
+            answer.fail_on_revocation(error)
 
     def expire(self, seconds: float) -> None:
         """Revoke the membrane after this many seconds."""
@@ -435,7 +435,7 @@ class _ForwardedAnswer(Answer):
             self._crossing.results = content
             membrane.ended(self._crossing, error)
 
-    def fail_revoked(self, error: BaseException) -> None:
+    def fail_on_revocation(self, error: BaseException) -> None:
         """Fail and cancel the call, because the membrane was revoked."""
         inner, self._forwarded_answer = self._forwarded_answer, None
         self._membrane.under_way.discard(self)
@@ -445,7 +445,7 @@ class _ForwardedAnswer(Answer):
         if inner is not None:
             inner.cancel()
 
-    def _create_pipe(self, path: Path) -> Cap:
+    def _create_pipelined_cap(self, path: Path) -> Cap:
         inner = self._forwarded_answer
         if inner is None:
             return BrokenCap(self.failure or CallCancelledError("the call was cancelled"))
@@ -514,7 +514,7 @@ class _PendingCheckAnswer(QueuedAnswer):
             )
             self.link(inner)
 
-    def fail_revoked(self, error: BaseException) -> None:
+    def fail_on_revocation(self, error: BaseException) -> None:
         """Fail the call and cancel its check, because the membrane was revoked."""
         self._membrane.under_way.discard(self)
         self.settle(None, error)

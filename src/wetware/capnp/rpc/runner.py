@@ -32,7 +32,7 @@ from wetware.capnp.rpc.core.local import LocalCall, LocalCap
 from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.capnp.rpc.failures import FailureLog
 from wetware.capnp.rpc.handler_task import HandlerTask, settle_with_error, settle_with_result
-from wetware.capnp.rpc.streaming_order import is_serial, streaming_order_of
+from wetware.capnp.rpc.streaming_order import blocks_other_calls, streaming_order_of
 from wetware.capnp.rpc.turns import WriteBatcher
 from wetware.capnp.wire.message import MessageBuilder
 
@@ -157,7 +157,7 @@ class Runner:
                 spare_task.wakeup.cancel()
                 self._spare_task = None
         except BaseException as error:  # noqa: BLE001 - rule 3
-            serial = is_serial(call)
+            serial = blocks_other_calls(call)
             settle_with_error(call, error, self.failures)
             if serial:
                 streaming_order_of(cap).end(call.failure)
@@ -166,7 +166,7 @@ class Runner:
                 self._spare_task = None
         else:
             self._spare_task = None
-            if is_serial(call):
+            if blocks_other_calls(call):
                 spare_task.streaming = streaming_order_of(cap)
                 spare_task.streaming.begin()
             spare_task.adopt(handler, waits_for, call)
@@ -218,7 +218,7 @@ def server_of(hook: hooks.Hook | None) -> Any:
 
 
 def _write_before_waiting(_answer: hooks.Answer) -> None:
-    """Send a call before the calling task suspends, unless the call could be batched with other writes."""
+    """Flush a call's message before its task suspends, unless other writes could join it in one batch."""
     runner = _cached_runner[0]
     if runner is not None and runner._ident == threading.get_ident():  # noqa: SLF001 - of this file
         runner.turns.flush_if_idle()

@@ -32,7 +32,7 @@ __all__ = [
     "DEFAULT_WINDOW_BYTES",
     "StreamingCall",
     "drained",
-    "null_error",
+    "null_client_error",
     "set_window",
     "start_stream",
     "window_waiter",
@@ -118,14 +118,14 @@ def set_window(client: Client, window: int) -> None:
 
 
 def window_waiter(client: Client) -> StreamingCall:
-    """Return a reusable awaitable that waits for space in the capability's window.
+    """Return a reusable awaitable that waits until flow control allows another streaming call.
 
     Raises:
         LocalError: the client is null.
     """
     hook = client._hook  # noqa: SLF001 - the seam between clients and their hooks
     if hook is None:
-        raise null_error(client)
+        raise null_client_error(client)
     return StreamingCall(_flow_control_of(hook))
 
 
@@ -150,7 +150,7 @@ class _DrainWaiter(Awaitable[None]):
         return self._flow.wait(0)
 
 
-def null_error(client: object) -> LocalError:
-    """Return the error for a call on a null client."""
+def null_client_error(client: object) -> LocalError:
+    """Return the error for calling a client whose capability is null."""
     name = type(client).__qualname__
     return LocalError(f"the capability {name} is null: it was not granted, or it has been released")

@@ -19,10 +19,10 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from wetware.capnp.rpc.core.local import Host, LocalCall, LocalCap
 
-__all__ = ["StreamingOrder", "is_serial", "streaming_order_of"]
+__all__ = ["StreamingOrder", "blocks_other_calls", "streaming_order_of"]
 
 
-def is_serial(call: LocalCall) -> bool:
+def blocks_other_calls(call: LocalCall) -> bool:
     """Return whether a pending call is a streaming call that blocks other calls to the same object."""
     if call.cap is None:
         return False

@@ -148,7 +148,7 @@ class SturdyRefs:
         self.revoked: set[bytes] = set()
 
     def save(self, name: bytes, *, expires: float | None = None) -> SturdyRef:
-        """Return a token for the object that the `restore` callback finds under `name`.
+        """Return a token for the object called `name`. The `restore` callback later looks that name up.
 
         Unless it expires or is revoked, the token stays valid for as long as the sealing key is kept.
 
@@ -207,7 +207,9 @@ class SturdyRefs:
         elif kind == _KIND_NAMED:
             if len(self.revoked) >= self._limit:
                 raise LimitError(
-                    "too many tokens are revoked; change the key instead", limit="limit", allowed=self._limit
+                    "the list of revoked tokens is full; change the sealing key instead",
+                    limit="limit",
+                    allowed=self._limit,
                 )
             self.revoked.add(self._digest(ref))
 

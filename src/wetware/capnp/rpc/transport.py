@@ -184,7 +184,7 @@ class Link:
             self._flush_scheduled = True
             self.runner.turns.write_soon(self)
 
-    def flush_turn(self) -> None:
+    def flush_pending_output(self) -> None:
         """Write this loop iteration's output."""
         self._flush_scheduled = False
         self.flush()
@@ -289,7 +289,7 @@ class StreamLink(Link):
             # asyncio sets this only on sockets that were created with an explicit protocol number
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             self._tcp = sock if hasattr(socket, "SO_RCVLOWAT") else None
-        self._schedule_watch()
+        self._schedule_peer_check()
         if self._on_connected is not None:
             self._on_connected(self)
         if self.peer.encoder.pieces:
@@ -414,7 +414,7 @@ class StreamLink(Link):
 
     # --- keep-alive
 
-    def _schedule_watch(self) -> None:
+    def _schedule_peer_check(self) -> None:
         options = self.options
         if options.keep_alive:
             tick = min(options.keep_alive, options.patience) / 4

@@ -32,9 +32,9 @@ _MAX_CALLBACKS_PER_READ: Final = 16
 
 
 class _Flushable(Protocol):
-    """A connection with something to write."""
+    """A connection whose output can be flushed."""
 
-    def flush_turn(self) -> None:
+    def flush_pending_output(self) -> None:
         """Write the pending output."""
 
 
@@ -74,7 +74,7 @@ class WriteBatcher:
             self._loop.call_soon(what)
 
     def run_callbacks(self) -> None:
-        """Run the callbacks that were scheduled while handling one read, and the tasks that they wake."""
+        """Run the callbacks scheduled while handling received data, and any tasks that they wake."""
         callbacks = self._callbacks
         pending, ready = callbacks.pending, callbacks.ready
         last, self.last = self.last, False
@@ -98,7 +98,7 @@ class WriteBatcher:
             callbacks.reschedule_on_loop()
 
     def write_soon(self, connection: _Flushable) -> None:
-        """Schedule a write of a connection's pending output. A connection calls this once per flush."""
+        """Schedule a flush of a connection's output. The connection does not call this again until then."""
         self._pending_writers.append(connection)
         if not self._flush_due:
             self._flush_due = True
@@ -114,7 +114,7 @@ class WriteBatcher:
             self._agenda.run()  # capabilities that this turn's tasks dropped are released in the same write
         writing, self._pending_writers = self._pending_writers, []
         for connection in writing:
-            self._callbacks.call(connection.flush_turn)
+            self._callbacks.call(connection.flush_pending_output)
 
     def flush_if_idle(self) -> None:
         """Flush if the loop has nothing else to run."""

@@ -310,7 +310,9 @@ class Vat:
         *,
         offer: Offer = None,
     ) -> tuple[Connection, Pipe]:
-        """Create a connection whose bytes the caller transfers itself (see `Pipe`).
+        """Create a connection without a transport: the caller moves the bytes to and from the peer.
+
+        See `Pipe` for `put` and `changed`.
 
         `offer` overrides the vat's bootstrap capability.
         """

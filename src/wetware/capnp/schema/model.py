@@ -81,7 +81,7 @@ Brand = tuple[tuple[int, tuple[Type | None, ...]], ...]
 
 @dataclass(frozen=True, slots=True)
 class Value:
-    """A constant or a default.
+    """The value of a constant, or the default value of a field.
 
     Attributes:
         kind: the type's kind.

@@ -62,7 +62,7 @@ def put_struct(out: Arena, p: int, value: StructReader) -> None:
 
 
 def fill(out: Arena, s: bytearray, o: int, dw: int, pw: int, value: StructReader) -> None:
-    """Write a struct's sections, truncated to these sizes, followed by the targets of its pointers."""
+    """Write a struct's first `dw` bytes of data and `pw` bytes of pointers, then the pointers' targets."""
     n = min(value._p - value._o, dw)
     s[o : o + n] = value._s[value._o : value._o + n]
     for at in range(0, min(pw, value._e - value._p), WORD_BYTES):

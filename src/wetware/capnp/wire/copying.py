@@ -189,7 +189,7 @@ def copy_list(
 
 
 def move_struct(kind: type[B], found: StructReader, m: Arena, s: bytearray, p: int) -> B:
-    """Move a struct to a larger block, because the struct is smaller than its schema requires.
+    """Move a struct that is smaller than its schema requires to a new allocation of the required size.
 
     `p` is the byte offset of the pointer to the struct.
     """

@@ -214,7 +214,7 @@ class Framer(Generic[M]):
         return out
 
     def _fill(self, data: bytes, out: list[M]) -> int:
-        """Append to the current large message. Return the number of bytes consumed from `data`."""
+        """Copy bytes from `data` into the large message being received. Return how many were copied."""
         at = 0
         while at < len(data) and (room := self.room()) is not None:
             count = min(len(room), len(data) - at)

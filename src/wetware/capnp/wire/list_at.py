@@ -1,4 +1,4 @@
-"""Resolves list pointers of any encoding. The invariants are in `lists`."""
+"""Follows list pointers of any encoding. The invariants are described in `lists.py`."""
 
 from __future__ import annotations
 

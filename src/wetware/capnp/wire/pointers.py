@@ -279,7 +279,7 @@ def pack_far(s: bytearray, p: int, at: int, segment: int, kind: int) -> None:
 
 
 def put_bytes(m: Arena, s: bytearray, p: int, data: bytes | bytearray | memoryview, extra: int) -> None:
-    """Write a byte list followed by `extra` (0 or 1) NUL bytes, and set a pointer to the list."""
+    """Write `data` and `extra` (0 or 1) NUL bytes as a byte list, and make the pointer at `p` refer to it."""
     try:
         n = len(data) if data.__class__ is bytes else memoryview(data).nbytes
     except TypeError:
@@ -300,7 +300,7 @@ def put_bytes(m: Arena, s: bytearray, p: int, data: bytes | bytearray | memoryvi
 
 
 def put_cap(m: Arena, s: bytearray, p: int, cap: object) -> None:
-    """Add `cap` to the capability table, and set the pointer to it. If `cap` is None, write null."""
+    """Add `cap` to the capability table, and make the pointer at byte `p` refer to it. None gives null."""
     if s[p : p + 8] != b"\0\0\0\0\0\0\0\0":
         clear(m, s, p)
     if cap is not None:

@@ -1,4 +1,4 @@
-"""Immutable group memberships, and the changes between them.
+"""Immutable group memberships, and the functions that derive a new membership from an old one.
 
 Invariants:
 
@@ -31,8 +31,8 @@ if TYPE_CHECKING:
 __all__ = [
     "EMPTY_MEMBERSHIP",
     "ConfChangeProblem",
+    "InapplicableChangeError",
     "Membership",
-    "MisfitError",
     "apply",
     "apply_simple_change",
     "check",
@@ -45,15 +45,15 @@ class ConfChangeProblem(enum.Enum):
     """The reason why a membership change is invalid."""
 
     NO_VOTER = "it would leave no voter"
-    MANY_VOTERS = "it changes more than one voter in a single step; use a joint transition"
+    MULTIPLE_VOTER_CHANGES = "it changes more than one voter in a single step; use a joint transition"
     JOINT = "the membership is joint; leave the joint state first"
     NOT_JOINT = "the membership is not joint, so there is nothing to leave"
-    NOTHING_TO_JOIN = "a membership without voters cannot be changed through a joint one"
+    JOINT_WITHOUT_VOTERS = "a membership without voters cannot be changed through a joint one"
     PENDING = "an earlier membership change is not applied yet"
 
 
-class MisfitError(ConfChangeError):
-    """A change is invalid for the current membership.
+class InapplicableChangeError(ConfChangeError):
+    """A membership change cannot be applied to the current membership.
 
     Attributes:
         misfit: the reason.
@@ -135,7 +135,7 @@ def apply(membership: Membership, change: ConfChange) -> Membership:
     """Return the membership after a change, which may be simple or may enter or leave a joint state.
 
     Raises:
-        MisfitError: the change is invalid for the membership.
+        InapplicableChangeError: the change is invalid for the membership.
     """
     if change.leaves_joint:
         return leave_joint(membership)
@@ -159,7 +159,7 @@ def check(membership: Membership, change: ConfChange, *, pending: bool) -> ConfC
         return ConfChangeProblem.PENDING
     try:
         apply(membership, change)
-    except MisfitError as error:
+    except InapplicableChangeError as error:
         return error.misfit
     return None
 
@@ -168,13 +168,14 @@ def apply_simple_change(membership: Membership, changes: Iterable[Change]) -> Me
     """Change at most one voter, and any number of learners, in one step.
 
     Raises:
-        MisfitError: the membership is joint, more than one voter would change, or none would be left.
+        InapplicableChangeError: the membership is joint, more than one voter would change, or none would be
+            left.
     """
     if membership.joint:
-        raise MisfitError(ConfChangeProblem.JOINT)
+        raise InapplicableChangeError(ConfChangeProblem.JOINT)
     changed = _change(membership, changes)
     if len(membership.voters ^ changed.voters) > 1:
-        raise MisfitError(ConfChangeProblem.MANY_VOTERS)
+        raise InapplicableChangeError(ConfChangeProblem.MULTIPLE_VOTER_CHANGES)
     return changed
 
 
@@ -182,12 +183,12 @@ def enter_joint(membership: Membership, changes: Iterable[Change], *, auto_leave
     """Enter a joint membership of the current voters (outgoing) and the changed voters (incoming).
 
     Raises:
-        MisfitError: the membership is already joint or has no voters, or no voter would be left.
+        InapplicableChangeError: the membership is already joint or has no voters, or no voter would be left.
     """
     if membership.joint:
-        raise MisfitError(ConfChangeProblem.JOINT)
+        raise InapplicableChangeError(ConfChangeProblem.JOINT)
     if not membership.voters:
-        raise MisfitError(ConfChangeProblem.NOTHING_TO_JOIN)
+        raise InapplicableChangeError(ConfChangeProblem.JOINT_WITHOUT_VOTERS)
     return replace(_change(replace(membership, outgoing=membership.voters), changes), auto_leave=auto_leave)
 
 
@@ -195,10 +196,10 @@ def leave_joint(membership: Membership) -> Membership:
     """Leave a joint membership: drop the outgoing voters, and turn `learners_next` into learners.
 
     Raises:
-        MisfitError: the membership is not joint.
+        InapplicableChangeError: the membership is not joint.
     """
     if not membership.joint:
-        raise MisfitError(ConfChangeProblem.NOT_JOINT)
+        raise InapplicableChangeError(ConfChangeProblem.NOT_JOINT)
     return Membership(voters=membership.voters, learners=membership.learners | membership.learners_next)
 
 
@@ -218,7 +219,7 @@ def _change(membership: Membership, changes: Iterable[Change]) -> Membership:
         elif kind is ChangeType.ADD_LEARNER:
             (learners_next if node_id in membership.outgoing else learners).add(node_id)
     if not voters:
-        raise MisfitError(ConfChangeProblem.NO_VOTER)
+        raise InapplicableChangeError(ConfChangeProblem.NO_VOTER)
     return replace(
         membership,
         voters=frozenset(voters),

@@ -116,7 +116,8 @@ class Config:
         if self.read_mode is ReadMode.LEASE:
             if not self.check_quorum:
                 raise LocalError(
-                    "lease reads require check_quorum; otherwise voters do not wait for a lease to expire"
+                    "lease reads require check_quorum: without it, voters could elect a new leader "
+                    "before the current leader's lease expires"
                 )
             if not 0 <= self.lease_tick <= max(self.election_tick - 2, 0):
                 raise LocalError(f"lease_tick must be between 0 and election_tick - 2, not {self.lease_tick}")

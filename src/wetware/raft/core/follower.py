@@ -110,7 +110,7 @@ def _read_index(raft: RaftState, message: Message) -> None:
 
 def _read_index_response(raft: RaftState, message: Message) -> None:
     if len(message.entries) != 1:
-        raise ProtocolError(f"a read response has {len(message.entries)} requests; expected exactly one")
+        raise ProtocolError(f"a read response answers {len(message.entries)} requests; expected exactly one")
     raft.read_states.append(ReadState(message.index, message.entries[0].data))
 
 

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING
 
 from wetware.errors import LocalError
 from wetware.raft.core import replication
-from wetware.raft.core.confchange import ConfChangeProblem, MisfitError
+from wetware.raft.core.confchange import ConfChangeProblem, InapplicableChangeError
 from wetware.raft.core.config import ReadMode
 from wetware.raft.core.errors import ProtocolError, RefusedError
 from wetware.raft.core.messages import (
@@ -131,13 +131,13 @@ def _accepts_conf_change(raft: RaftState, change: ConfChange, pending_index: int
     """Return whether a membership change may be appended to the log.
 
     Raises:
-        MisfitError: the change would leave no voter, and was proposed on this node.
+        InapplicableChangeError: the change would leave no voter, and was proposed on this node.
     """
     if not raft.config.validate_conf_changes:
         return True
     misfit = raft.conf_change_problem(change, pending_index)
     if misfit is ConfChangeProblem.NO_VOTER and local:
-        raise MisfitError(misfit)
+        raise InapplicableChangeError(misfit)
     return misfit is None
 
 

@@ -280,7 +280,7 @@ class Log:
         return self.unstable.next_snapshot()
 
     def accept_unstable(self) -> None:
-        """Record that the application has received all unstable entries and the snapshot to persist."""
+        """Record that the unstable entries and snapshot were handed to the application for storage."""
         self.unstable.accept()
 
     def stored_to(self, index: int, term: int) -> None:
@@ -296,7 +296,7 @@ class Log:
         """
         return self.committed if allow_unstable else min(self.committed, self.unstable.offset - 1)
 
-    def has_next(self, *, allow_unstable: bool) -> bool:
+    def has_pending_work(self, *, allow_unstable: bool) -> bool:
         """Return whether there is anything to store or to apply."""
         return (
             self.has_next_unstable()
@@ -337,7 +337,8 @@ class Log:
         """
         if not self.applied <= index <= self.committed:
             raise LocalError(
-                f"cannot apply entry {index}: applied index {self.applied}, commit index {self.committed}"
+                f"cannot apply entry {index}: it is not between the applied index ({self.applied}) "
+                f"and the commit index ({self.committed})"
             )
         self.applied = index
         self.applying = max(self.applying, index)

@@ -317,19 +317,19 @@ class Transition(enum.IntEnum):
 
 
 class Change(NamedTuple):
-    """The change of a single node within a membership change. A node id of zero makes it a no-op."""
+    """One node's part in a membership change, such as its removal. It has no effect if `node_id` is 0."""
 
     type: ChangeType
     node_id: int
 
 
 _HEADER = struct.Struct(">BH")
-_CHANGE = struct.Struct(">BQ")
+_CHANGE_FORMAT = struct.Struct(">BQ")
 _MAX_CHANGES = 0xFFFF
 
 
 class ConfChange(NamedTuple):
-    """A membership change. With no changes and `Transition.AUTO`, it leaves a joint membership.
+    """A membership change. An empty one with `Transition.AUTO` means "exit the joint membership".
 
     `context` is opaque application data, such as an address, that is stored with the entry.
     """
@@ -395,7 +395,7 @@ class ConfChange(NamedTuple):
                 raise ConfChangeError(
                     f"invalid node id {change.node_id}: it must be positive and below 2**64 - 2"
                 )
-            parts.append(_CHANGE.pack(change.type, change.node_id))
+            parts.append(_CHANGE_FORMAT.pack(change.type, change.node_id))
         parts.append(self.context)
         return b"".join(parts)
 
@@ -411,13 +411,13 @@ class ConfChange(NamedTuple):
         if len(data) < _HEADER.size:
             raise ProtocolError("the header of a membership change is truncated")
         transition, count = _HEADER.unpack_from(data)
-        end = _HEADER.size + count * _CHANGE.size
+        end = _HEADER.size + count * _CHANGE_FORMAT.size
         if len(data) < end:
             raise ProtocolError(f"a membership change is truncated: expected {count} changes")
         try:
             changes = tuple(
                 Change(ChangeType(kind), node_id)
-                for kind, node_id in _CHANGE.iter_unpack(data[_HEADER.size : end])
+                for kind, node_id in _CHANGE_FORMAT.iter_unpack(data[_HEADER.size : end])
             )
             return cls(changes, Transition(transition), data[end:])
         except ValueError as error:

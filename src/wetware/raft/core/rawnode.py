@@ -382,7 +382,7 @@ class RawNode:
             or raft.read_states
             or self._hard_state_changed()
             or self._soft_state_changed()
-            or raft.log.has_next(allow_unstable=not self._async)
+            or raft.log.has_pending_work(allow_unstable=not self._async)
         )
 
     def _hard_state_changed(self) -> bool:

@@ -136,7 +136,7 @@ class Reads:
         return bool(self._pending)
 
     def heartbeat_context(self, tick: int) -> bytes:
-        """Return the context for heartbeats sent at `tick`."""
+        """Return the `context` field for heartbeats sent at `tick`. Followers echo this field."""
         return _CONTEXT_FORMAT.pack(self.round, tick)
 
     def record_ack(self, node_id: int, context: bytes, now: int) -> None:

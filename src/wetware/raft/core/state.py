@@ -176,7 +176,7 @@ class RaftState:
             self.messages.append(message)
 
     def sent(self) -> None:
-        """Record that the queued messages were handed to the caller."""
+        """Clear the queued messages and read states, because they were handed out in a `Ready`."""
         self.messages = []
         self.after_append = []
         self.read_states = []

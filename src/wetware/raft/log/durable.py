@@ -1,4 +1,4 @@
-"""The durable log: the core's `Storage`, to which every consensus step is written.
+"""The durable Raft log, which stores entries, hard state and snapshots and implements `Storage`.
 
 Invariants:
 
@@ -165,7 +165,7 @@ class DurableLog:
     # reading: the `Storage` interface
 
     def initial_state(self) -> tuple[HardState, ConfState]:
-        """Return the hard state, and the snapshot's membership."""
+        """Return the hard state, and the membership that is recorded in the snapshot."""
         return self._hard_state, self._conf_state
 
     def first_index(self) -> int:
@@ -311,7 +311,7 @@ class DurableLog:
         return WriteBatch(state, records, entries, snapshot, restores=snapshot is not None)
 
     def worth_writing(self, hard_state: HardState) -> bool:
-        """Return whether a hard state must be written even without any entries.
+        """Return whether this hard state needs a write of its own when there are no entries to write.
 
         A change of only the commit index is not written, unless it commits a membership change (invariant 2
         in the module docstring).

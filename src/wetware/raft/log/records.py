@@ -46,25 +46,25 @@ __all__ = [
     "Record",
     "SegmentHeader",
     "StoredRecord",
+    "contains_later_batch",
     "encode_batch",
     "entry_records",
-    "is_later_batch",
     "read_batch",
     "read_record",
 ]
 
-_RECORD = struct.Struct("<IIIIIBBHQQ")
-RECORD_SIZE = _RECORD.size
-_PREV_OFFSET = 8  # where the checksummed part of a record begins
-_CRC = struct.Struct("<I")
-_MAX_PAYLOAD = 0x7FFF_FFFF
+_RECORD_HEADER_FORMAT = struct.Struct("<IIIIIBBHQQ")
+RECORD_SIZE = _RECORD_HEADER_FORMAT.size
+_CHECKSUMMED_OFFSET = 8  # where the checksummed part of a record begins
+_CRC_FORMAT = struct.Struct("<I")
+_MAX_PAYLOAD_BYTES = 0x7FFF_FFFF
 
 _HEADER = struct.Struct("<8s16sQII")
-HEADER_SIZE = _HEADER.size + _CRC.size
+HEADER_SIZE = _HEADER.size + _CRC_FORMAT.size
 _HEADER_MAGIC = b"wwraft\x00\x01"  # the last byte is the format's version
 
-_MARK = struct.Struct("<QQII")
-MARK_SIZE = _MARK.size + _CRC.size
+_MARK_FORMAT = struct.Struct("<QQII")
+MARK_SIZE = _MARK_FORMAT.size + _CRC_FORMAT.size
 
 
 class Kind(IntEnum):
@@ -126,16 +126,18 @@ def encode_batch(
     final = len(records) - 1
     for position, (kind, type_, term, index, payload) in enumerate(records):
         size = len(payload)
-        if size > _MAX_PAYLOAD:
+        if size > _MAX_PAYLOAD_BYTES:
             raise LocalError(
                 f"an entry of {size} bytes is too large for the log: split it into entries smaller than 2 GiB"
             )
         here = offset + len(out)
-        body = _RECORD.pack(salt, 0, prev, size, batch, kind, type_, position == final, term, index)
-        prev = crc32(payload, crc32(memoryview(body)[_PREV_OFFSET:], (salt + here) & 0xFFFF_FFFF))
+        body = _RECORD_HEADER_FORMAT.pack(
+            salt, 0, prev, size, batch, kind, type_, position == final, term, index
+        )
+        prev = crc32(payload, crc32(memoryview(body)[_CHECKSUMMED_OFFSET:], (salt + here) & 0xFFFF_FFFF))
         offsets.append(here)
         out += body
-        _CRC.pack_into(out, len(out) - RECORD_SIZE + 4, prev)
+        _CRC_FORMAT.pack_into(out, len(out) - RECORD_SIZE + 4, prev)
         out += payload
     return out, offsets, prev
 
@@ -144,12 +146,14 @@ def read_record(data: memoryview, at: int, *, salt: int, offset: int) -> StoredR
     """Parse the record at `data[at]`, whose segment offset is `offset`. Return None if it is invalid."""
     if at + RECORD_SIZE > len(data):
         return None
-    found, crc, prev, length, batch, kind, type_, last, term, index = _RECORD.unpack_from(data, at)
+    found, crc, prev, length, batch, kind, type_, last, term, index = _RECORD_HEADER_FORMAT.unpack_from(
+        data, at
+    )
     end = at + RECORD_SIZE + length
     if (
         found != salt
         or end > len(data)
-        or crc32(data[at + _PREV_OFFSET : end], (salt + offset) & 0xFFFF_FFFF) != crc
+        or crc32(data[at + _CHECKSUMMED_OFFSET : end], (salt + offset) & 0xFFFF_FFFF) != crc
     ):
         return None
     return StoredRecord(
@@ -176,13 +180,13 @@ def read_batch(
             return records, offset
 
 
-def is_later_batch(data: bytes, offset: int, *, salt: int, batch: int) -> bool:
-    """Return whether `data` has a valid record of a later batch at or after `offset`.
+def contains_later_batch(data: bytes, offset: int, *, salt: int, batch: int) -> bool:
+    """Return whether `data` has a valid record, from `offset` on, with a batch number above `batch`.
 
     See invariant 2 in the module docstring.
     """
     view = memoryview(data)
-    needle = _CRC.pack(salt)
+    needle = _CRC_FORMAT.pack(salt)
     while (offset := data.find(needle, offset)) >= 0:
         record = read_record(view, offset, salt=salt, offset=offset)
         if record is not None and record.batch > batch:
@@ -209,7 +213,7 @@ class SegmentHeader(NamedTuple):
     def encode(self) -> bytes:
         """Encode the header as `HEADER_SIZE` bytes."""
         body = _HEADER.pack(_HEADER_MAGIC, self.log_id, self.sequence, self.salt, self.prev)
-        return body + _CRC.pack(crc32(body))
+        return body + _CRC_FORMAT.pack(crc32(body))
 
     @classmethod
     def decode(cls, data: bytes | memoryview) -> SegmentHeader | None:
@@ -217,14 +221,14 @@ class SegmentHeader(NamedTuple):
         if len(data) < HEADER_SIZE:
             return None
         body = data[: _HEADER.size]
-        if _CRC.unpack_from(data, _HEADER.size)[0] != crc32(body):
+        if _CRC_FORMAT.unpack_from(data, _HEADER.size)[0] != crc32(body):
             return None
         magic, log_id, sequence, salt, prev = _HEADER.unpack(body)
         return cls(log_id, sequence, salt, prev) if magic == _HEADER_MAGIC else None
 
 
 class DurabilityMark(NamedTuple):
-    """A high-water mark that records up to which position the log was durable.
+    """A record of how far the log is known to have been synced to disk.
 
     The mark is written after each sync, but is not synced itself. Writes alternate between two slots, so that
     a torn write leaves one slot intact. A mark may be stale, but never lies beyond the durable data. A log
@@ -244,15 +248,15 @@ class DurabilityMark(NamedTuple):
 
     def encode(self, log_id: bytes) -> bytes:
         """Encode the mark as `MARK_SIZE` bytes."""
-        body = _MARK.pack(*self)
-        return body + _CRC.pack(crc32(body, crc32(log_id)))
+        body = _MARK_FORMAT.pack(*self)
+        return body + _CRC_FORMAT.pack(crc32(body, crc32(log_id)))
 
     @classmethod
     def decode(cls, data: bytes, log_id: bytes) -> DurabilityMark | None:
         """Parse a mark. Return None if it is invalid or belongs to another log."""
         if len(data) < MARK_SIZE:
             return None
-        body = data[: _MARK.size]
-        if _CRC.unpack_from(data, _MARK.size)[0] != crc32(body, crc32(log_id)):
+        body = data[: _MARK_FORMAT.size]
+        if _CRC_FORMAT.unpack_from(data, _MARK_FORMAT.size)[0] != crc32(body, crc32(log_id)):
             return None
-        return cls(*_MARK.unpack(body))
+        return cls(*_MARK_FORMAT.unpack(body))

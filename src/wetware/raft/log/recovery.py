@@ -24,10 +24,10 @@ from wetware.raft.log.records import (
     DurabilityMark,
     SegmentHeader,
     StoredRecord,
-    is_later_batch,
+    contains_later_batch,
     read_batch,
 )
-from wetware.raft.log.segments import MARK_NAME, Segments, Tail, segment_name
+from wetware.raft.log.segments import DURABILITY_MARK_FILE, Segments, Tail, segment_name
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -84,7 +84,7 @@ class Recovery:
 
     def _read_mark(self) -> None:
         try:
-            file = self._fs.open(MARK_NAME)
+            file = self._fs.open(DURABILITY_MARK_FILE)
         except FileNotFoundError:
             return  # the file's name never became durable; that is safe, as marks hold no data
         try:
@@ -109,7 +109,7 @@ class Recovery:
         elif header.prev != self._prev:
             raise CorruptLogError(name, 0, "the end of the previous segment is missing")
         if header.log_id != self.log_id or header.sequence != sequence:
-            raise CorruptLogError(name, 0, "it belongs to another log, or has the wrong sequence number")
+            raise CorruptLogError(name, 0, "the file belongs to another log or has the wrong sequence number")
         mark = self._mark if self._mark is not None and self._mark.sequence == sequence else None
         view = memoryview(data)
         prev, batch, offset = header.prev, 0, HEADER_SIZE
@@ -124,8 +124,8 @@ class Recovery:
             offset, batch = end, batch + 1
         if sequence != self._newest:
             if offset != len(data):
-                raise CorruptLogError(name, end, "a record is invalid, and later files follow")
-        elif batch == 0 or is_later_batch(data, offset, salt=header.salt, batch=batch):
+                raise CorruptLogError(name, end, "a record is invalid in a segment that is not the last")
+        elif batch == 0 or contains_later_batch(data, offset, salt=header.salt, batch=batch):
             raise CorruptLogError(name, end, "a record is invalid, and acknowledged records follow it")
         if mark is not None:
             raise CorruptLogError(name, end, "the log ends before the last acknowledged record")
@@ -143,8 +143,8 @@ class Recovery:
         try:
             opened.append(file := self._fs.open(segment_name(self._newest)))
             reserved = self._make_durable(file)
-            marked = MARK_NAME in self._fs.names()
-            opened.append(mark_file := (self._fs.open if marked else self._fs.create)(MARK_NAME))
+            marked = DURABILITY_MARK_FILE in self._fs.names()
+            opened.append(mark_file := (self._fs.open if marked else self._fs.create)(DURABILITY_MARK_FILE))
             self._fs.sync()
         except OSError:
             for one in opened:

@@ -18,9 +18,9 @@ from wetware.raft.log.index import EntryIndex
 from wetware.raft.log.records import Kind, Record, StoredRecord
 from wetware.raft.log.recovery import Recovery
 from wetware.raft.log.segments import (
-    MARK_NAME,
-    NEW_SUFFIX,
+    DURABILITY_MARK_FILE,
     SEGMENT_SUFFIX,
+    UNFINISHED_SUFFIX,
     RecordLocation,
     Segments,
     disk_error,
@@ -100,9 +100,9 @@ def _segment_numbers(names: Sequence[str]) -> list[int]:
 def _create(fs: FileSystem, names: Sequence[str], segment_size: int, cache_size: int) -> RecoveredLog:
     if any(name.endswith(SNAPSHOT_SUFFIX) for name in names):
         raise CorruptLogError(segment_name(1), 0, "a snapshot exists, but every log file is missing")
-    if MARK_NAME in names:
+    if DURABILITY_MARK_FILE in names:
         # The mark is written once the first segment is durable. An empty one means a crash before that.
-        mark = fs.open(MARK_NAME)
+        mark = fs.open(DURABILITY_MARK_FILE)
         try:
             if mark.size():
                 raise CorruptLogError(
@@ -131,7 +131,7 @@ def _read(
     snapshot = None if ref is None else snapshots.load(fs, recovery.log_id, ref)
     segments = recovery.repair_tail(segment_size=segment_size)
     for name in names:
-        unneeded = name.endswith(NEW_SUFFIX) or (
+        unneeded = name.endswith(UNFINISHED_SUFFIX) or (
             name.endswith(SNAPSHOT_SUFFIX) and (ref is None or name != ref.name)
         )
         if unneeded or (name.endswith(SEGMENT_SUFFIX) and name < segment_name(numbers[start])):
@@ -201,7 +201,7 @@ class _Replayer:
                 segment_name(sequence),
                 0,
                 f"the log has entries {index.first} to {index.last}, but the snapshot is at index "
-                f"{covered}: missing files",
+                f"{covered}, so some log files are missing",
             )
         if not self._base_known:
             if index.before == covered:

@@ -40,9 +40,9 @@ if TYPE_CHECKING:
     from wetware.raft.log.files import File, FileSystem
 
 __all__ = [
-    "MARK_NAME",
-    "NEW_SUFFIX",
+    "DURABILITY_MARK_FILE",
     "SEGMENT_SUFFIX",
+    "UNFINISHED_SUFFIX",
     "RecordLocation",
     "Segments",
     "Tail",
@@ -50,9 +50,9 @@ __all__ = [
     "segment_name",
 ]
 
-MARK_NAME = "acknowledged"
+DURABILITY_MARK_FILE = "acknowledged"
 SEGMENT_SUFFIX = ".segment"
-NEW_SUFFIX = ".new"
+UNFINISHED_SUFFIX = ".new"
 ID_SIZE = 16
 _PREALLOCATE_BYTES = 1 << 20
 _MAX_BATCH_BYTES = 1 << 30
@@ -128,7 +128,7 @@ class Segments:
     @classmethod
     def create(cls, fs: FileSystem, preamble: Sequence[Record], *, segment_size: int) -> Segments:
         """Create the first segment of a new log."""
-        mark_file = fs.create(MARK_NAME)
+        mark_file = fs.create(DURABILITY_MARK_FILE)
         segments = cls(fs, Tail(fs.token(ID_SIZE), mark_file), segment_size=segment_size)
         try:
             segments._start(1, preamble)
@@ -156,7 +156,7 @@ class Segments:
         return self._tail.newest
 
     def read(self, location: RecordLocation, payload: int) -> StoredRecord:
-        """Read the record at the location `location`. `payload` is the size of the record's payload in bytes.
+        """Read the record at `location`. `payload` is the expected size of its payload in bytes.
 
         Raises:
             CorruptLogError: the record fails its checksum.
@@ -269,7 +269,7 @@ class Segments:
         try:
             tail.mark_file.write_at(tail.marks % 2 * MARK_SIZE, mark.encode(tail.log_id))
         except OSError as error:
-            self._failed = disk_error(f"writing log file {MARK_NAME!r}", error)
+            self._failed = disk_error(f"writing log file {DURABILITY_MARK_FILE!r}", error)
         tail.marks += 1
 
     def _seal(self) -> None:
@@ -287,13 +287,13 @@ class Segments:
         salt = int.from_bytes(self._fs.token(4), "little")
         header = SegmentHeader(tail.log_id, sequence, salt, tail.prev).encode()
         data, _, crc = encode_batch(preamble, salt=salt, offset=len(header), prev=tail.prev, batch=0)
-        file = self._fs.create(name + NEW_SUFFIX)
+        file = self._fs.create(name + UNFINISHED_SUFFIX)
         try:
             file.write_at(0, header + data)
             file.sync()
             # Rename only after the sync, or a crash could leave a segment with a torn header, which recovery
             # would report as corruption.
-            self._fs.rename(name + NEW_SUFFIX, name)
+            self._fs.rename(name + UNFINISHED_SUFFIX, name)
             self._fs.sync()
         except OSError:
             file.close()
@@ -325,7 +325,7 @@ class Segments:
             raise disk_error("removing old log files", error) from error
 
     def close(self) -> None:
-        """Close the files. The mark is synced, so that the next recovery can verify the tail."""
+        """Close the files. The durability mark is synced, so that recovery can detect a truncated log."""
         self._close_reader()
         tail = self._tail
         if self._failed is None:

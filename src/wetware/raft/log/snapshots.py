@@ -25,7 +25,7 @@ from zlib import crc32
 
 from wetware.raft.core.messages import ConfState, Snapshot
 from wetware.raft.log.errors import CorruptLogError
-from wetware.raft.log.segments import NEW_SUFFIX, disk_error
+from wetware.raft.log.segments import UNFINISHED_SUFFIX, disk_error
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -44,7 +44,7 @@ __all__ = [
 SNAPSHOT_SUFFIX = ".snapshot"
 _HEADER = struct.Struct("<8s16sQQI")
 _MAGIC = b"wwsnap\x00\x01"
-_CRC = struct.Struct("<I")
+_CRC_FORMAT = struct.Struct("<I")
 _CONF_STATE_HEADER = struct.Struct("<IIIIB")
 _SNAPSHOT_REF_FORMAT = struct.Struct("<QQI")
 _SYNC_INTERVAL_BYTES: Final = 16 << 20
@@ -129,7 +129,7 @@ class SnapshotFile:
         """
         try:
             if self._file is None:
-                self._file = self._fs.create(self.ref.name + NEW_SUFFIX)
+                self._file = self._fs.create(self.ref.name + UNFINISHED_SUFFIX)
                 self._append(self._file, self._head)
             self._append(self._file, data)
             if self.ref.size - self._synced >= _SYNC_INTERVAL_BYTES:
@@ -148,11 +148,11 @@ class SnapshotFile:
         self.write(b"")  # creates the file even if the state is empty
         assert self._file is not None, "it was written to"
         try:
-            self._file.write_at(self.ref.size, _CRC.pack(self.ref.crc))
-            self.ref = self.ref._replace(size=self.ref.size + _CRC.size)
+            self._file.write_at(self.ref.size, _CRC_FORMAT.pack(self.ref.crc))
+            self.ref = self.ref._replace(size=self.ref.size + _CRC_FORMAT.size)
             self._file.sync()
             self._close()
-            self._fs.rename(self.ref.name + NEW_SUFFIX, self.ref.name)
+            self._fs.rename(self.ref.name + UNFINISHED_SUFFIX, self.ref.name)
             self._fs.sync()
         except OSError as error:
             self.abandon()
@@ -162,7 +162,7 @@ class SnapshotFile:
     def abandon(self) -> None:
         """Remove the file, which the log does not reference."""
         self._close()
-        for name in (self.ref.name + NEW_SUFFIX, self.ref.name):
+        for name in (self.ref.name + UNFINISHED_SUFFIX, self.ref.name):
             with contextlib.suppress(OSError):  # best effort: the next opening removes it too
                 self._fs.remove(name)
 
@@ -189,20 +189,20 @@ def load(fs: FileSystem, log_id: bytes, ref: SnapshotRef) -> Snapshot:
         size = file.size()
         if size != ref.size:
             raise CorruptLogError(
-                ref.name, min(size, ref.size), f"its length differs from the {ref.size} bytes written"
+                ref.name, min(size, ref.size), f"the file's length differs from the {ref.size} bytes written"
             )
         head = file.read_at(0, _HEADER.size)
         magic, owner, term, index, length = _HEADER.unpack(head)
         membership = file.read_at(_HEADER.size, length)
         start = _HEADER.size + len(membership)
-        data = file.read_at(start, max(size - _CRC.size - start, 0))
-        end = file.read_at(size - _CRC.size, _CRC.size)
+        data = file.read_at(start, max(size - _CRC_FORMAT.size - start, 0))
+        end = file.read_at(size - _CRC_FORMAT.size, _CRC_FORMAT.size)
     except OSError as error:
         raise disk_error("reading a snapshot", error) from error
     finally:
         file.close()
     crc = crc32(data, crc32(membership, crc32(head)))
-    if crc != ref.crc or end != _CRC.pack(crc):
+    if crc != ref.crc or end != _CRC_FORMAT.pack(crc):
         raise CorruptLogError(ref.name, 0, "its checksum does not match")
     if magic != _MAGIC or owner != log_id or (index, term) != (ref.index, ref.term):
         raise CorruptLogError(ref.name, 0, "it is not the snapshot that the log references")

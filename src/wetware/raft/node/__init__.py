@@ -1,4 +1,4 @@
-"""`RaftNode`, a running Raft member that talks over capabilities, and the types that its users need.
+"""`RaftNode`, a running Raft member that calls its peers over Cap'n Proto, and related types.
 
     async def find(member):                       # user-supplied lookup: id -> capability
         return (await vat.connect_unix(f"/run/raft/{member}.sock")).bootstrap(Raft)

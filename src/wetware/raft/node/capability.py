@@ -1,4 +1,7 @@
-"""Raft members as capabilities. `server` has their methods, and `port` the connection between two.
+"""Exposes Raft members as capabilities.
+
+The `server` module implements their RPC methods, and the `port` module sends messages from one member to
+another.
 
 Invariants:
 
@@ -39,7 +42,7 @@ log: Final = logging.getLogger("wetware.raft")
 Lookup = "Callable[[int], Awaitable[Raft | None]]"
 """A function that finds a member by id. None, a null capability and an exception all mean "not found"."""
 
-_LIST_LOOKUP_TIMEOUT_SECONDS: Final = 2.0
+_MEMBER_LOOKUP_TIMEOUT_SECONDS: Final = 2.0
 """How long a listing of members waits for each lookup."""
 _MAX_KNOWN_PEERS: Final = 256
 
@@ -125,8 +128,8 @@ class RaftNode(Node):
             raise BrokenError(f"member {node_id} was not found by the look-up function")
         return found
 
-    def taken(self, sender: int, call: Context) -> None:
-        """Defer the response to a peer's batch until there are messages for the peer, or the next tick.
+    def defer_batch_response(self, sender: int, call: Context) -> None:
+        """Defer the response to a peer's batch until the next tick, or until messages can go with it.
 
         Peers use the response only for liveness and flow control, and a separate response would cost as much
         as the batch itself. Piggybacking this member's messages on the response saves a call.
@@ -195,7 +198,7 @@ class RaftNode(Node):
         if node_id == self.id:
             return self.capability
         try:
-            async with asyncio.timeout(_LIST_LOOKUP_TIMEOUT_SECONDS):
+            async with asyncio.timeout(_MEMBER_LOOKUP_TIMEOUT_SECONDS):
                 return await self.find(node_id)
         except Exception:  # noqa: BLE001 - the lookup is user code; the caller sees who is missing
             return None

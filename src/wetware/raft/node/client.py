@@ -67,7 +67,7 @@ class RaftClient:
         self._opening = asyncio.Lock()
 
     async def put(self, key: bytes, value: bytes, *, timeout: float | None = None) -> bytes:
-        """Apply an item to the state machine exactly once.
+        """Send a key and value to the group, whose state machine applies them exactly once.
 
         Returns:
             The state machine's result.

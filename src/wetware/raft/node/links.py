@@ -88,7 +88,7 @@ class Links:
                 self.link(peer).wake()
 
     def forget_nonmembers(self) -> None:
-        """Drop the links to former members whose queues are empty."""
+        """Close the link to each former member for which no messages are queued any more."""
         member = self._member
         for peer in member.outbound.nonmembers(member.conf_state):
             if peer != member.core.lead and not member.outbound.outboxes[peer]:

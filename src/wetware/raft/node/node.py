@@ -38,7 +38,7 @@ __all__ = ["Node", "result_of"]
 
 
 def result_of(answer: Answer) -> bytes:
-    """Return the state machine's result for a put.
+    """Extract the state machine's result from the answer to a `put`.
 
     Raises:
         RefusedByMachineError: the state machine raised.
@@ -52,7 +52,7 @@ class Node(ReceivingRuntime):
     """A Raft member that reaches its peers through `PeerPort`s. See `MemberRuntime` for the arguments."""
 
     async def put(self, key: bytes, value: bytes, *, timeout: float | None = None) -> bytes:
-        """Apply an item to every member's state machine, exactly once.
+        """Replicate a key and value, which every member's state machine then applies exactly once.
 
         Args:
             key: the item's key.
@@ -73,7 +73,7 @@ class Node(ReceivingRuntime):
         answer: Answer = await self._request(lambda token, at: self.member.put(token, item, at), timeout)
         return result_of(answer)
 
-    def ask_put(self, token: Token, key: bytes, value: bytes) -> None:
+    def put_nowait(self, token: Token, key: bytes, value: bytes) -> None:
         """Start a `put` without waiting for its result.
 
         `token`, such as a future, later receives an `Answer`, which `result_of` decodes.
@@ -113,10 +113,10 @@ class Node(ReceivingRuntime):
         )
         return answer
 
-    def start_put_session(
+    def put_session_nowait(
         self, token: Token, session: int, sequence: int, acknowledged: int, key: bytes, value: bytes
     ) -> None:
-        """Start a `put_session` without waiting. `token`, such as a future, later receives the `Answer`."""
+        """Call `put_session` without waiting for the result. The future-like `token` gets the `Answer`."""
         item = Item(key, value)
         self.request(
             lambda token, at: self.member.put_session(token, session, sequence, acknowledged, item, at), token
@@ -201,7 +201,7 @@ class Node(ReceivingRuntime):
                 await self._wait_for_leader_change(min(left, self.options.tick))
 
     async def change_as_leader(self, node_id: int, goal: Goal, *, timeout: float | None = None) -> bool:
-        """Perform `change` if this member is the leader.
+        """Change a node's role like the `change` method, but only if this member is the leader.
 
         Return False if this member is not the leader, or steps down before the change is complete.
         """

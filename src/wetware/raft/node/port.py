@@ -99,7 +99,7 @@ class CapabilityPort:
             async with asyncio.timeout(self._options.send_timeout):
                 await call
         except TimeoutError:
-            raise BrokenError("the peer has stopped accepting the snapshot") from None
+            raise BrokenError("sending the snapshot timed out, because the peer stopped responding") from None
 
     async def change(self, node_id: int, goal: Goal, timeout: float) -> bool:
         """See `PeerPort.change`."""

@@ -1,4 +1,4 @@
-"""Runs a member (`core.member`) on asyncio.
+"""Drives the I/O-free `Member` state machine (`core/member.py`) from an asyncio event loop.
 
 Invariants:
 
@@ -176,7 +176,7 @@ class MemberRuntime:
         await self._stopped.wait()
 
     def pause(self) -> None:
-        """Freeze the member like a suspended process.
+        """Make the member stop responding, as if its process had been suspended.
 
         Messages are lost, and requests wait until their deadlines.
         """
@@ -264,7 +264,7 @@ class MemberRuntime:
     # --- turns
 
     def _wake(self) -> None:
-        """Schedule the member to advance once for all events of this event loop iteration."""
+        """Schedule the member to advance. One such step handles all events of this event loop iteration."""
         self._had_event = True
         self._schedule_turn()
 
@@ -316,9 +316,9 @@ class MemberRuntime:
             if self._drive_writes():
                 self._links.send()  # acknowledgements
                 self._had_event = True
-                if not member.has_applies:
+                if not member.has_work_to_apply:
                     continue
-            if self._applier.busy or not member.has_applies:
+            if self._applier.busy or not member.has_work_to_apply:
                 return False
             self._applier.begin()
             self._had_event = True
@@ -340,7 +340,7 @@ class MemberRuntime:
         self._flush_responses()
 
     def _flush_responses(self) -> None:
-        """Flush the responses to callers. This hook is called after the callers were answered."""
+        """Send buffered responses now. Called after requests were answered; subclasses may override it."""
 
     async def _tick_loop(self) -> None:
         loop, tick = self._loop, self.options.tick
@@ -409,7 +409,7 @@ class MemberRuntime:
         self._advance_now()
 
     def _reply(self, peer: int) -> Callable[[bytes], None] | None:  # noqa: ARG002 - used by subclasses
-        """Return a function that sends a batch in the response to one of the peer's pending calls.
+        """Return a function that piggybacks a batch of messages on the response to a call from `peer`.
 
         Return None if the peer has no pending call.
         """

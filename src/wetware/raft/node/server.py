@@ -1,4 +1,4 @@
-"""A member's capabilities: one for peers and operators, and one for programs.
+"""The RPC servers of a member: one for its peers and operators, and one for client programs.
 
 The holder of a member's `Raft` capability can impersonate its peers and change the group, so it is only for
 members and operators. The capability from `RaftNode.peer` can act as one member only. Programs get `client`,
@@ -57,7 +57,7 @@ async def id_of(raft: Raft) -> int:
     return int((await raft.id()).id)
 
 
-class _SinkServer(SnapshotSink_Server):
+class _SnapshotSinkServer(SnapshotSink_Server):
     """Receives the chunks of one snapshot."""
 
     def __init__(self, node: RaftNode, assembly: SnapshotAssembler) -> None:
@@ -74,12 +74,12 @@ class _SinkServer(SnapshotSink_Server):
         self._assembly.close()
 
 
-def _put_results(answer: Answer) -> dict[str, Any] | None:
+def _results_for_put(answer: Answer) -> dict[str, Any] | None:
     result = result_of(answer)
     return {"result": result} if result else None
 
 
-def _put_session_results(answer: Answer) -> dict[str, Any]:
+def _results_for_put_session(answer: Answer) -> dict[str, Any]:
     verdict = _OUTCOMES.get(answer.verdict)
     if verdict is None:
         raise SessionExpiredError("the session cannot be used any more: it was closed")
@@ -93,8 +93,8 @@ class ClientServer(Raft_Server):
         self._node = node
 
     async def put(self, *, item: Any, context: Any) -> Any:
-        later = DeferredAnswer(context, Raft.PutResults.Builder, _put_results)
-        self._node.ask_put(later, bytes(item.key), bytes(item.value))
+        later = DeferredAnswer(context, Raft.PutResults.Builder, _results_for_put)
+        self._node.put_nowait(later, bytes(item.key), bytes(item.value))
         return LATER
 
     async def items(self, *, context: Any) -> Any:
@@ -113,8 +113,8 @@ class ClientServer(Raft_Server):
     async def put_session(
         self, *, session: int, sequence: int, acknowledged: int, item: Any, context: Any
     ) -> Any:
-        later = DeferredAnswer(context, Raft.PutSessionResults.Builder, _put_session_results)
-        self._node.start_put_session(
+        later = DeferredAnswer(context, Raft.PutSessionResults.Builder, _results_for_put_session)
+        self._node.put_session_nowait(
             later, session, sequence, acknowledged, bytes(item.key), bytes(item.value)
         )
         return LATER
@@ -222,7 +222,7 @@ class PeerServer(ClientServer):
 
     async def send(self, *, msg: Any, takes_answer: bool, context: Any) -> Any:
         sender = self._node.receive(msg, self._peer)
-        self._node.taken(sender if takes_answer else NO_NODE, context)
+        self._node.defer_batch_response(sender if takes_answer else NO_NODE, context)
         return LATER
 
     async def members(self, *, context: Any) -> Any:
@@ -234,7 +234,7 @@ class PeerServer(ClientServer):
         return {"leader": await self._node.transfer(to)}
 
     async def snapshot(self, *, head: Any, context: Any) -> Any:
-        return {"sink": _SinkServer(self._node, self._node.receive_snapshot(head, self._peer))}
+        return {"sink": _SnapshotSinkServer(self._node, self._node.receive_snapshot(head, self._peer))}
 
     async def change(self, *, id: int, node: Any, goal: Any, timeout_ms: int, context: Any) -> Any:
         if node:

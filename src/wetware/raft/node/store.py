@@ -96,7 +96,7 @@ class Store(Protocol):
 
 
 @dataclass(frozen=True, slots=True)
-class _Step:
+class _PreparedWrite:
     hard_state: HardState | None = None
     entries: Sequence[Entry] = ()
     snapshot: Snapshot | None = None
@@ -138,9 +138,9 @@ class MemoryLog(MemoryStorage):
         hard_state: HardState | None = None,
         entries: Sequence[Entry] = (),
         snapshot: Snapshot | None = None,
-    ) -> _Step:
+    ) -> _PreparedWrite:
         """See `Store.prepare`."""
-        return _Step(hard_state, entries, snapshot)
+        return _PreparedWrite(hard_state, entries, snapshot)
 
     def worth_writing(self, hard_state: HardState) -> bool:
         """See `Store.worth_writing`."""
@@ -151,10 +151,10 @@ class MemoryLog(MemoryStorage):
         self._check_newer(index)
         return _MemorySnapshot(Snapshot(index, self.term(index), conf_state))
 
-    def prepare_snapshot(self, file: _MemorySnapshot) -> _Step:
+    def prepare_snapshot(self, file: _MemorySnapshot) -> _PreparedWrite:
         """See `Store.prepare_snapshot`."""
         self._check_newer(file.snapshot.index)
-        return _Step(taken=file.snapshot)
+        return _PreparedWrite(taken=file.snapshot)
 
     def _check_newer(self, index: int) -> None:
         if index <= self.snapshot_index:
@@ -163,7 +163,7 @@ class MemoryLog(MemoryStorage):
     def flush(self, step: Any) -> None:
         """Do nothing: this log is not durable."""
 
-    def adopt(self, step: _Step) -> None:
+    def adopt(self, step: _PreparedWrite) -> None:
         """See `Store.adopt`."""
         if step.taken is not None:
             index, _, conf_state, data = step.taken

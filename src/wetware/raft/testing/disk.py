@@ -277,7 +277,7 @@ class SimulatedDisk:
     # used by files
 
     def begin(self, operation: str, name: str) -> None:
-        """Count a modification, call the `watch` callback, and raise any injected error that is due."""
+        """Prepare to modify a file: count the operation, call `watch`, and raise any injected error."""
         self.operations += 1
         if self.watch is not None:
             self.watch(operation, name)

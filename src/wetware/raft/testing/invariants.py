@@ -102,7 +102,7 @@ class Invariants:
             before = entry.term
 
     def check_committed(self, entries: Iterable[Entry], term: int) -> None:
-        """Check the committed entries that a node passes to its state machine in a given term."""
+        """Check the committed entries that a node is about to apply. `term` is the node's current term."""
         for entry in entries:
             known = self._committed.get(entry.index)
             if known is None:

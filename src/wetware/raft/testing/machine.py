@@ -1,4 +1,4 @@
-"""The simulation's state machine: registers, whose methods are sometimes asynchronous."""
+"""The simulation's state machine: a key-value store whose methods are sometimes asynchronous."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _CHUNK_BYTES = 16
 
 
 def encode_command(given: tuple[str | None, ...]) -> bytes:
-    """Encode a `Register` operation as the value of an item."""
+    """Encode an operation of the `Register` model as bytes, for use as the value of a `put`."""
     return "\0".join(_NO_VALUE if value is None else value for value in given).encode()
 
 

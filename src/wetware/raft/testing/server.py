@@ -1,4 +1,4 @@
-"""A simulated machine: the production member, its log on a simulated disk, and their process.
+"""A simulated server process, which runs the real `Member` with its log on a simulated disk.
 
 Simulation events replace what asyncio does in production (`wetware.raft.node.running`): loop turns, the
 writer thread, asynchronous state machines and timers. Each takes a random time, and a crash can come between
@@ -43,7 +43,7 @@ _ENTRY_BYTES = 100
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Settings(MemberOptions):
-    """A member's options, in which the core's settings come from the simulation's options."""
+    """Member options that take the Raft core's configuration from the simulation's options."""
 
     run: Options
 
@@ -342,7 +342,7 @@ class Server:
     # its process
 
     def schedule_turn(self) -> None:
-        """Schedule a simulated event loop iteration, in which the member handles all events so far."""
+        """Schedule a simulated event loop iteration, in which the member handles all pending events."""
         if not self._scheduled and self.member is not None:
             self._scheduled = True
             self.world.at(self.world.below(20), self._turn, self.incarnation)
@@ -364,7 +364,7 @@ class Server:
             self._send(member)
             if self._write_next(member):
                 continue
-            if self._applying or not member.has_applies:
+            if self._applying or not member.has_work_to_apply:
                 break
             self._continue_applying(member.apply_pending())
         self._set_timer(member)
@@ -494,7 +494,7 @@ class Server:
     def membership_changed(self, index: int, before: ConfState, after: ConfState) -> None:
         """Check a membership change that the member has applied."""
         if self.world.invariants.check_conf_change(self.id, index, before, after):
-            self.world.changed(index, before, after)
+            self.world.on_membership_changed(index, before, after)
 
     # operator actions
 
@@ -511,7 +511,7 @@ class Server:
         return True
 
     def call_core(self, what: Callable[[RawNode], object]) -> bool:
-        """Call the member's core as an operator would.
+        """Call `what` with the member's Raft core, to simulate an operator's action.
 
         Returns False if the core refuses, or the process is down.
         """

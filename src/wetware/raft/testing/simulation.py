@@ -165,7 +165,7 @@ class Simulation:
             self._tell(line)
 
     def failure(self, what: str) -> SimulationFailure:
-        """Return the error for a bug that has just appeared."""
+        """Return the exception that reports a bug found by this run. `what` describes the bug."""
         return SimulationFailure(what, self)
 
     def fresh_id(self) -> int:
@@ -199,7 +199,7 @@ class Simulation:
         ids = (*membership.voters, *membership.voters_outgoing, *membership.learners)
         return ids[self.below(len(ids))]
 
-    def changed(self, index: int, before: ConfState, after: ConfState) -> None:
+    def on_membership_changed(self, index: int, before: ConfState, after: ConfState) -> None:
         """Handle a newly applied membership, and schedule removed nodes for shutdown."""
         self.note(f"membership {after}")
         self.count["membership changes"] += 1

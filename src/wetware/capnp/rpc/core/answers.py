@@ -167,7 +167,7 @@ class AnswerEntry:
             del answers.entries[self.id]
 
     def caller_hosted_descriptor(self, path: Path) -> Descriptor | None:
-        """Return the descriptor that was sent for the result capability at `path`.
+        """Return the descriptor that was sent to the caller for the capability at `path` in the results.
 
         Return None unless the caller itself hosts that capability.
         """
@@ -290,7 +290,7 @@ class Answers:
             if release_results and entry.descriptors:
                 self.finished.append(entry)
             if entry.tail is not None:
-                connection.questions.end_tail(entry.tail)
+                connection.questions.finish_tail_call(entry.tail)
             if entry.results_kept_here and not entry.taken and entry.answer is not None:
                 entry.answer.cancel()
             return
@@ -312,14 +312,14 @@ class Answers:
             return self._connection.exports.get(number)
         entry = self.entries.get(number)
         if entry is None or entry.answer is None:
-            return _missing_answer_cap()
+            return _broken_cap_for_missing_answer()
         return entry.answer.pipe(path)
 
     def pipelined(self, number: int, path: Path) -> Cap:
         """Return the capability that a `receiverAnswer` descriptor refers to."""
         entry = self.entries.get(number)
         if entry is None or entry.answer is None:
-            return _missing_answer_cap()
+            return _broken_cap_for_missing_answer()
         return entry.answer.pipeline(path)
 
     def take(self, number: int) -> Answer:
@@ -367,5 +367,5 @@ class Answers:
         return None
 
 
-def _missing_answer_cap() -> Cap:
+def _broken_cap_for_missing_answer() -> Cap:
     return BrokenCap(FailedError("cannot pipeline on an answer that is finished or has no capabilities"))

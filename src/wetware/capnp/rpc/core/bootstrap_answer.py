@@ -28,11 +28,11 @@ class SettledContent:
         return [b"\3\0\0\0\0\0\0\0"]
 
     def reader(self) -> MessageReader:
-        """Return a reader over the capability pointer."""
+        """Return a reader for a message whose root pointer is the capability."""
         return MessageReader(self.segments_for_sending(), self.caps)
 
     def cap_index(self, path: tuple[int, ...]) -> int | None:
-        """Return 0 for the empty path: the capability is the root."""
+        """Return 0 for the empty path and None for any other, because the root is the only capability."""
         return None if path else 0
 
 
@@ -46,7 +46,7 @@ class BootstrapAnswer(Answer):
         self._cap = cap
         self.settle(SettledContent(cap), None)
 
-    def _create_pipe(self, path: tuple[int, ...]) -> Cap:
+    def _create_pipelined_cap(self, path: tuple[int, ...]) -> Cap:
         return self._cap if not path else BrokenCap(FailedError("the bootstrap capability has no fields"))
 
     def _try_cancel(self, *, after_delivery: bool) -> Answer | None:

@@ -76,7 +76,7 @@ class Cap(hooks.Hook):
         return self
 
     def unwrapped(self) -> Cap:
-        """Return the wrapped capability if this is a transparent proxy (membrane), or else `self`."""
+        """Return the capability behind this one if this one is a transparent proxy, or else `self`."""
         return self
 
     def watch(self, watcher: Callable[[Any], object], what: Any) -> None:
@@ -111,18 +111,18 @@ class Answer(hooks.Answer):
         self._pipes: dict[Path, Any] | None = None  # the pipelined promises; subclasses choose the type
 
     def pipe(self, path: Path) -> Cap:
-        """Return the promised capability at `path` in the results, for making one immediate call.
+        """Return a promise for the capability at `path` in the results. The caller uses it once, right away.
 
         Unlike `pipeline`, this method does not record that the promise may receive further calls.
         """
         answer = self
         while True:
-            known = answer._existing_pipe(path)
+            known = answer._existing_pipelined_cap(path)
             if known is not None:
                 return known
             inner = answer._inner
             if inner is None:
-                return answer._create_pipe(path)
+                return answer._create_pipelined_cap(path)
             answer = inner
 
     def pipeline(self, path: Path) -> Cap:
@@ -135,11 +135,11 @@ class Answer(hooks.Answer):
         while answer is not None:
             answer = None if answer.done else answer._try_cancel(after_delivery=after_delivery)
 
-    def _existing_pipe(self, path: Path) -> Cap | None:  # noqa: ARG002 - for subclasses that keep what they made
+    def _existing_pipelined_cap(self, path: Path) -> Cap | None:  # noqa: ARG002 - for subclasses that keep what they made
         """Return the existing promise for `path`, if any."""
         return None
 
-    def _create_pipe(self, path: Path) -> Cap:
+    def _create_pipelined_cap(self, path: Path) -> Cap:
         """Create the promise for `path`."""
         raise NotImplementedError
 
@@ -177,7 +177,7 @@ class Answer(hooks.Answer):
             self._listeners.append(listener)
 
     def follow(self, leader: Answer) -> None:
-        """Make this answer complete with the same results or error as `leader`."""
+        """Complete this answer when the answer `leader` completes, with the same results or error."""
         if leader.done:
             self.settle(leader.content, leader.failure)
         elif leader._followers is None:
@@ -186,7 +186,7 @@ class Answer(hooks.Answer):
             leader._followers.append(self)
 
     def settle(self, content: Content | None, error: BaseException | None) -> None:
-        """Complete the call with the results `content` or with `error`.
+        """Complete the call: with the results in `content` if it succeeded, or with `error` if it failed.
 
         This has no effect if the call has already completed.
         """
@@ -198,7 +198,7 @@ class Answer(hooks.Answer):
                 answer.failure = error
                 answer.done = True
                 if answer._pipes is not None or answer._inner is not None:
-                    answer._resolve_pipes()
+                    answer._resolve_pipelined_caps()
                 if answer._listeners is not None:
                     listeners, answer._listeners = answer._listeners, None
                     for listener in listeners:
@@ -213,7 +213,7 @@ class Answer(hooks.Answer):
                 return
             answer, content = rest.popleft()
 
-    def _resolve_pipes(self) -> None:
+    def _resolve_pipelined_caps(self) -> None:
         """Resolve the pipelined capabilities. Called only if `_pipes` or `_inner` is set."""
 
 
@@ -222,7 +222,7 @@ class _SettledAnswer(Answer):
 
     __slots__ = ()
 
-    def _create_pipe(self, path: Path) -> Cap:
+    def _create_pipelined_cap(self, path: Path) -> Cap:
         return capability_at(self, path)
 
     def _try_cancel(self, *, after_delivery: bool) -> Answer | None:

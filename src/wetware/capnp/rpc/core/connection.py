@@ -203,7 +203,7 @@ class Connection:
 
 
 def promise(agenda: CallbackQueue) -> PromiseCap:
-    """Create a promise, to be settled by `resolve`."""
+    """Create a promise for a capability. The caller later calls the promise's `resolve` method."""
     cap = PromiseCap(agenda)
     cap.held = True
     return cap

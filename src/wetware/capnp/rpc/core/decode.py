@@ -373,7 +373,7 @@ class Decoder:
             questions.on_exception(number, error, release_params=release, no_finish=no_finish)
         else:
             other = _UNPACK_TWO_U32(s, o + 8)[0] if q - o >= 16 else 0
-            questions.on_other(number, kind, other, release_params=release, no_finish=no_finish)
+            questions.on_other_return(number, kind, other, release_params=release, no_finish=no_finish)
 
     def _finish(self, m: RpcMessage, s: Segment, p: int) -> None:
         s, o, q, _ = _struct(m, s, p)
@@ -441,7 +441,7 @@ class Decoder:
         self._connection.on_abort(self._exception(m, s, p)[1])
 
     def _unimplemented(self, m: RpcMessage, s: Segment, p: int) -> None:
-        """Handle an `Unimplemented` message, in which the peer returns a message that it does not support."""
+        """Handle an `Unimplemented` message, with which the peer echoes a message that it cannot handle."""
         s, o, q, e = _struct(m, s, p)
         which = s[o] | s[o + 1] << 8 if q > o else 0
         connection = self._connection

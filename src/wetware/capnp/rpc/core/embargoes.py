@@ -69,7 +69,7 @@ class Embargoes:
         promise.resolve(target)
 
     def on_request(self, target: Target, number: int) -> None:
-        """Handle the peer's `Disembargo` request. Reply once all calls to `target` have been sent back."""
+        """Handle a `Disembargo` request. Reply after forwarding the peer's earlier calls to `target`."""
         connection = self._connection
         where, path = target
         descriptor: Descriptor | None

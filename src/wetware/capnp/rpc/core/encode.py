@@ -114,7 +114,7 @@ class Encoder:
 
     @property
     def queued_result_bytes(self) -> int:
-        """The unsent bytes of results that were queued while the transport was full."""
+        """The size in bytes of the call results that were queued under backpressure and are still unsent."""
         answers = self.backlog
         if answers:
             gone = self._bytes_taken + self.size - self.queued
@@ -508,7 +508,7 @@ def _pad_to_word(data: bytes) -> bytes:
 
 
 def _encode_path(path: Sequence[int]) -> bytes:
-    """Encode a list of `PromisedAnswer.Op` with its tag word. An empty path is encoded as zero bytes."""
+    """Encode a list of `PromisedAnswer.Op` with its tag word. An empty path gives `b""`."""
     if not path:
         return b""
     return _U64.pack(len(path) << 2 | 1 << 32) + b"".join([_U64.pack(1 | step << 16) for step in path])

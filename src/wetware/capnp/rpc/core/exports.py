@@ -145,8 +145,8 @@ class Exports:
         entry.count = 1
         return entry
 
-    def keep_vine(self, entry: Export, cap: Cap) -> None:
-        """Convert the temporary export of a three-party handoff (its vine) to an ordinary export of `cap`.
+    def convert_vine_to_export(self, entry: Export, cap: Cap) -> None:
+        """Turn `entry`, the fallback export ("vine") of a handoff, into an ordinary export of `cap`.
 
         `cap` then keeps its identity if it is sent again.
         """
@@ -191,7 +191,7 @@ class Exports:
                     self._decrement(entry, 1)
 
     def caller_hosted_descriptor(self, number: int) -> Descriptor | None:
-        """Return the descriptor that was sent in the `Resolve` message for an exported promise.
+        """Return the descriptor that was sent to the peer when the exported promise `number` resolved.
 
         Return None unless the promise resolved to a capability that the peer hosts.
         """

@@ -271,7 +271,7 @@ class _OutgoingHandoff:
             self._host.connection.questions.finish(question)
             question.settle(None, accept_refused_error())
         del self._recipient.vines[self.vine.id]
-        self._recipient.connection.exports.keep_vine(self.vine, cap)
+        self._recipient.connection.exports.convert_vine_to_export(self.vine, cap)
         del self.vine  # so that the import is released as soon as the export is
         self._host.forget(self)
         self._recipient.forget(self)

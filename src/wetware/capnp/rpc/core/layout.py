@@ -34,7 +34,7 @@ def byte_list(at: int, to: int, count: int) -> int:
 
 
 def pack_words(*values: int) -> bytes:
-    """Pack constant words into bytes."""
+    """Pack 64-bit words into little-endian bytes."""
     return pack(f"<{len(values)}Q", *values)
 
 

@@ -118,7 +118,7 @@ class LocalCall(QueuedAnswer):
         return super().pipe(path)
 
     @property
-    def is_linked(self) -> bool:
+    def is_tail_call(self) -> bool:
         """Whether this is a tail call: another call provides the results."""
         return self._inner is not None
 

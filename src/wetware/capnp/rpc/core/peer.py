@@ -196,7 +196,7 @@ class Peer:
         return self._framer.pending
 
     def release_finished_exports(self) -> None:
-        """Drop the exports that `Finish` messages have released."""
+        """Release the result capabilities of the calls for which the peer has sent a `Finish`."""
         answers = self.connection.answers
         if answers.finished:
             agenda = self.agenda

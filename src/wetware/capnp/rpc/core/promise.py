@@ -164,10 +164,10 @@ class QueuedAnswer(Answer):
             pipe.held = True
         return pipe
 
-    def _existing_pipe(self, path: Path) -> Cap | None:
+    def _existing_pipelined_cap(self, path: Path) -> Cap | None:
         return None if self._pipes is None else self._pipes.get(path)
 
-    def _create_pipe(self, path: Path) -> Cap:
+    def _create_pipelined_cap(self, path: Path) -> Cap:
         if self.done:
             return capability_at(self, path)
         if self._pipes is None:
@@ -190,12 +190,12 @@ class QueuedAnswer(Answer):
         return self._abandon()
 
     def _abandon(self) -> Answer | None:
-        """Complete this answer as cancelled. Return the next answer to cancel, if any."""
+        """Mark this answer as cancelled, or return the inner answer that must be cancelled instead."""
         if self._inner is None:
             self.settle(None, CallCancelledError("the call was cancelled"))
         return self._inner
 
-    def _resolve_pipes(self) -> None:
+    def _resolve_pipelined_caps(self) -> None:
         if self._pipes is not None:
             for path, pipe in self._pipes.items():
                 if not pipe.resolving:

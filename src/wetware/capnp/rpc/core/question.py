@@ -1,4 +1,4 @@
-"""An outgoing call and its pipelined promises. The invariants are in `questions`."""
+"""An outgoing call and its pipelined promises. The invariants are described in `questions.py`."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ class Question(Answer):
         self.returned = False
         self.tail = False
 
-    def _existing_pipe(self, path: Path) -> Cap | None:
+    def _existing_pipelined_cap(self, path: Path) -> Cap | None:
         if self._pipes is not None:
             ref = self._pipes.get(path)
             cap: PipelinedCap | None = ref() if ref is not None else None
@@ -70,7 +70,7 @@ class Question(Answer):
                 return cap
         return None if self._resolved_pipes is None else self._resolved_pipes.get(path)
 
-    def _create_pipe(self, path: Path) -> Cap:
+    def _create_pipelined_cap(self, path: Path) -> Cap:
         if self.done:
             return capability_at(self, path)
         if self._pipes is None:
@@ -86,8 +86,8 @@ class Question(Answer):
             self._used = set()
         self._used.add(path)
 
-    def settle_tail(self) -> None:
-        """Notify the listeners of a tail call that its results were redirected.
+    def settle_as_tail_call(self) -> None:
+        """Tell the listeners of this tail call that its results go elsewhere and will not arrive here.
 
         The call's pipelined promises still send their calls to the peer, and keep working.
         """
@@ -145,7 +145,7 @@ class Question(Answer):
             self.settle(None, CallCancelledError("the call was cancelled"))
         return None
 
-    def _resolve_pipes(self) -> None:
+    def _resolve_pipelined_caps(self) -> None:
         if self._inner is not None:
             self._embargo_content()
             return
@@ -167,7 +167,7 @@ class Question(Answer):
                 self.content.caps[index] = self._resolve(cap, target)
 
     def _embargo_content(self) -> None:
-        """Replace the capabilities in the results by their embargoed promises, to preserve call order.
+        """Replace the capabilities in the results with promises that delay new calls, to keep calls in order.
 
         Otherwise a new call on a result capability could overtake earlier calls that the peer is still
         sending back.
@@ -200,5 +200,5 @@ class Question(Answer):
 
     @property
     def is_unreferenced(self) -> bool:
-        """Whether nothing waits for the results."""
+        """Whether the call is still outstanding, but nothing is waiting for its results."""
         return not (self.returned or self.finished or self.tail or self._listeners or self._followers)

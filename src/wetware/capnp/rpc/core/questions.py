@@ -148,13 +148,15 @@ class Questions:
         if question.returned:
             self._end(question)
 
-    def end_tail(self, question: Question) -> None:
-        """Send the `Finish` for a tail call whose original caller has finished.
+    def finish_tail_call(self, question: Question) -> None:
+        """Send the `Finish` for a tail call, because the peer has finished its original call.
 
         The `Finish` is delayed until none of the call's pipelined promises is referenced.
         """
-        question.settle_tail()
-        if not question.on_promise_collected(lambda _: self._connection.agenda.post(self.end_tail, question)):
+        question.settle_as_tail_call()
+        if not question.on_promise_collected(
+            lambda _: self._connection.agenda.post(self.finish_tail_call, question)
+        ):
             self.finish(question)
 
     def on_results(
@@ -223,7 +225,9 @@ class Questions:
             question.settle(None, error)
         self._finish_and_remove(question, no_finish=no_finish)
 
-    def on_other(self, number: int, kind: int, other: int, *, release_params: bool, no_finish: bool) -> None:
+    def on_other_return(
+        self, number: int, kind: int, other: int, *, release_params: bool, no_finish: bool
+    ) -> None:
         """Handle a `Return` that carries neither results nor an exception."""
         question = self._mark_returned(number, release_params=release_params)
         if question.tail and kind == SENT_ELSEWHERE:

@@ -171,7 +171,7 @@ class PipelinedCap(RemotePromise):
     def address(self) -> Target:
         question = self.question
         if question is None:
-            raise AssertionError("a resolved promise has no address")
+            raise AssertionError("a resolved promise cannot be the target of a message")
         return (question.id, self.path)
 
     def mark_used(self) -> None:

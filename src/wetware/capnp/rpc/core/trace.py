@@ -141,7 +141,9 @@ class _Formatter:
         what = f"{error.kind}: {error.reason}"
         self._return(number, what, release_params=release_params, no_finish=no_finish)
 
-    def on_other(self, number: int, kind: int, other: int, *, release_params: bool, no_finish: bool) -> None:
+    def on_other_return(
+        self, number: int, kind: int, other: int, *, release_params: bool, no_finish: bool
+    ) -> None:
         what = (
             f"take from #{other}"
             if kind == TAKE_FROM_OTHER

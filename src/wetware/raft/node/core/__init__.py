@@ -1,1 +1,1 @@
-"""The I/O-free parts of a member around the consensus core. Start reading at `member`."""
+"""The parts of a member that build on the consensus core but do no I/O. Start with `member.py`."""

@@ -85,7 +85,7 @@ class ApplyMixin:
         self._outcomes: list[tuple[Any, Any]] = []
 
     def take_ready(self) -> None:
-        """Fetch and handle the Raft core's pending work (its `Ready`)."""
+        """Take the Raft core's pending `Ready`, and handle the work that it contains."""
         raise NotImplementedError
 
     def _deliver(self, responses: Sequence[Message]) -> None:
@@ -95,7 +95,7 @@ class ApplyMixin:
         raise NotImplementedError
 
     @property
-    def has_applies(self) -> bool:
+    def has_work_to_apply(self) -> bool:
         """Whether the state machine has pending work for `apply_pending` to run."""
         return bool(self._applies)
 

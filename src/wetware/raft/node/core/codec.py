@@ -82,7 +82,7 @@ def decode_item(command: bytes) -> Item:
         if end <= len(command):
             # twice as fast as Item()
             return tuple.__new__(Item, (command[_LENGTH_FORMAT.size : end], command[end:]))
-    raise ProtocolError("a command in the log is not a valid item")
+    raise ProtocolError("a command in the log cannot be decoded as a key and a value")
 
 
 def message_size(message: Message) -> int:
@@ -208,7 +208,7 @@ class SnapshotHead(NamedTuple):
     crc: int
 
     def complete(self, data: bytes) -> Message:
-        """Verify the snapshot data, and return the message with the data attached.
+        """Verify `data` against this header, and return the Raft message that carries the whole snapshot.
 
         Raises:
             ProtocolError: the data does not match the header.

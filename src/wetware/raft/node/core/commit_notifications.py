@@ -24,7 +24,7 @@ __all__ = ["MAX_DELAY_SECONDS", "CommitNotifications"]
 
 MAX_DELAY_SECONDS = 0.02
 """The seconds that a commit notification waits for an append to piggyback on."""
-_REQUESTER_TICKS = 20
+_REQUESTER_EXPIRY_TICKS = 20
 
 
 class CommitNotifications:
@@ -43,9 +43,9 @@ class CommitNotifications:
         self._index = core.committed
         self.due: float | None = None
 
-    def request_from(self, peer: int) -> None:
+    def record_request(self, peer: int) -> None:
         """Record that a peer has forwarded a request, and is therefore waiting to hear about a commit."""
-        self._requesters[peer] = _REQUESTER_TICKS
+        self._requesters[peer] = _REQUESTER_EXPIRY_TICKS
 
     @property
     def requesters(self) -> Collection[int]:

@@ -195,7 +195,7 @@ class Member(ApplyMixin):
         command = encode_item(item)
         if len(command) > allowed:
             raise OverloadedError(
-                f"an item of {len(command)} bytes is larger than max_command_size, {allowed}",
+                f"the key and value take {len(command)} bytes, more than max_command_size ({allowed})",
                 limit="max_command_size",
                 used=len(command),
                 allowed=allowed,
@@ -262,7 +262,7 @@ class Member(ApplyMixin):
         wrong: ProtocolError | None = None
         for message in messages:
             if message.type in FORWARDED_TYPES:
-                self.commit_notifications.request_from(message.from_)
+                self.commit_notifications.record_request(message.from_)
             else:
                 self.changes.record_contact(message.from_)
             try:
@@ -278,7 +278,7 @@ class Member(ApplyMixin):
             raise wrong
 
     def disconnected(self, peer: int) -> None:
-        """Handle a lost connection to a peer, after reconnecting to the peer has failed."""
+        """Handle the report that the connection to a peer was lost and could not be reestablished."""
         self._early_election.leader_lost(peer)
 
     def snapshot_sent(self, peer: int, *, ok: bool) -> None:

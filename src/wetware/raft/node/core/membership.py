@@ -115,7 +115,7 @@ class MembershipQueue:
     def next(
         self, state: ConfState, progress: Mapping[int, ProgressStatus], last_index: int
     ) -> tuple[ConfChange | None, list[tuple[Any, WetwareError]]]:
-        """Return the next membership change to propose, and the requests that cannot be satisfied.
+        """Return the next membership change to propose, and any requests that have turned out invalid.
 
         The change is None if there is nothing to propose. Each failed request is returned as its token and an
         error.
@@ -144,7 +144,7 @@ class MembershipQueue:
         for node_id, request in list(self._requests.items()):
             for one in [one for one in request.tokens if now >= one[1]]:
                 request.tokens.remove(one)
-                late.append((one[0], _timeout(node_id, request)))
+                late.append((one[0], _timeout_error(node_id, request)))
             if not request.tokens and not request.undo:
                 if request.is_new_member and request.goal is not Goal.GONE:
                     self._requests[node_id] = _Request(Goal.GONE, undo=True)
@@ -153,13 +153,13 @@ class MembershipQueue:
         return late
 
     def lost_leadership(self) -> list[Any]:
-        """Remove and return the tokens of all requests, which must be retried with the new leader."""
+        """Remove all requests and return their tokens. The callers must retry with the new leader."""
         tokens = [token for request in self._requests.values() for token, _ in request.tokens]
         self._requests.clear()
         return tokens
 
 
-def _timeout(node_id: int, request: _Request) -> MembershipTimeoutError:
+def _timeout_error(node_id: int, request: _Request) -> MembershipTimeoutError:
     what = f"node {node_id} is not {request.goal.value} yet"
     if request.is_new_member and request.goal is not Goal.GONE:
         what += "; it is being removed again: check that it is running and reachable"
@@ -190,7 +190,7 @@ class UnacknowledgedChanges:
         return bool(self._new)
 
     def set_entry_index(self, index: int) -> None:
-        """Record the index of the entry that was proposed after the new changes."""
+        """Record that the newly added changes can be acknowledged once the entry at `index` is applied."""
         self._waiting.append((index, self._new))
         self._new = []
 

@@ -67,7 +67,7 @@ class MembershipChanges:
         return self._core.role is Role.LEADER
 
     def request_change(self, token: Any, node_id: int, goal: Goal, deadline: float) -> None:
-        """Request a membership change on the leader.
+        """Queue a request for a membership change. Only the leader accepts such requests.
 
         The request's outcome is None on success, an error, or `LOST_LEADERSHIP`.
         """

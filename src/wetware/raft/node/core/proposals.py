@@ -118,7 +118,7 @@ class Proposals:
         self._add((session, sequence), token, encode_command(session, sequence, done, command), deadline)
 
     def open(self, token: Any, deadline: float) -> None:
-        """Open a session for a client."""
+        """Propose an entry that opens a new client session."""
         nonce = self._randbytes(16)
         self._add(nonce, token, open_session(nonce), deadline)
 
@@ -138,7 +138,7 @@ class Proposals:
         if len(self) >= self._max_waiting or (self._bytes and self._bytes + size > self._max_bytes):
             by_count = len(self) >= self._max_waiting
             raise OverloadedError(
-                f"too many commands are pending on this member ({len(self)}, {self._bytes} bytes); "
+                f"too many commands are pending on this member ({len(self)} commands, {self._bytes} bytes); "
                 f"wait until some are done",
                 limit="max_waiting" if by_count else "max_waiting_bytes",
                 used=len(self) + 1 if by_count else self._bytes + size,
@@ -154,7 +154,7 @@ class Proposals:
 
     @property
     def has_staged(self) -> bool:
-        """Whether there may be commands for `take` to return."""
+        """Whether `take` might return any commands."""
         return bool(self._staged or self._own_waiting)
 
     def take(self, max_bytes: int, now: float) -> list[tuple[Key, bytes]]:
@@ -201,7 +201,7 @@ class Proposals:
             self._stage((own.session, pending.number), pending)
 
     def requeue_dropped(self, taken: list[tuple[Key, bytes]]) -> None:
-        """Requeue commands that the core refused. No log or message contains these commands."""
+        """Requeue commands that the Raft core refused to propose. They never reached a log or a peer."""
         again = {}
         for key, _ in taken:
             pending = self._pending.get(key)
@@ -219,9 +219,9 @@ class Proposals:
         """
         for key, pending in self._pending.items():
             if not pending.staged:
-                self._restage(key, pending)
+                self._queue_for_retry(key, pending)
 
-    def _restage(self, key: Key, pending: _PendingCommand) -> None:
+    def _queue_for_retry(self, key: Key, pending: _PendingCommand) -> None:
         pending.staged = True
         self._staged[key] = pending
 
@@ -254,7 +254,7 @@ class Proposals:
         return [(token, answer) for token, _ in pending.tokens]
 
     def _handle_expired_session(self, key: Key, pending: _PendingCommand) -> list[Outcome]:
-        """Handle a command that was applied after the group had dropped this member's session."""
+        """Handle a command whose log entry was rejected because this member's session had expired."""
         if self._own_session is pending.session:
             self._own_session = None
         self._remove(key, pending)
@@ -293,14 +293,14 @@ class Proposals:
         for key, pending in list(self._pending.items()):
             if not pending.tokens:  # the command that opens this member's own session
                 if not leads and not pending.staged and now >= pending.retry_at:
-                    self._restage(key, pending)
+                    self._queue_for_retry(key, pending)
                 continue
             outcomes += self._expire(pending, now)
             if not pending.tokens:
                 pending.tokens = [(None, 0.0)]  # makes `_remove` release its bytes
                 self._remove(key, pending)
             elif not leads and not pending.staged and now >= pending.retry_at:
-                self._restage(key, pending)
+                self._queue_for_retry(key, pending)
         return outcomes
 
     def _expire(self, pending: _PendingCommand, now: float) -> list[Outcome]:

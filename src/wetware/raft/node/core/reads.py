@@ -99,7 +99,7 @@ class ReadQueue:
         self._requeue(context)
 
     def confirmed(self, context: bytes, index: int) -> None:
-        """Handle the leader's response: the request's reads now wait until `index` is applied."""
+        """Record the response to a read-index request. The reads complete once `index` is applied."""
         request = self._in_flight.pop(context, None)
         if request is not None:
             self._confirmed.append((index, request.tokens))

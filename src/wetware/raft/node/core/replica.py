@@ -1,4 +1,4 @@
-"""The replicated state: the user's state machine, behind the table of client sessions.
+"""The replicated state: the user's state machine, and the client sessions that deduplicate commands.
 
 Invariants:
 
@@ -83,7 +83,7 @@ class Replica:
         self._report = report
 
     def apply(self, index: int, data: bytes) -> Answer | PendingApply:
-        """Apply a committed entry's data. If the result is `PendingApply`, pass it to `finish`."""
+        """Apply a committed entry. Return its answer, or a `PendingApply` that must be passed to `finish`."""
         decision = self.sessions.decide(index, data)
         if isinstance(decision, Answer):
             return decision
@@ -96,7 +96,7 @@ class Replica:
         return self._record_result(index, decision, result)
 
     def finish(self, waiting: PendingApply) -> Generator[Awaitable[Any], Any, Answer]:
-        """Yield the state machine's awaitable, and return the command's answer."""
+        """Finish an asynchronous `apply`: yield its awaitable to the caller, then return the answer."""
         try:
             result = yield waiting.result
         except BaseException as error:  # noqa: BLE001 - as above

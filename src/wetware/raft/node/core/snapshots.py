@@ -59,7 +59,7 @@ class TakeSnapshot:
 
 
 class SnapshotChunk:
-    """The next chunk of a snapshot to write. None finishes the file."""
+    """A job that writes the next chunk of a snapshot, or finishes the file if `data` is None."""
 
     def __init__(self, file: SnapshotWriter, data: bytes | memoryview | None) -> None:
         self.file = file
@@ -238,14 +238,14 @@ class LogWrites:
         return WriteJob(store, save, step, light=light, size=size)
 
     def prepare_shutdown(self) -> None:
-        """Prepare for shutdown: abandon any unfinished snapshot, and pass the commit index to the log."""
+        """Prepare for shutdown: abandon any unfinished snapshot, and give the log the latest commit index."""
         self._abandon_snapshot()
         if self._commit is not None and self._commit.commit <= self.store.last_index():
             self.store.adopt(self.store.prepare(self._requested_hard_state))
             self._commit = None
 
     def written(self, job: WriteJob) -> tuple[Snapshot | None, Sequence[Message]]:
-        """Handle a finished write. Return a snapshot to restore from, if any, and the responses to send."""
+        """Handle a finished write. Return the snapshot to install (or None) and the responses to send."""
         work = job.work
         if isinstance(work, LoadSnapshot):
             self._taking_snapshot = False
@@ -339,7 +339,7 @@ class LogWrites:
         return None
 
     def _has_entries_after(self, index: int) -> bool:
-        """Return whether the log has all entries after a snapshot at this index."""
+        """Return whether the log still has every entry after `index`, so that none of them was compacted."""
         return index >= self.store.first_index() - 1
 
     def _cache_snapshot(self, snapshot: Snapshot | None) -> None:

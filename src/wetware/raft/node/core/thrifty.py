@@ -49,7 +49,7 @@ PROBE_INTERVAL_SECONDS: Final = 1.0
 
 
 class ThriftyReplication:
-    """Chooses the followers that a leader pauses, so that only a majority gets new entries immediately.
+    """Chooses the followers to which a leader delays new entries, because a majority does not need them.
 
     Args:
         core: the consensus core.

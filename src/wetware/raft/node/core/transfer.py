@@ -92,7 +92,7 @@ class IncomingTransfers:
         self._open: dict[int, SnapshotAssembler] = {}
 
     def begin(self, head: SnapshotHead) -> SnapshotAssembler:
-        """Start a transfer from its snapshot's header.
+        """Start receiving the snapshot that the header `head` announces.
 
         Raises:
             OverloadedError: the snapshot is too large, or too many transfers are in progress.

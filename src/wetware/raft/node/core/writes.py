@@ -42,7 +42,7 @@ class PersistRequest:
 
 
 class AdoptSnapshot:
-    """A job that makes a snapshot current after this member has taken it and written it to disk."""
+    """A job that makes the log use a new snapshot, which this member has created and written to disk."""
 
     def __init__(self, file: SnapshotWriter) -> None:
         self.file = file
@@ -76,7 +76,7 @@ class WriteQueue:
         self.bytes += size
 
     def add(self, work: AdoptSnapshot | LoadSnapshot) -> None:
-        """Queue a job for the log other than an append."""
+        """Queue a job that adopts or loads a snapshot."""
         self._queue.append((work, 0))
 
     def next(self) -> PersistRequest | AdoptSnapshot | LoadSnapshot | None:
