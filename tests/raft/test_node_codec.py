@@ -150,5 +150,5 @@ def test_item_survives_encoding_and_malformed_bytes_are_refused():
     for item in (Item(b"", b""), Item(b"key", b""), Item(b"", b"value"), Item(b"k" * 300, b"v" * 5)):
         assert decode_item(encode_item(item)) == item
     for junk in (b"", b"abc", b"\x05\0\0\0abcd"):
-        with pytest.raises(ProtocolError, match="item"):
+        with pytest.raises(ProtocolError, match="cannot be decoded as a key and a value"):
             decode_item(junk)
