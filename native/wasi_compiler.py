@@ -9,6 +9,7 @@ link a shared library for WASI, so this wrapper does. It leaves undefined symbol
 from __future__ import annotations
 
 import os
+import shlex
 import sys
 from importlib.util import find_spec
 from pathlib import Path
@@ -58,6 +59,8 @@ def link(arguments: list[str]) -> list[str]:
 def main() -> None:
     """Replace this process with the compiler or the linker."""
     language, *arguments = sys.argv[1:]
+    if len(arguments) == 1 and arguments[0].startswith("@"):  # meson puts a long command into a file
+        arguments = shlex.split(Path(arguments[0][1:]).read_text(encoding="utf-8"))
     if "-shared" in arguments and "-c" not in arguments:
         command = [*LINK, *link(arguments)]
     else:
