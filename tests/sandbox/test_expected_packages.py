@@ -32,6 +32,8 @@ open("test_c.py", "w").write("def test_c(): assert False")
 pytest.main(["-q", "test_a.py", "test_b.py"]) == 0 and pytest.main(["-q", "test_c.py"]) == 1""",
     "matplotlib": "import matplotlib.pyplot as plt; plt.plot([1, 2])[0].get_ydata()[1] == 2",
     "pillow": "from PIL import Image; Image.new('L', (2, 3)).rotate(90, expand=True).size == (3, 2)",
+    "scikit-learn": "from sklearn.svm import SVC; SVC().fit([[0], [1]], [3, 4]).predict([[1]])[0] == 4",
+    "scipy": "from scipy import linalg; linalg.solve([[2, 0], [0, 4]], [2, 8])[1] == 2",
     "seaborn": "import seaborn; len(seaborn.histplot([1, 2, 2], bins=2).patches) == 2",
     "pytz": """
 import datetime, pytz

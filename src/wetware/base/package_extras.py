@@ -12,5 +12,6 @@ COMPRESSION: Final = "wetware-compression"
 EXTRAS: Final = {
     **dict.fromkeys(("lxml", "pandas", "regex", COMPRESSION), "data"),
     **dict.fromkeys(("kiwisolver", "matplotlib", "pillow"), "plots"),
+    **dict.fromkeys(("scikit-learn", "scipy"), "science"),
 }
 """The extra that provides each package. A test compares this with the recipes in `native/recipes/`."""

@@ -191,8 +191,7 @@ _PACKAGES = {
 """The distribution names of modules whose import name differs."""
 _NATIVE_PACKAGES = {
     *("cryptography", "duckdb", "gensim", "grpc", "lxml", "numba", "opencv-python", "orjson", "polars"),
-    *("psycopg2", "pyarrow", "scikit-image", "scikit-learn", "scipy", "shapely", "statsmodels"),
-    *("tensorflow", "torch", "wordcloud"),
+    *("psycopg2", "pyarrow", "scikit-image", "shapely", "statsmodels", "tensorflow", "torch", "wordcloud"),
 } - EXTRAS.keys()
 """Popular packages that are useless without their native code, and that no extra provides."""
 _NATIVE_DEPENDENCIES = {

@@ -85,6 +85,11 @@ def _separate_worker_generators(module: ModuleType) -> None:
         workers.separate_numpy_generators(module)
 
 
+def _find_no_thread_pools(module: ModuleType) -> None:
+    """Stop threadpoolctl from searching for native thread pools: there are none, and ctypes would fail."""
+    module.ThreadpoolController._load_libraries = lambda _self: None  # noqa: SLF001 - it has no public switch
+
+
 def _pool_on_threads(module: ModuleType) -> None:
     """Make `multiprocessing.Pool` run on threads."""
     from wetware.guest.pools import adapt_pool
@@ -118,6 +123,7 @@ MODULE_PATCHES: Final[dict[str, Callable[[Any], object]]] = {
     "plotly.io._renderers": _show_plotly,
     "rich.live": _run_on_join("_RefreshThread"),
     "rich.progress": _run_on_join("_TrackThread"),
+    "threadpoolctl": _find_no_thread_pools,
     "tqdm.std": _disable_tqdm_monitor,
 }
 """The patch for each module, by name."""

@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+import warnings
+
 __all__ = ["SemLock", "sem_unlink"]
 
 _UNSUPPORTED_MESSAGE = (
     "a guest has no operating-system processes or inter-process locks: use threading or queue"
 )
+
+# joblib tries to create a lock on import. Otherwise every program that imports scikit-learn would print this.
+warnings.filterwarnings("ignore", f"{_UNSUPPORTED_MESSAGE}.  joblib will operate in serial mode")
 
 
 class SemLock:
