@@ -212,7 +212,8 @@ class Threads:
 
     def thread_cpu_ns(self) -> int:
         """Return the CPU time of the running thread, in nanoseconds."""
-        return self._last_run.cpu_ns + self._fiber.cpu_now_ns() - self._switched_at_ns
+        process_cpu_ns: int = self._fiber.cpu_now_ns()
+        return self._last_run.cpu_ns + process_cpu_ns - self._switched_at_ns
 
     def claim_memory(self) -> bool:
         """Return whether the current thread's store may be given the shared memory.

@@ -38,30 +38,32 @@ class Nemesis:
 
     def __init__(self, world: Simulation) -> None:
         self._world = world
-        self._faults = [
-            *[self._crash] * 3,
-            *[self._crash_while_writing] * 3,
-            *[self._partition] * 3,
-            *[self._partition_one_way] * 2,
-            *[self._heal] * 7,
-            self._start_packet_loss,
-            self._pause,
-            self._drift_clock,
-            self._fail_disk,
-            self._damage_disk,
-            *[self.change_membership] * 5,
-            *[self._transfer] * 2,
-            self._campaign,
-            self._forget_leader,
+        # The names are keys of `Result.count`, which users' tests read: they must not change.
+        weighted_faults = [
+            ("crash", self._crash, 3),
+            ("crash_while_writing", self._crash_while_writing, 3),
+            ("part", self._partition, 3),
+            ("part_one_way", self._partition_one_way, 2),
+            ("heal", self._heal, 7),
+            ("storm", self._start_packet_loss, 1),
+            ("pause", self._pause, 1),
+            ("drift", self._drift_clock, 1),
+            ("fail_disk", self._fail_disk, 1),
+            ("damage", self._damage_disk, 1),
+            ("change_membership", self.change_membership, 5),
+            ("transfer", self._transfer, 2),
+            ("campaign", self._campaign, 1),
+            ("forget_leader", self._forget_leader, 1),
         ]
+        self._faults = [(name, fault) for name, fault, weight in weighted_faults for _ in range(weight)]
 
     def inject_fault(self) -> None:
         """Inject one fault, and schedule the next."""
         world = self._world
         if world.ending:
             return
-        fault = self._faults[world.below(len(self._faults))]
-        world.count[fault.__name__.strip("_")] += 1
+        name, fault = self._faults[world.below(len(self._faults))]
+        world.count[name] += 1
         fault()
         world.at(1 + world.below(2 * world.options.calm), self.inject_fault)
 
