@@ -12,7 +12,7 @@ from wetware.capnp.rpc.exceptions import CallError, DisconnectedError, Unimpleme
 from wetware.client.remote import RemoteNode
 from wetware.errors import RemoteError
 from wetware.host.executor_capability import ExecutorFacade, ProcessFacade
-from wetware.host.links import ForeignProcess, LinkEndServer
+from wetware.host.links import LinkEndServer, RemoteProcessId
 from wetware.process.reasons import Exited, Killed, Linked, NodeLost
 from wetware.schema.core_capnp import Session
 from wetware.schema.peering_capnp import LinkEnd, Witness, Witness_Server
@@ -375,10 +375,10 @@ async def test_cross_node_link_outside_a_cluster_is_unimplemented():
 
 
 def test_reference_to_a_remote_process_is_printed_with_its_pid_but_compared_by_its_id():
-    name = ForeignProcess("12D3", 5, 7)
+    name = RemoteProcessId("12D3", 5, 7)
     assert str(name) == "7@12D3"
-    assert name == ForeignProcess("12D3", 5, 9)  # the pid is only for display
-    assert name != ForeignProcess("12D3", 6, 7)
+    assert name == RemoteProcessId("12D3", 5, 9)  # the pid is only for display
+    assert name != RemoteProcessId("12D3", 6, 7)
 
 
 # --- waits and monitors ---

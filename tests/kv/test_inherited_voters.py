@@ -57,7 +57,9 @@ def test_voter_from_before_an_upgrade_counts_for_the_quorum_but_a_node_that_clai
         await impostor.start()
         await asyncio.sleep(10)
         await a.store.commit(Transaction(puts={"k": b"3"}))
-        assert a.store._neighbours.ignored() == b.store._neighbours.ignored() == {"impostor"}
+        assert (
+            a.store._neighbours.unadmitted_peers() == b.store._neighbours.unadmitted_peers() == {"impostor"}
+        )
         replicas = [*impostor.disk.before, *filter(None, [impostor.disk.saved])]
         assert {log.last_index() for _, log in replicas} == {0}
 

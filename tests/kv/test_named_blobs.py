@@ -14,7 +14,7 @@ CONTENT = b"content " * 100
 async def nodes(tmp_path, monkeypatch):
     monkeypatch.setattr(store_neighbours, "DISCOVERY_TIMEOUT_SECONDS", 0.2)
     monkeypatch.setattr(named_blobs, "SCAN_INTERVAL_SECONDS", 0.1)
-    monkeypatch.setattr(named_blobs, "NODE_LOST_SECONDS", 0.5)
+    monkeypatch.setattr(named_blobs, "NODE_LOST_AFTER_SECONDS", 0.5)
     nodes = Nodes(tmp_path)
     yield nodes
     for name in list(nodes.running):
@@ -39,7 +39,7 @@ async def test_blob_is_kept_on_every_replica_until_its_key_no_longer_references_
     await anna.store.put("latest", str(cid), blobs=[cid])
     assert holders(nodes, cid) == {"anna", "bert", "cleo"}
     assert await nodes.running["cleo"][0].blobs.read(cid) == CONTENT
-    monkeypatch.setattr(named_blobs, "UNNAMED_RETENTION_SECONDS", 0.0)
+    monkeypatch.setattr(named_blobs, "UNREFERENCED_RETENTION_SECONDS", 0.0)
     await anna.store.put("latest", "nothing")
     await nodes.until(lambda: not holders(nodes, cid))
     assert [item.key async for item in anna.store.items()] == ["latest"]
@@ -67,7 +67,7 @@ async def test_pinned_blob_stays_after_the_key_that_references_it_is_deleted(nod
     await anna.store.put("latest", str(cid), blobs=[cid])
     other = await anna.blobs.put(b"other", pin=False)
     await anna.store.put("other", str(other), blobs=[other])
-    monkeypatch.setattr(named_blobs, "UNNAMED_RETENTION_SECONDS", 0.0)
+    monkeypatch.setattr(named_blobs, "UNREFERENCED_RETENTION_SECONDS", 0.0)
     await anna.store.delete("latest", "other")
     await nodes.until(lambda: not holders(nodes, other))
     assert {(blob.name, blob.pinned) for blob in await anna.blobs.list()} == {("mine", True), ("", False)}

@@ -8,7 +8,7 @@ import pytest
 from wetware import Usage
 from wetware.errors import BrokenError
 from wetware.host import direct_calls
-from wetware.host.direct_calls import MAX_CALL_BYTES, MAX_CALLS, DirectCalls
+from wetware.host.direct_calls import MAX_CALL_BYTES, MAX_OPEN_CALLS, DirectCalls
 from wetware.schema.host_object_capnp import HostObject_Server
 from wetware.spawn.host_objects import exported
 from wetware.wasm.loop_thread import LoopThread
@@ -60,10 +60,10 @@ async def test_calls_start_in_order_even_if_some_are_direct_and_others_use_the_r
         "await asyncio.gather(*(note(n, 'x' * size) for n, size in enumerate([1, large, 1, 1])))\n"
         "await asyncio.gather(*(note(n, '') for n in range(4, count)))"
     )
-    values = {"large": MAX_CALL_BYTES, "count": 2 * MAX_CALLS}
+    values = {"large": MAX_CALL_BYTES, "count": 2 * MAX_OPEN_CALLS}
     result = await node.run(source, values=values, capabilities={"note": lambda n, _: seen.append(n)})
     assert result.ok, result.stderr
-    assert seen == list(range(2 * MAX_CALLS))
+    assert seen == list(range(2 * MAX_OPEN_CALLS))
 
 
 async def test_timeout_in_the_guest_cancels_the_host_function(node):
@@ -129,11 +129,11 @@ class Guest:
 
 
 async def test_host_pauses_calls_if_the_guest_does_not_read_the_replies(monkeypatch):
-    monkeypatch.setattr(direct_calls, "PAUSE_BYTES", 150)
+    monkeypatch.setattr(direct_calls, "PAUSE_AT_UNREAD_BYTES", 150)
     started = []
     calls, guest = DirectCalls({"f": exported(lambda: started.append(1) or "x" * 100)}, ()), Guest()
-    accepted = [calls.send(guest, number, "f", "", b"[[],{}]") for number in range(MAX_CALLS + 1)]
-    assert (accepted, len(started)) == ([True] * MAX_CALLS + [False], 2)
+    accepted = [calls.send(guest, number, "f", "", b"[[],{}]") for number in range(MAX_OPEN_CALLS + 1)]
+    assert (accepted, len(started)) == ([True] * MAX_OPEN_CALLS + [False], 2)
     assert calls.take(guest, 0) == f'r"{"x" * 100}"'
     assert len(started) == 3
     calls.close()

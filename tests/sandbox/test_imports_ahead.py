@@ -189,7 +189,7 @@ raise RuntimeError((plain.reached({address!r}), files, "SECRET" in plain.environ
 
     async def test_endless_import_is_abandoned(self, node, wheels, monkeypatch):
         """The run starts without the imports, under its own limits."""
-        monkeypatch.setattr("wetware.host.module_compiler.IMPORT_SECONDS", 0.2)
+        monkeypatch.setattr("wetware.host.module_compiler.IMPORT_CPU_SECONDS", 0.2)
         make_wheel(wheels, "endless", files={"endless.py": "while True: pass"})
         needs = {"packages": ["endless", wheels], "imports": ["endless"]}
         assert (await node.run("1 + 1", **needs)).value == 2

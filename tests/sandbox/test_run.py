@@ -38,7 +38,7 @@ async def test_run_accepts_paths_bytes_and_loaded_programs(node):
     assert (await node.run(EXAMPLES / "hello.wat")).stdout == "hello, world\n"
     assert (await node.run((EXAMPLES / "hello.wat").read_bytes())).stdout == "hello, world\n"
     assert (await node.run(await node.load(EXAMPLES / "hello.wat"))).value is None
-    with pytest.raises(LocalError, match="only Python source takes values"):
+    with pytest.raises(LocalError, match=r"`values`, .* can only be used with Python source"):
         await node.run(EXAMPLES / "hello.wat", values={"a": 1})
 
 

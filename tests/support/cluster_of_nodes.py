@@ -56,7 +56,7 @@ class IdleNode:
             extensions=[],
             blobs=blobs,
         )
-        self.guests.tenant = self._tenant
+        self.guests.executor_for_account = self._tenant
 
     def _tenant(self, account, limits):
         return ExecutorFacade(self.guests, None, client_session=ClientSession(account))

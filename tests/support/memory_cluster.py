@@ -82,7 +82,7 @@ class Member:
     def session_for(self, account):
         if account in self.denied:
             raise LoginDeniedError(f"the account {account} may not log in here: ask who runs this node")
-        session = Session.new(exec=self.node.guests.tenant(account, self.limits))
+        session = Session.new(exec=self.node.guests.executor_for_account(account, self.limits))
         session.local.host = "here"
         session.local.revision = PROTOCOL_REVISION
         session.local.peer = self.node.guests.remote_nodes.name

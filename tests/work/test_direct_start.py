@@ -87,7 +87,7 @@ async def test_job_fails_if_its_stored_arguments_ask_for_access_to_network_hosts
 async def test_direct_start_of_a_process_respects_account_limits_and_revocation(tmp_path, monkeypatch):
     async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
         guests, ada = cluster.nodes[0].guests, cluster.keys["ada"].peer
-        executor = guests.tenant(ada, AccountLimits(processes=1, memory=1 << 20), own_only=True)
+        executor = guests.executor_for_account(ada, AccountLimits(processes=1, memory=1 << 20), own_only=True)
         for unsupported in ({"executor": "all"}, {"stdout": "inherit"}, {"stdin": "inherit"}, {"name": 7}):
             assert not can_start_directly(executor, RUN | unsupported)
         with pytest.raises(LimitError, match="memory"):

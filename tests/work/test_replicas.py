@@ -18,7 +18,7 @@ def test_update_replaces_each_replica_once_the_previous_ones_are_ready():
         copies[number] = Replica(version=2)
         assert set(steps(service, copies)) == {Step.NOTHING}
         copies[number] = Replica(version=2, ready=True)
-    assert steps(service, copies) == [Step.SETTLE, Step.NOTHING, Step.NOTHING]
+    assert steps(service, copies) == [Step.FINISH_UPDATE, Step.NOTHING, Step.NOTHING]
     assert set(steps(replace(service, before=0), copies, versions=1)) == {Step.NOTHING}
 
 
@@ -34,7 +34,7 @@ def test_exit_of_an_updated_replica_rolls_the_service_back():
     assert service == Service(2, 1, 0, 2, "version 2 was rolled back: exited with 3")
     assert copies[0] == Replica(version=1, ends=1, why="exited with 3", said="no such module")
     copies[0] = replace(copies[0], ready=True)
-    assert steps(service, copies) == [Step.SETTLE, Step.NOTHING]
+    assert steps(service, copies) == [Step.FINISH_UPDATE, Step.NOTHING]
     copies[0], same = records_after_exit(service, copies[0], "killed", "", 100.0, 99.0)
     assert (same, copies[0].version) == (service, 1)
 

@@ -108,7 +108,7 @@ def test_clock_jump_of_a_year_pauses_schedules(monkeypatch, caplog):
         clock = SimpleNamespace(time=lambda: START + loop.time() - began + wrong[0])
         for module in (timer_runners, worker, jobs_module):
             monkeypatch.setattr(module, "time", clock)
-        monkeypatch.setattr(clock_watch, "_offset", lambda: wrong[0])
+        monkeypatch.setattr(clock_watch, "_boot_time", lambda: wrong[0])
         store = SimulatedStore(random.Random(0), trouble=0)
         service = StoreService(lambda: store)
         service.home = "ada/1"

@@ -335,7 +335,7 @@ class Work(RuleBasedStateMachine):
         assert {key: each.item for key, each in (await self.queue.schedules()).items()} == self.schedules
         ready = {each.name: each.ready for each in await services(self.access)}
         assert ready == {name: count for name, (_, count) in self.services.items()}
-        assert set((await self.access.work(list_queues_and_services))[0]) <= {"q", "functions"}
+        assert set((await self.access.with_records(list_queues_and_services))[0]) <= {"q", "functions"}
         functions = {}
         async for each in self.durable.states():
             done = await self.durable.result(each.name)

@@ -33,11 +33,11 @@ def test_write_over_the_quota_is_rejected_unless_it_frees_space():
 def test_account_is_over_quota_only_when_its_results_exceed_the_limit():
     quota = WorkQuota({"ada": 100}.get)
     quota.record_change(JOB_A, b"x" * 200)
-    assert quota.exceeded("ada") is None
+    assert quota.exceeded_results_limit("ada") is None
     quota.record_change(DONE_A, b"x" * 200)
-    assert str(quota.exceeded("ada")).startswith("reached its results limit of 100 B")
+    assert str(quota.exceeded_results_limit("ada")).startswith("reached its results limit of 100 B")
     quota.record_change(DONE_A, None)
-    assert quota.exceeded("ada") is None
+    assert quota.exceeded_results_limit("ada") is None
 
 
 class TestOnANode:

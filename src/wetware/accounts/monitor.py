@@ -77,7 +77,7 @@ class MonitorServer(Monitor_Server):
         return self._reply(listing(await self._work.follower.index(), query, time.time()))
 
     async def work(self, *, account: str, context: Any) -> Any:
-        records, blobs = self._work.handles(self._scope(account) or str(self._account))
+        records, blobs = self._work.record_and_blob_capabilities(self._scope(account) or str(self._account))
         return {"records": records, "blobs": blobs}
 
     async def clock(self, *, context: Any) -> Any:

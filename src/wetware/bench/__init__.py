@@ -1,1 +1,4 @@
-"""The performance study behind `ww bench`. The repository's `benchmarks/` reuse it to compare with peers."""
+"""The performance study behind `ww bench`.
+
+The scripts in the repository's `benchmarks/` reuse it to compare wetware with similar systems.
+"""

@@ -62,7 +62,7 @@ async def busy_workload(folder: Path, *, quick: bool, say: Callable[[str], None]
     totals: dict[str, list[tuple[float, float]]] = {}
     programs = await asyncio.to_thread(build, list(_TOTAL_ITERATIONS), folder)
     section.left_out += [what for program in programs if program.guest is None for what in program.missing]
-    for where, started in (("one node", _one_node), ("three nodes", _three_nodes)):
+    for where, started in (("one node", _one_node), ("three nodes", _three_node_cluster)):
         rows: list[list[Cell]] = []
         async with started() as (prepare, pids):
             for program in programs:
@@ -148,7 +148,7 @@ async def _one_node() -> AsyncIterator[tuple[Prepare, Sequence[int]]]:
 
 
 @asynccontextmanager
-async def _three_nodes() -> AsyncIterator[tuple[Prepare, Sequence[int]]]:
+async def _three_node_cluster() -> AsyncIterator[tuple[Prepare, Sequence[int]]]:
     async with started_nodes([()] * _CLUSTER_SIZE) as fleet:
         nodes = fleet.nodes
 

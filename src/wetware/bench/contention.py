@@ -105,7 +105,7 @@ async def contention(_folder: Path, *, quick: bool, say: Callable[[str], None]) 
             ["longest", max(late)],
         ]
         section.tables.append(Table("How late the event loop takes up something new", ["", "ms"], rows))
-    section.tables.append(_longest_turns_table(observed))
+    section.tables.append(_longest_iterations_table(observed))
     return section
 
 
@@ -205,7 +205,7 @@ def _thread_state_table(threads: Sequence[Threads], names: dict[int, str], secon
     return Table(title, ["threads", *STATES], rows)
 
 
-def _longest_turns_table(observed: Sequence[dict[str, Any]]) -> Table:
+def _longest_iterations_table(observed: Sequence[dict[str, Any]]) -> Table:
     """Tabulate the nodes' longest event loop iterations, including node and worker startup."""
     longest: dict[str, tuple[float, float, float]] = {}
     for one in observed:

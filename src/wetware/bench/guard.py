@@ -41,7 +41,7 @@ __all__ = [
 
 BASELINE_PATH: Final = Path(__file__).with_name("guard.json")
 TOLERANCE: Final = 1.1
-_INSTRUCTIONS: Final = re.compile(rb"I\s+refs:\s+([\d,]+)")
+_INSTRUCTION_COUNT_PATTERN: Final = re.compile(rb"I\s+refs:\s+([\d,]+)")
 _TITLES: Final = {name: case[0] for name, case in (CASES | SANDBOX_CASES).items()}
 
 Counts = Mapping[str, Mapping[str, float]]
@@ -106,7 +106,7 @@ async def measure_counts(*, instructions: bool, say: Callable[[str], None]) -> d
 
 async def _count_instructions(name: str, runs: int) -> int:
     program = ["valgrind", "--tool=cachegrind", "--cache-sim=no", "--cachegrind-out-file=/dev/null"]
-    told = _INSTRUCTIONS.search(await _run(name, str(runs), wrapper=program))
+    told = _INSTRUCTION_COUNT_PATTERN.search(await _run(name, str(runs), wrapper=program))
     if told is None:
         raise InternalError("valgrind did not report an instruction count")
     return int(told[1].replace(b",", b""))

@@ -129,7 +129,7 @@ async def _concurrent_calls_case(_folder: Path, _traffic: Traffic) -> AsyncItera
 
 @asynccontextmanager
 async def _process_table_case(_folder: Path, _traffic: Traffic) -> AsyncIterator[Run]:
-    """Take processes through the process table, from spawn to exit, without the engine."""
+    """Simulate process lifecycles in the process table, from spawn to exit, without running guests."""
     table = ProcessTable()
 
     async def run(count: int) -> None:

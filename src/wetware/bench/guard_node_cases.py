@@ -1,4 +1,4 @@
-"""The guard's workloads that need a node: a remote spawn, and a job.
+"""The regression guard's workloads that need a node: spawning a remote process, and running a job.
 
 They count the node's own work. To keep the counts independent of timing, no guest runs (each process exits as
 it starts), the store has no Raft log, and the event loop's clock advances only when a case advances it.
@@ -60,7 +60,7 @@ class _Clock:
 
 @asynccontextmanager
 async def _node_without_guests(folder: Path) -> AsyncIterator[tuple[Node, bytes, _Clock]]:
-    """Provide a node, a program that it has loaded, and the event loop's clock."""
+    """Yield a node that runs no guest code, a loaded program, and a manual event loop clock."""
     loop: Any = asyncio.get_running_loop()
     async with Node(features=False, cache=False, blob_dir=folder / "blobs") as node:
         await node.load(program := wat_to_wasm(_EMPTY_PROGRAM))
@@ -78,7 +78,7 @@ async def remote_spawn_case(folder: Path, _traffic: Traffic) -> AsyncIterator[Ru
     async with (
         _node_without_guests(folder) as (node, program, _),
         Vat() as vat,
-        Vat(node.guests.tenant(_ACCOUNT, AccountLimits())) as other,
+        Vat(node.guests.executor_for_account(_ACCOUNT, AccountLimits())) as other,
     ):
         connection, _ = vat.connect_memory(other)
         remote = RemoteNode(cast("Session", Session.new(exec=connection.bootstrap(Executor))))
@@ -92,8 +92,9 @@ async def remote_spawn_case(folder: Path, _traffic: Traffic) -> AsyncIterator[Ru
 
 
 class _MemoryEngine:
-    """An `Engine` without a log. Like Raft, it commits the transactions of one loop iteration together.
+    """An in-memory `Engine` without a log.
 
+    Like Raft, it commits all transactions of one event loop iteration in a single write.
     Each such write, and each linearizable read, counts as one message.
     """
 

@@ -54,14 +54,14 @@ SANDBOX_CASES: Final = {
 _PACKAGE: Final = Path(__file__).parent.parent
 _COUNTED_PACKAGES: Final = tuple(str(_PACKAGE / name) for name in ("sandbox", "spawn", "capnp", "base"))
 _TIMING_DEPENDENT_FILES: Final = ("running.py", "session_streams.py", "loop_turns.py")
-_START_COUNTING: Final = """\
+_START_COUNTING_SNIPPET: Final = """\
 import itertools, sys
 steps = itertools.count()
 sys.monitoring.use_tool_id(2, "guard")
 sys.monitoring.register_callback(2, sys.monitoring.events.INSTRUCTION, lambda *_: next(steps))
 sys.monitoring.set_events(2, sys.monitoring.events.INSTRUCTION)
 """
-_READ_COUNT: Final = "next(steps)"
+_READ_COUNT_SNIPPET: Final = "next(steps)"
 
 
 async def _echo(value: int) -> int:
@@ -69,7 +69,7 @@ async def _echo(value: int) -> int:
 
 
 async def sandbox_counts() -> dict[str, dict[str, float]]:
-    """Return the counts of all sandbox cases."""
+    """Measure the operation counts of each sandbox benchmark case."""
     from wetware.node import Node
 
     found: dict[str, dict[str, float]] = {}
@@ -78,11 +78,13 @@ async def sandbox_counts() -> dict[str, dict[str, float]]:
             options: Any = {"capabilities": {"echo": _echo}} if "echo" in case.source else {}
             if case.in_session:
                 async with node.interpreter(**options) as python:
-                    host = await _host_code(python.run, case.source)
+                    host = await _count_host_instructions(python.run, case.source)
                     guest = await _session_steps(python.run, case.source)
             else:
-                host = await _host_code(node.run, case.source, **options)
-                result = await node.run(f"{_START_COUNTING}{case.source}\n{_READ_COUNT}", **options)
+                host = await _count_host_instructions(node.run, case.source, **options)
+                result = await node.run(
+                    f"{_START_COUNTING_SNIPPET}{case.source}\n{_READ_COUNT_SNIPPET}", **options
+                )
                 guest = _value_of(result)
             found[name] = {"guest steps": guest, "host code": host}
     return found
@@ -90,7 +92,7 @@ async def sandbox_counts() -> dict[str, dict[str, float]]:
 
 def _value_of(result: Result) -> Any:
     if not result.ok:
-        raise RuntimeError(f"a snippet of the guard {result.reason}: {result.stderr}")
+        raise RuntimeError(f"a snippet of the regression check failed ({result.reason}): {result.stderr}")
     return result.value
 
 
@@ -98,19 +100,19 @@ async def _session_steps(run: Callable[[str], Awaitable[Result]], source: str) -
     """Count the guest's steps for a snippet, including the handling of its request and its reply."""
 
     async def steps_for(*sources: str) -> int:
-        before: int = _value_of(await run(_READ_COUNT))
+        before: int = _value_of(await run(_READ_COUNT_SNIPPET))
         for each in sources:
             _value_of(await run(each))
-        after: int = _value_of(await run(_READ_COUNT))
+        after: int = _value_of(await run(_READ_COUNT_SNIPPET))
         return after - before
 
-    _value_of(await run(_START_COUNTING))
+    _value_of(await run(_START_COUNTING_SNIPPET))
     with_snippet = min([await steps_for(source) for _ in range(ROUNDS)])
     return with_snippet - min([await steps_for() for _ in range(ROUNDS)])
 
 
-async def _host_code(run: Callable[..., Awaitable[Result]], source: str, **options: Any) -> int:
-    """Count the distinct instructions that this thread executes for a snippet."""
+async def _count_host_instructions(run: Callable[..., Awaitable[Result]], source: str, **options: Any) -> int:
+    """Count the distinct Python bytecode instructions that this host thread executes to run a snippet."""
     executed: set[tuple[object, int]] = set()
 
     def trace(frame: FrameType, event: str, _argument: object) -> Any:

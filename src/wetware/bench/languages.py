@@ -147,7 +147,7 @@ def _version(command: Sequence[str]) -> str:
 # -- the guests in the package
 
 
-def _hashes() -> dict[str, str]:
+def _source_hashes() -> dict[str, str]:
     sources = (PROGRAMS / "kernels.c", PROGRAMS / "kernels.rs")
     return {path.name: hashlib.sha256(path.read_bytes()).hexdigest() for path in sources}
 
@@ -155,7 +155,7 @@ def _hashes() -> dict[str, str]:
 def guests_are_current() -> bool:
     """Return whether the packaged guests were built from the current sources."""
     found: object = json.loads(_SOURCE_HASHES_PATH.read_text(encoding="utf-8"))
-    return found == _hashes()
+    return found == _source_hashes()
 
 
 def _make_guests(rustc: str = "/usr/bin/rustc") -> None:
@@ -168,7 +168,7 @@ def _make_guests(rustc: str = "/usr/bin/rustc") -> None:
     options = ["--edition", "2021", "--target", "wasm32-wasi", f"--remap-path-prefix={PROGRAMS}=."]
     options += [f"-C{flag}" for flag in ("opt-level=3", "strip=symbols", "panic=abort", "lto")]
     _run([rustc, *options, "-o", str(PROGRAMS / "rust.wasm"), str(PROGRAMS / "kernels.rs")])
-    _SOURCE_HASHES_PATH.write_text(json.dumps(_hashes(), indent=2) + "\n", encoding="utf-8")
+    _SOURCE_HASHES_PATH.write_text(json.dumps(_source_hashes(), indent=2) + "\n", encoding="utf-8")
 
 
 if __name__ == "__main__":

@@ -149,7 +149,7 @@ async def _run_native(command: Sequence[str], kernel: str, size: int) -> tuple[f
 
 
 def _wasmtime_variant(guest: Path) -> _Variant:
-    """Return the variant that runs a guest in the stock wasmtime package, with wasmtime's own WASI."""
+    """Return a function that runs a guest program in the stock wasmtime package, with its own WASI."""
     from wasmtime import Engine, ExitTrap, Linker, Module, Store, WasiConfig
 
     engine = Engine()

@@ -77,7 +77,7 @@ async def started_nodes(
         runtime = folder / "run"
         environment = {**kept, "WW_RUNTIME": str(runtime), "WW_DATA": str(folder / "data")}
         pids = {}
-        async with _start_timeout():
+        async with _enforce_start_timeout():
             for number, given in enumerate(options):
                 program = (
                     ["-c", _OBSERVED_NODE_SCRIPT, str(observed[number])] if observed else ["-m", "wetware"]
@@ -103,7 +103,7 @@ async def started_nodes(
 
 
 @contextlib.asynccontextmanager
-async def _start_timeout() -> AsyncIterator[None]:
+async def _enforce_start_timeout() -> AsyncIterator[None]:
     try:
         async with asyncio.timeout(_START_TIMEOUT_SECONDS):
             yield

@@ -97,7 +97,7 @@ class _OperatorAccess:
         self._health = health
         self._account = account
 
-    async def work(self, call: Callable[[Store], Awaitable[T]], /) -> T:
+    async def with_records(self, call: Callable[[Store], Awaitable[T]], /) -> T:
         async def via_monitor(monitor: Monitor) -> T:
             return await call(Store((await monitor.work(account=self._account)).records))
 
@@ -136,7 +136,7 @@ class WorkViews:
 
     async def _record(self, subject: WorkItemRef, kind: str) -> Item | None:
         key = f"{self._queue(subject).name}/{kind}{subject.name}"
-        return await self._access(subject).work(lambda records: records.get(key))
+        return await self._access(subject).with_records(lambda records: records.get(key))
 
     async def describe(self, subject: WorkItemRef) -> dict[str, Any]:
         """Return the details of a job, function, service or schedule. Raises `NotFoundError`."""
@@ -269,7 +269,7 @@ class WorkViews:
         place = RecordKey(
             functions_prefix(subject.account or self._health.account), FUNCTION_PREFIX, subject.name
         )
-        done, reasons = await access.work(answered), await self._queue(subject).waiting()
+        done, reasons = await access.with_records(answered), await self._queue(subject).waiting()
         return {
             "state": "running" if function.holder else "suspended" if function.turn else "waiting",
             "started": _finite_seconds(function.started),

@@ -31,7 +31,7 @@ class BlobDistributor:
         ask: Callable[[bool, ProgressCallback], Awaitable[T]],
         on_progress: ProgressCallback | None = None,
     ) -> T:
-        """Distribute the blob to one more node.
+        """Make one more node download the blob, from this client or from other nodes.
 
         Args:
             ask: a function that asks the node to download the blob. Its first argument is True to download

@@ -52,7 +52,7 @@ MAX_CONCURRENT_QUERIES: Final = 16
 
 
 class Seen:
-    """A view of a cluster through one of its nodes, used to reach the other nodes and place programs.
+    """A client's view of a cluster through one node, used to reach other nodes and place programs.
 
     Args:
         node: a node that has granted the cluster view and a full executor.

@@ -1,4 +1,4 @@
-"""Finds a node to log in at, both initially and after the current node is lost.
+"""Finds a node that accepts the client's login, both initially and after the current node is lost.
 
 Invariants:
 

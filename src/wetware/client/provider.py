@@ -145,6 +145,6 @@ class Provider:
         live = there.version if there is not None and there.state == "live" else 0
         version = await store.compare_and_set(self.name, self._capability, live)
         if version is None:
-            raise BrokenError(f"{self.name!r} was modified concurrently")
+            raise BrokenError(f"cannot register {self.name!r}: the name was modified concurrently")
         self._versions[peer, server] = version
         self._stores[peer] = store

@@ -37,7 +37,7 @@ T = TypeVar("T")
 
 
 class ProcessNodeLostError(BrokenError):
-    """The process's node is down or unreachable, so the process may be lost."""
+    """The node that runs the process is down or unreachable, so the process may no longer exist."""
 
 
 class GoneError(RemoteError):

@@ -85,7 +85,7 @@ log = logging.getLogger("wetware.client")
 T = TypeVar("T")
 C = TypeVar("C", bound=Client)
 
-TIMEOUT = 15.0
+DEFAULT_TIMEOUT_SECONDS = 15.0
 """The default request timeout, in seconds."""
 
 
@@ -135,7 +135,9 @@ class RemoteNode(RemoteWorkMethods):
             that node makes this one unreachable.
     """
 
-    def __init__(self, session: Session, *, timeout: float = TIMEOUT, through: str = "") -> None:
+    def __init__(
+        self, session: Session, *, timeout: float = DEFAULT_TIMEOUT_SECONDS, through: str = ""
+    ) -> None:
         self.session = session
         self.peer = session.local.peer
         self.host = session.local.host
@@ -474,7 +476,10 @@ class RemoteNode(RemoteWorkMethods):
         return Pool(SingleNode(self), per_node_concurrency=per_node_concurrency)
 
     async def repeat(self, question: Callable[[RemoteNode], Awaitable[T]]) -> T:
-        """Send a request to this node. Unlike `ClusterClient.repeat`, this cannot fail over."""
+        """Send a request to this node, once.
+
+        This mirrors `ClusterClient.repeat`, which repeats the request on another node after a failure.
+        """
         return await question(self)
 
     async def ask(self, question: Awaitable[T]) -> T:

@@ -63,7 +63,7 @@ class RemoteSessions:
         return RemoteSession(self._node, state, Limits(**limits), info.memory, cid)
 
     async def program(self, saved: SavedSession, _limits: Limits) -> SavedSession:
-        """Return the object to spawn in order to resume a saved session. See `Sessions.program`."""
+        """Return the object to pass to `spawn` to resume a saved session. See `Sessions.program`."""
         return await self.find(saved)
 
     async def capture_when_idle(
@@ -109,7 +109,7 @@ class RemoteSessions:
         await self._call_without_timeout(found.state.forget())
 
     async def _call_without_timeout(self, question: Awaitable[Any]) -> Any:
-        """Wait for a response without a timeout, since the node may first have to fetch the session."""
+        """Wait for a response with no timeout, since the node may first have to fetch the saved session."""
         try:
             return await self._node.ask_patiently(question)
         except UnimplementedError:

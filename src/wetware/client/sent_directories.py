@@ -104,8 +104,8 @@ async def hashed_directories(dirs: Any) -> dict[str, Any]:
     for path, given in found.items():
         if isinstance(given, Directory) and given.writable:
             raise LocalError(
-                f"{given.host} cannot be writable, because it is copied to another node: to write, use a "
-                'volume of that node, as in dirs={"/data": "the volume\'s name"}'
+                f"{given.host} cannot be writable, because the remote node only gets a copy of it: to write, "
+                'use a volume of that node, as in dirs={"/data": "the volume\'s name"}'
             )
         if isinstance(given, Directory | Path):
             found[path] = await SentDirectory.from_path(given.host if isinstance(given, Directory) else given)
@@ -125,7 +125,7 @@ async def with_sent_directories(dirs: Any, node: RemoteNode) -> dict[str, Any]:
 
 
 async def missing_fraction_at(dirs: Mapping[str, Any], node: RemoteNode) -> float | None:
-    """Return the fraction of a spawn's files that a node lacks, from 0 to 1.
+    """Return the fraction (0 to 1) of the files in a spawn's `dirs` that a node does not have yet.
 
     Args:
         dirs: as `hashed_directories` returns them.

@@ -1,4 +1,4 @@
-"""Waits for a request that may take any time, for as long as its node is alive.
+"""Waits for the response to a request without a time limit, as long as the node is still alive.
 
 Every spawn is such a request, and most are answered at once. So the request is awaited in the caller's task,
 and a task that checks the node starts only after the first interval.

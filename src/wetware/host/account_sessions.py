@@ -78,9 +78,9 @@ class AccountSessions:
         if "view" in grant:
             builder.view = self._view()
         if "exec" in grant:
-            builder.exec = held("exec", guests.tenant(account, grant.limits))
+            builder.exec = held("exec", guests.executor_for_account(account, grant.limits))
         elif grant.tenant:
-            builder.exec = held("exec", guests.tenant(account, grant.limits, own_only=True))
+            builder.exec = held("exec", guests.executor_for_account(account, grant.limits, own_only=True))
         builder.cap_store = held("capStore", guests.cap_store.handle_for_grant(account, grant))
         named: dict[str, Any] = {}
         providers: dict[str, str] = {}

@@ -65,7 +65,9 @@ class Offer:
             raise NothingOfferedError(process.pid, process.reason)
         channel = process.channel
         if channel is None:
-            raise LocalError("this process cannot offer a capability: it was spawned without a channel")
+            raise LocalError(
+                "this process cannot offer a capability: it was spawned without an RPC channel to its host"
+            )
         if channel.claimed and process.connection is None:
             raise LocalError(
                 "this process cannot offer a capability: it was spawned with a raw channel instead of RPC"

@@ -108,7 +108,7 @@ class ClientSession:
 
     # --- reference counting ---
     def acquire_executor(self) -> None:
-        """Add a reference to an executor of this session."""
+        """Count one more executor capability that is held through this session."""
         self._executors += 1
 
     def release_executor(self) -> None:

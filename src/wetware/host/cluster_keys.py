@@ -47,7 +47,9 @@ class ClusterKeys:
         try:
             directory = RuntimeDirectory() if self._runtime is True else self._runtime or None
             if directory is None and self.given is None:
-                raise LocalError("a node without a run-time directory needs a cluster key")
+                raise LocalError(
+                    "this node has no run-time directory to read a key from: give it a cluster key"
+                )
             self.own = () if directory is None else (directory.key(),)
             self.directory = directory
         except LocalError as error:

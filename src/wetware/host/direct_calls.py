@@ -11,7 +11,8 @@ Invariants:
 2. A call that is not accepted has no effect, and the guest repeats it over its connection. So the limits here
    restrict no program.
 3. Calls start in the order of sending, on the event loop. None starts while the guest has more than
-   `PAUSE_BYTES` of unread replies, and a reply that finds more than `MAX_UNREAD_BYTES` becomes an error.
+   `PAUSE_AT_UNREAD_BYTES` of unread replies, and a reply that finds more than `MAX_UNREAD_BYTES` becomes
+   an error.
 4. A call keeps its slot until its reply is read or its cancellation is carried out.
 5. The end of the process cancels its calls, and releases the capabilities.
 """
@@ -38,13 +39,13 @@ if TYPE_CHECKING:
     from wetware.spawn.usage import Usage
     from wetware.wasm.streams.waker import Waker
 
-__all__ = ["MAX_CALLS", "MAX_CALL_BYTES", "DirectCalls"]
+__all__ = ["MAX_CALL_BYTES", "MAX_OPEN_CALLS", "DirectCalls"]
 
-MAX_CALLS: Final = 64
+MAX_OPEN_CALLS: Final = 64
 """The maximum number of open calls of one process."""
 MAX_CALL_BYTES: Final = 256 << 10
 """The maximum size of a call's method name and arguments together."""
-PAUSE_BYTES: Final = 1 << 20
+PAUSE_AT_UNREAD_BYTES: Final = 1 << 20
 MAX_UNREAD_BYTES: Final = 16 << 20
 
 
@@ -63,7 +64,9 @@ class _Call:
 
 
 class DirectCalls:
-    """The direct calls of one process. `ObjectCalls` documents the methods for the guest's thread.
+    """Handles the calls that one guest process makes to its capabilities without an RPC connection.
+
+    The methods that run on the guest's thread are documented in `ObjectCalls`.
 
     Args:
         capabilities: the capabilities in the process's session, by name.
@@ -94,7 +97,7 @@ class DirectCalls:
         if name not in self._capabilities or len(method) + len(arguments) > MAX_CALL_BYTES:
             return False
         with self._lock:
-            if number in self._calls or len(self._calls) >= MAX_CALLS:
+            if number in self._calls or len(self._calls) >= MAX_OPEN_CALLS:
                 return False
             self._calls[number] = call = _Call(number, name, method, arguments)
             self._queued.append(call)
@@ -145,7 +148,7 @@ class DirectCalls:
             # Run the handlers now, so that a guest on this thread gets its reply within its time slice.
             was_busy, agenda.busy = agenda.busy, True
             try:
-                while self._queued and self._unread_bytes <= PAUSE_BYTES:
+                while self._queued and self._unread_bytes <= PAUSE_AT_UNREAD_BYTES:
                     self._start(self._queued.popleft())
                     if not was_busy:
                         agenda.run()

@@ -1,4 +1,4 @@
-"""Starts an account's process on this node, without the RPC messages of `Executor.spawn`.
+"""Starts a local process for an account directly, bypassing the RPC messages of `Executor.spawn`.
 
 Encoding the request and the response takes about as long as starting the process, so a node starts the runs
 of its own jobs here. Invariants:
@@ -39,7 +39,7 @@ _SUPPORTED_ARGUMENTS: Final = frozenset(
 
 
 def can_start_directly(executor: object, spec: Mapping[str, Any]) -> TypeGuard[ExecutorFacade]:
-    """Return whether `start_directly` supports the server behind an executor, and these arguments."""
+    """Return whether `start_directly` can be used with this executor object and these spawn arguments."""
     return (
         isinstance(executor, ExecutorFacade)
         and executor.client_session is not None
@@ -73,7 +73,7 @@ async def start_directly(executor: ExecutorFacade, source: bytes | Path, spec: M
         "stderr": "pipe",
         "capabilities": with_network(spec.get("capabilities"), None, None),
         "local": {"host": ""},  # as for a request; the default would reveal the node's host name
-        "isolated": await executor.isolation_code(
+        "isolated": await executor.worker_code_if_isolated(
             program, asked=is_isolated(spec.get("isolation", "shared"))
         ),
         "limits": limits_within(Limits.of(spec.get("limits")), executor.client_session.limits),

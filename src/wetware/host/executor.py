@@ -121,11 +121,11 @@ class Executor:
         self._closed = False
         self.exits = Counter[str]()
         """The number of processes that have ended, by kind of exit reason; "error" is a non-zero code."""
-        self.capability_of: Callable[[Process], Server] = _no_capability
+        self.capability_of: Callable[[Process], Server] = _fail_without_node
         """Creates the capability for a process. Set by the node."""
         self.deliver: Callable[[Process, bool], None] = _no_event_handler
         """Calls a guest's own handler to pause (True) or resume (False). Set by `Guests`."""
-        self.on_linked_exit: Callable[[Entry, Hashable, ExitReason], None] = _no_remote_links
+        self.on_linked_exit: Callable[[Entry, Hashable, ExitReason], None] = _fail_without_remote_links
         """Called when a process that is linked to a remote one ends. Set by `Links`."""
 
     # --- spawning ---
@@ -188,7 +188,7 @@ class Executor:
             if channel is not None:
                 # Without a grant, descriptor 3 behaves as on other WASI hosts until the program uses it for
                 # RPC.
-                late = kind == "auto" and connect is not None and not _is_granted(plan)
+                late = kind == "auto" and connect is not None and not _grants_any_capability(plan)
                 fiber.connect(channel, listening=not channel.connected, late=late)
             parent = plan.get("parent") or INIT_PID
             ppid, under = (parent.pid, parent.entry) if isinstance(parent, Process) else (parent, None)
@@ -291,7 +291,7 @@ class Executor:
             self.memory.reserve(fiber.budgets, -fiber.reserved)
 
     def _open_files(self, spawn: Spawn, outputs: Sequence[Output]) -> None:
-        """Open the output files. The spawn is validated first, so that a refused spawn modifies no file."""
+        """Validate the spawn, and only then open its output files, so a refused spawn modifies no file."""
         self.table.check(spawn)
         files = [output for output in outputs if type(output) is FileOutput]
         for file in files:
@@ -367,29 +367,29 @@ class Executor:
             elif kind is Release:
                 # The engine released the wasmtime store before it reported the exit. Break the references, so
                 # that only the holders of the process keep it in memory.
-                _process(item.entry).fiber.owner = None
+                _process_of_entry(item.entry).fiber.owner = None
                 item.entry.what = None
                 self._stimuli.append(Released(item.entry))
             elif kind is Start:
                 self._start(item.entry)
             elif kind is Stop:
-                fiber = _process(item.entry).fiber
+                fiber = _process_of_entry(item.entry).fiber
                 self._runner_of(fiber).end(fiber, item.reason)
             elif kind is Suspend:
-                fiber = _process(item.entry).fiber
+                fiber = _process_of_entry(item.entry).fiber
                 self._runner_of(fiber).suspend(fiber)
             elif kind is Continue:
-                fiber = _process(item.entry).fiber
+                fiber = _process_of_entry(item.entry).fiber
                 self._runner_of(fiber).resume(fiber)
             elif kind is DeliverPause or kind is DeliverResume:
-                self.deliver(_process(item.entry), kind is DeliverPause)
+                self.deliver(_process_of_entry(item.entry), kind is DeliverPause)
             elif kind is EndForeign:
                 self.on_linked_exit(item.entry, item.peer, item.reason)
             else:  # pragma: no cover - the list is exhaustive
                 raise RuntimeError(f"unhandled instruction {item!r}")
 
     def _start(self, entry: Entry) -> None:
-        process = _process(entry)
+        process = _process_of_entry(entry)
         process.entry = entry
         process.pid = entry.pid
         fiber = process.fiber
@@ -408,7 +408,7 @@ class Executor:
         entry.cpu_seconds = fiber.cpu_ns / 1e9
         entry.memory_bytes = fiber.memory_bytes
         entry.output_bytes = fiber.output_used
-        _process(entry).ended()
+        _process_of_entry(entry).ended()
         fiber.program.process_ended()
         self._release_reservation(fiber)
         self._heap.schedule_trim()
@@ -428,10 +428,10 @@ class Executor:
     @property
     def expects_exits(self) -> bool:
         """Whether any process is likely to exit soon: it has used little CPU time and is not blocked."""
-        return any(_is_short_lived(_process(entry).fiber) for entry in self.table)
+        return any(_is_short_lived(_process_of_entry(entry).fiber) for entry in self.table)
 
-    def _activity(self, entry: Entry) -> Activity:
-        fiber = _process(entry).fiber
+    def _activity_of(self, entry: Entry) -> Activity:
+        fiber = _process_of_entry(entry).fiber
         activity: Activity = self._runner_of(fiber).activity(fiber)
         return activity
 
@@ -457,11 +457,11 @@ class Executor:
     def info(self, process: Process) -> ProcessInfo:
         """Return a snapshot of a process. For a web application, usage includes all its workers."""
         entry, usage = process.entry, process.usage.totals
-        return self._info(process, self._activity(entry) if entry.state == "alive" else entry.state, usage)
+        return self._info(process, self._activity_of(entry) if entry.state == "alive" else entry.state, usage)
 
     def ps(self, root: Entry | None = None) -> list[ProcessInfo]:
         """Return all live processes in pid order, or only `root` and its descendants."""
-        rows = self.table.snapshot(self._activity, root=root)
+        rows = self.table.snapshot(self._activity_of, root=root)
         return [self._info(_process_of(row.what), row.state) for row in rows]
 
     def tree(self) -> list[tuple[int, bool, ProcessInfo]]:
@@ -471,13 +471,13 @@ class Executor:
         """
         return [
             (row.depth, row.last, self._info(_process_of(row.row.what), row.row.state))
-            for row in self.table.tree(self._activity)
+            for row in self.table.tree(self._activity_of)
         ]
 
     def find(self, pid: int) -> Process | None:
         """Return the live process with this pid, or None."""
         entry = self.table.find(pid)
-        return None if entry is None or entry.pid == INIT_PID else _process(entry)
+        return None if entry is None or entry.pid == INIT_PID else _process_of_entry(entry)
 
     # --- shutdown ---
     async def close(self) -> None:
@@ -504,7 +504,7 @@ class Executor:
         self._scheduler.close()
 
 
-def _is_granted(plan: SpawnPlan) -> bool:
+def _grants_any_capability(plan: SpawnPlan) -> bool:
     """Return whether a process is granted any capability."""
     return bool(plan.get("capabilities") or plan.get("executor") or plan.get("cap_store") or plan.get("view"))
 
@@ -515,19 +515,21 @@ def _is_short_lived(fiber: Fiber | IsolatedGuest) -> bool:
     return fiber.state not in ("waiting", "parked") and fiber.cpu_ns < SHORT_LIVED_CPU_NS
 
 
-def _no_capability(process: Process) -> Server:
-    raise LocalError(f"process {process.pid} has no capability: its executor is not part of a node")
+def _fail_without_node(process: Process) -> Server:
+    raise LocalError(
+        f"cannot create a capability for process {process.pid}: its executor is not part of a node"
+    )
 
 
 def _no_event_handler(process: Process, _pause: bool) -> None:
     raise RuntimeError(f"process {process.pid} has no event handler")
 
 
-def _no_remote_links(entry: Entry, peer: Hashable, _reason: ExitReason) -> None:
+def _fail_without_remote_links(entry: Entry, peer: Hashable, _reason: ExitReason) -> None:
     raise RuntimeError(f"process {entry.pid} is linked with {peer}, but remote links are not set up")
 
 
-def _process(entry: Entry) -> Process:
+def _process_of_entry(entry: Entry) -> Process:
     process = entry.what
     assert isinstance(process, Process)
     return process

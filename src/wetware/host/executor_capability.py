@@ -1,4 +1,4 @@
-"""The executor and its processes as capabilities.
+"""Serves the executor and its processes as RPC capabilities.
 
 Invariants:
 
@@ -108,7 +108,7 @@ class ExecutorFacade(Executor_Server):
             client_session.acquire_executor()
 
     def released(self) -> None:
-        """Notify the client session that this capability is no longer held."""
+        """Tell the client session that the holder has released this executor capability."""
         if self.client_session is not None:
             self.client_session.release_executor()
 
@@ -132,7 +132,10 @@ class ExecutorFacade(Executor_Server):
             return await self._guests.loader.load(source)
 
     async def load_local(self, source: bytes | Path) -> Program:
-        """Load a program that this node has on the holder's behalf, with the limits of an uploaded one."""
+        """Load a locally available program for the holder of this capability.
+
+        The same limits apply as if the holder had uploaded the program.
+        """
         self.check()
         before = from_elsewhere.set(True)
         try:
@@ -142,7 +145,7 @@ class ExecutorFacade(Executor_Server):
 
     @property
     def guests(self) -> Guests:
-        """The manager of the node's processes."""
+        """The `Guests` object, which manages the node's processes."""
         return self._guests
 
     @property
@@ -152,7 +155,7 @@ class ExecutorFacade(Executor_Server):
 
     @property
     def remote_nodes(self) -> RemoteNodes:
-        """The sessions on other nodes, and the links to their processes."""
+        """The object that opens sessions on other nodes and links to their processes."""
         return self._guests.remote_nodes
 
     def check(self) -> None:
@@ -204,14 +207,14 @@ class ExecutorFacade(Executor_Server):
     async def _start_uncancellable(
         self, source: bytes | Cid, session: Session, ppid: int, args: Sequence[str]
     ) -> ProcessFacade:
-        """Start a process even if the RPC call is cancelled.
+        """Start a process, and complete the start even if the caller cancels the RPC call.
 
         Programs written for the Go middleware cancel their spawn call immediately.
         """
 
         async def begin() -> ProcessFacade:
             program = await self._load(source)
-            isolated = await self.isolation_code(program, asked=False)
+            isolated = await self.worker_code_if_isolated(program, asked=False)
             if self.root is None or not self.root.numbered:
                 return self._start(program, isolated, session, ppid, args)
             await self._start_lock.acquire()
@@ -227,11 +230,11 @@ class ExecutorFacade(Executor_Server):
         try:
             return await asyncio.shield(begun)
         except asyncio.CancelledError:
-            begun.add_done_callback(_release_unclaimed)
+            begun.add_done_callback(_release_abandoned_process)
             raise
 
     async def _await_session(self, process: Process) -> None:
-        """Release the start lock once this process has requested its session, has exited, or timed out.
+        """Release the start lock once the process requests its session or exits, or after a timeout.
 
         This spaces out process starts, as the Go middleware does by compiling each program on every start.
         Its crawler depends on that delay: if several members join a Raft group at once, all but one are
@@ -245,8 +248,10 @@ class ExecutorFacade(Executor_Server):
         finally:
             self._start_lock.release()
 
-    async def isolation_code(self, program: Program, *, asked: bool) -> WorkerCode | None:
-        """Return a program's code for an isolated worker process, or None if no isolation is needed.
+    async def worker_code_if_isolated(self, program: Program, *, asked: bool) -> WorkerCode | None:
+        """Return the compiled code that an isolated worker needs to run a program.
+
+        Return None if the new process does not have to be isolated.
 
         The children of an isolated process are always isolated. Otherwise a process could escape its
         isolation by spawning a child.
@@ -329,11 +334,11 @@ class ExecutorFacade(Executor_Server):
             under = await local_process_of(request.parent, guests.executor)
             if under is None:
                 raise LocalError(
-                    "the parent is a process of another node; create a link to that process instead"
+                    "the requested parent process runs on another node; link to that process instead"
                 )
             parent = under
         volumes = await local_volumes([(one.path, one.volume) for one in request.dirs])
-        isolated = await self.isolation_code(program, asked=request.isolated)
+        isolated = await self.worker_code_if_isolated(program, asked=request.isolated)
         plan: SpawnPlan = {
             **cast("SpawnPlan", arguments_of(request, guests.inherited_outputs(self.root))),
             "program": program,
@@ -386,12 +391,15 @@ class ExecutorFacade(Executor_Server):
     async def introduce(self, *, process: ProcessClient, context: Any) -> Any:
         self.check()
         if not process:
-            raise LocalError("cannot introduce a null capability: pass a process")
+            raise LocalError("`introduce` received a null capability: pass the capability of a process")
         return {"capability": await self.remote_nodes.introduce(process)}
 
     # --- saved sessions ---
     def _session_states(self) -> Any:
-        """Return the account's saved sessions. Raises `FailedError` if no account holds this capability."""
+        """Return the saved sessions of the account that holds this capability.
+
+        Raises `FailedError` if the holder is a program instead of a logged-in account.
+        """
         self.check()
         held = self.client_session
         if held is None or held.account is None or self._guests.states is None:
@@ -413,7 +421,7 @@ class ExecutorFacade(Executor_Server):
         """Return the program to spawn in order to resume the saved session that the request specifies."""
         self.check()
         if (state := cast("Any", local(request.state))) is None:
-            raise LocalError("a session can only be resumed on the node that provided its state")
+            raise LocalError("cannot resume the session: its `State` capability must come from this node")
         return cast("Program", await state.program(self.effective_limits(request.limits)))
 
 
@@ -437,6 +445,6 @@ def _remaining_output(stream: Any) -> bytes:
     return b"" if stream is None else bytes(stream.read_nowait())
 
 
-def _release_unclaimed(begun: asyncio.Task[ProcessFacade]) -> None:
+def _release_abandoned_process(begun: asyncio.Task[ProcessFacade]) -> None:
     if not begun.cancelled() and begun.exception() is None:
         begun.result().released()

@@ -1,4 +1,6 @@
-"""The interface through which a feature attaches to a node. The core imports no feature.
+"""The interface through which an optional feature attaches to a node.
+
+The core of the node never imports a feature.
 
 Invariants:
 
@@ -127,7 +129,7 @@ class Extension:
 
     # --- in a cluster ---
     async def open(self, cluster: ClusterContext) -> None:
-        """Prepare to join a cluster. This runs before the first heartbeat and the first login."""
+        """Prepare the extension before the node joins a cluster, sends a heartbeat or accepts a login."""
 
     def joined(self) -> contextlib.AbstractAsyncContextManager[object]:
         """Return a context manager that is active while the node is a cluster member.

@@ -177,7 +177,7 @@ class GuestConnection:
             self._pipe.resume_sending()
 
     def _on_pipe_changed(self) -> None:
-        """Called when the connection accepts bytes again, has more to send, or has ended."""
+        """Handle a change in the connection: it can accept more bytes, has bytes to send, or has ended."""
         pipe = self._pipe
         if pipe is None or self._closed:
             return

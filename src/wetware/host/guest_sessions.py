@@ -121,8 +121,12 @@ class Guests:
         executor.deliver = self._deliver
 
     # --- sessions ---
-    def tenant(self, account: PeerId, limits: AccountLimits, *, own_only: bool = False) -> ExecutorFacade:
-        """Create a node-wide executor for an account that has logged in. Each login gets its own.
+    def executor_for_account(
+        self, account: PeerId, limits: AccountLimits, *, own_only: bool = False
+    ) -> ExecutorFacade:
+        """Create an executor capability for an account that has logged in to this node.
+
+        Each login gets its own executor capability.
 
         Args:
             account: the account.
@@ -199,7 +203,7 @@ class Guests:
     def attach(
         self, process: Process, session: Session_Builder, trace: Callable[[str], None] | None = None
     ) -> None:
-        """Create a process's RPC connection, unless the spawner reads the process's channel directly.
+        """Create a process's RPC connection, unless its spawner has taken the channel for raw bytes.
 
         `trace` is called with one line per message.
         """

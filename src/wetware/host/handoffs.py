@@ -76,7 +76,7 @@ class NodeHandoffs(GiverNetwork):
         self._dials: set[asyncio.Task[None]] = set()
 
     def join(self, peers: Peers) -> None:
-        """Enable handoff on every future connection of this node."""
+        """Join a cluster, and enable handoffs on every connection that this node makes or accepts later."""
         self._peers = peers
         peers.admitted = self._on_peer_admitted
 
@@ -156,7 +156,7 @@ class NodeHandoffs(GiverNetwork):
         )
 
     def resumed(self, old: ImportCap) -> None:
-        """Copy the recorded giver of the import `old` to the import that replaced it after a reconnection."""
+        """Record that the import which replaced `old` after a reconnection has the same giver as `old`."""
         if (giver := self._givers.get(old)) is not None:
             self.accepted(old.resolved(), giver)
 

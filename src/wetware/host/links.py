@@ -69,13 +69,13 @@ if TYPE_CHECKING:
     from wetware.schema.peering_capnp import Half, LinkEnd, Witness
     from wetware.schema.process_capnp import Process as ProcessClient
 
-__all__ = ["ForeignProcess", "LinkEndServer", "Links"]
+__all__ = ["LinkEndServer", "Links", "RemoteProcessId"]
 
 log: Final = logging.getLogger("wetware.services")
 
 
 @dataclass(frozen=True, slots=True)
-class ForeignProcess:
+class RemoteProcessId:
     """Identifies a process on another node.
 
     Attributes:
@@ -92,7 +92,7 @@ class ForeignProcess:
         return f"{self.pid}@{self.node}"
 
 
-Pair = tuple["Entry", ForeignProcess]
+Pair = tuple["Entry", RemoteProcessId]
 """A local process and a remote one."""
 
 
@@ -135,7 +135,7 @@ class Links:
         self._remote_nodes = remote_nodes
         self._run = run
         self._pairs: LinkCoordinator[Pair, _Request] = LinkCoordinator()
-        self._local_halves: dict[ForeignProcess, dict[Entry, _LocalHalf]] = {}
+        self._local_halves: dict[RemoteProcessId, dict[Entry, _LocalHalf]] = {}
         self._request_locks: weakref.WeakValueDictionary[tuple[Process, bytes, bytes], asyncio.Lock] = (
             weakref.WeakValueDictionary()
         )
@@ -187,7 +187,7 @@ class Links:
         peering = await self._remote_nodes.cluster.peering(peer)
         if self.is_coordinator_for(peer):
             theirs = await peering.process(reference=reference)
-            name = ForeignProcess(peer.text, theirs.id, theirs.pid)
+            name = RemoteProcessId(peer.text, theirs.id, theirs.pid)
             await self.coordinate(process, name, theirs.end, linked=linked)
         else:
             end = LinkEndServer(self, process, peer)
@@ -210,8 +210,10 @@ class Links:
         """Return whether this node coordinates the links with processes on `peer`."""
         return self._remote_nodes.cluster.me.binary < peer.binary
 
-    async def coordinate(self, process: Process, name: ForeignProcess, end: LinkEnd, *, linked: bool) -> None:
-        """Link or unlink two processes, after all earlier requests for this pair."""
+    async def coordinate(
+        self, process: Process, name: RemoteProcessId, end: LinkEnd, *, linked: bool
+    ) -> None:
+        """Link or unlink two processes, once all earlier requests for the same pair have completed."""
         pair = process.entry, name
         request = _Request(process, end, asyncio.get_running_loop().create_future())
         self._execute(self._pairs.request(pair, request, linked=linked))
@@ -229,10 +231,10 @@ class Links:
                 case RemoveLink((entry, name) as pair):
                     self._start_unlinking(pair, self._local_halves[name][entry].theirs)
                 case RemoveLocalHalf((entry, name)):
-                    self._undo(entry, name)
+                    self._remove_local_link(entry, name)
                 case KillLinkedProcess((entry, name)):
                     log.info("process %d is linked with process %s, which is lost", entry.pid, name)
-                    self._undo(entry, name)
+                    self._remove_local_link(entry, name)
                     self._executor.apply(Kill(entry, Linked(name, name, lost=True)))
                 case CompleteRequest(request, error):
                     if request.answer.done():
@@ -275,7 +277,7 @@ class Links:
             self._execute(self._pairs.on_step_done(pair))
 
     # --- when the other node coordinates ---
-    def create_half(self, process: Process, name: ForeignProcess, witness: Witness) -> _LinkHalfServer:
+    def create_half(self, process: Process, name: RemoteProcessId, witness: Witness) -> _LinkHalfServer:
         """Create this node's half of a link between a local process and a remote process.
 
         Raises `LimitError` if the process has too many links or monitors.
@@ -289,17 +291,17 @@ class Links:
         self._start_watching(process.entry, name, witness, ours=half)
         return half
 
-    def remove_half(self, entry: Entry, name: ForeignProcess, half: _LinkHalfServer) -> None:
+    def remove_half(self, entry: Entry, name: RemoteProcessId, half: _LinkHalfServer) -> None:
         """Remove this node's half of a link, unless a newer link of the same processes has replaced it."""
         kept = self._local_halves.get(name, {}).get(entry)
         if kept is not None and kept.ours is half:
-            self._undo(entry, name)
+            self._remove_local_link(entry, name)
 
     # --- this node's halves ---
     def _start_watching(
         self,
         entry: Entry,
-        name: ForeignProcess,
+        name: RemoteProcessId,
         witness: Witness,
         *,
         theirs: Half | None = None,
@@ -316,11 +318,11 @@ class Links:
         self._local_halves.setdefault(name, {})[entry] = _LocalHalf(watch, theirs, ours)
         return True
 
-    def _undo(self, entry: Entry, name: ForeignProcess) -> None:
+    def _remove_local_link(self, entry: Entry, name: RemoteProcessId) -> None:
         self._executor.apply(UnlinkForeign(entry, name))
         self._stop_watching(entry, name)
 
-    def _stop_watching(self, entry: Entry, name: ForeignProcess) -> None:
+    def _stop_watching(self, entry: Entry, name: RemoteProcessId) -> None:
         of_name = self._local_halves.get(name, {})
         kept = of_name.pop(entry, None)
         if kept is not None:
@@ -328,7 +330,7 @@ class Links:
             if not of_name:
                 del self._local_halves[name]
 
-    async def _watch(self, name: ForeignProcess, witness: Witness) -> None:
+    async def _watch(self, name: RemoteProcessId, witness: Witness) -> None:
         reason: ExitReason
         try:
             reason = reason_of((await witness.ended()).reason, name.node)
@@ -350,7 +352,7 @@ class Links:
         No message is sent here, because the other node already monitors the process through its `Witness`
         capability.
         """
-        name = cast("ForeignProcess", peer)
+        name = cast("RemoteProcessId", peer)
         self._stop_watching(entry, name)
         self._pairs.on_half_removed((entry, name))
 
@@ -378,7 +380,7 @@ class _LinkHalfServer(_ExitMonitorServer, Half_Server):
 
     __slots__ = ("_links", "_name")
 
-    def __init__(self, links: Links, process: Process, name: ForeignProcess) -> None:
+    def __init__(self, links: Links, process: Process, name: RemoteProcessId) -> None:
         super().__init__(process)
         self._links = links
         self._name = name
@@ -388,7 +390,7 @@ class _LinkHalfServer(_ExitMonitorServer, Half_Server):
 
 
 class LinkEndServer(LinkEnd_Server):
-    """The capability with which one other node links its processes to a local process."""
+    """A capability that lets a specific remote node link its processes to one local process."""
 
     __slots__ = ("_links", "_peer", "_process")
 
@@ -402,5 +404,5 @@ class LinkEndServer(LinkEnd_Server):
             raise FailedError(
                 "protocol error: the called node, not the caller, coordinates the links between the two nodes"
             )
-        name = ForeignProcess(self._peer.text, id, pid)
+        name = RemoteProcessId(self._peer.text, id, pid)
         return {"half": self._links.create_half(self._process, name, witness)}

@@ -30,7 +30,7 @@ MAX_COMPILERS: Final = 4
 """The maximum number of concurrent compiler processes. Beyond that, programs compile their own modules."""
 COMPILE_MEMORY_BYTES: Final = 512 * 1024 * 1024
 IMPORT_MEMORY_BYTES: Final = 512 * 1024 * 1024
-IMPORT_SECONDS: Final = 120.0
+IMPORT_CPU_SECONDS: Final = 120.0
 """CPU time limit for importing a program's modules in advance (`wasm/python/preloading.py`)."""
 MAX_STDERR_BYTES: Final = 64 * 1024
 MAX_CODE_BYTES: Final = 32 * 1024 * 1024
@@ -64,7 +64,9 @@ class ModuleCompilers:
 
         Raises `LimitError` if there is no capacity for the process.
         """
-        limits = Limits(memory=IMPORT_MEMORY_BYTES, cpu=IMPORT_SECONDS, children=0, output=MAX_STDERR_BYTES)
+        limits = Limits(
+            memory=IMPORT_MEMORY_BYTES, cpu=IMPORT_CPU_SECONDS, children=0, output=MAX_STDERR_BYTES
+        )
         plan: SpawnPlan = {"program": program, "name": name, "limits": limits, "channel": "none"}
         process = self._processes().start({**plan, "stdout": "null", "stderr": "capture"})
         try:

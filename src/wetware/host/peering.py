@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 from wetware.capnp.rpc.exceptions import FailedError
 from wetware.cluster.keys.identity import PeerId
 from wetware.host.bytecode_capability import BytecodeFacade
-from wetware.host.links import ForeignProcess, LinkEndServer
+from wetware.host.links import LinkEndServer, RemoteProcessId
 from wetware.host.program_pieces import NodeSource
 from wetware.schema.peering_capnp import Peering_Server
 
@@ -76,9 +76,11 @@ class PeeringServer(Peering_Server):
     ) -> Any:
         links = self._guests.remote_nodes.links
         if not links.is_coordinator_for(self._peer):
-            raise FailedError("protocol error: the calling node coordinates the links between the two nodes")
+            raise FailedError(
+                "protocol error: the caller, not the called node, coordinates the links between the two nodes"
+            )
         process = self._process_by_reference(reference).process
-        await links.coordinate(process, ForeignProcess(self._peer.text, id, pid), end, linked=linked)
+        await links.coordinate(process, RemoteProcessId(self._peer.text, id, pid), end, linked=linked)
 
     async def offered(self, *, reference: Any, context: Any) -> Any:
         return {"capability": await self._guests.remote_nodes.offered(bytes(reference))}

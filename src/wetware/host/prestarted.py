@@ -107,7 +107,7 @@ class PrestartedProcesses:
         return sum(fiber.state == "waiting" for fiber in self._prestarted)
 
     def discard(self, process: Process | None) -> None:
-        """End the pre-started or new fiber that was assigned to a process whose spawn then failed."""
+        """End the fiber that was assigned to a process, because the spawn of that process has failed."""
         fiber = getattr(process, "fiber", None)
         if isinstance(fiber, Fiber) and fiber.store:
             fiber.owner = None

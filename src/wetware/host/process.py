@@ -177,7 +177,7 @@ class Process:
         return self.direct_calls
 
     def begun(self) -> None:
-        """Start counting the process toward the resource usage of its ancestors."""
+        """Start adding this process's resource usage to the usage counters of its ancestors."""
         for usage in self.above:
             usage.begun(self.fiber)
 

@@ -39,7 +39,7 @@ class ProcessFacade(Process_Server):
             view.client_session.acquire_process(process)
 
     def released(self) -> None:
-        """Notify the client session that this capability is no longer held."""
+        """Tell the client session that the holder has released this process capability."""
         if self._executor_facade.client_session is not None:
             self._executor_facade.client_session.release_process(self.process)
 

@@ -95,7 +95,8 @@ class ProcessStreams:
         except OSError as error:
             name = {1: "stdout", 2: "stderr"}[descriptor]
             raise LocalError(
-                f"this program has no {name} to inherit ({error.strerror}); choose another output"
+                f"the new process cannot inherit the host program's {name} ({error.strerror}); "
+                "choose another output"
             ) from None
         return self._shared[descriptor]
 

@@ -182,18 +182,18 @@ class _Search:
         """Return the program, verified against its CID. Raises the same errors as `Fetcher.fetch`."""
         for source in sources:
             held = source._as(BlobSource)  # noqa: SLF001 - clients are cast with `_as`
-            size = await self._request_claim(Holder("the caller", held))
+            size = await self._request_manifest(Holder("the caller", held))
             if 0 < size <= MAX_BATCH_BYTES and (content := await self._fetch_small(held, size)):
                 return content
         content = await self._fetch_whole_from_any()
         if not content and self._fetcher.cluster_peers is not None:
-            await query_nodes(_PeerPrograms(self._fetcher.cluster_peers), self._request_claim)
+            await query_nodes(_PeerPrograms(self._fetcher.cluster_peers), self._request_manifest)
         content = content or await self._fetch_pieces() or await self._fetch_whole_from_any()
         if not content:
             raise self._size_error or NotFoundAnywhereError(self._failure_message())
         return content
 
-    async def _request_claim(self, holder: Holder) -> int:
+    async def _request_manifest(self, holder: Holder) -> int:
         """Request the program's manifest from a node or client that may have the program.
 
         Return the program's size, or 0 if the request fails.
@@ -339,10 +339,13 @@ class _MemoryDestination:
 
 
 class _PeerPrograms(PeeringBlobs):
-    """The programs of the other nodes."""
+    """Provides access to the programs that other nodes have cached."""
 
     async def blobs(self, peer: PeerId) -> BlobSource:
-        """Return one node's program source. For an older node, fall back to its `BytecodeCache` interface."""
+        """Return the capability from which to download a peer's programs.
+
+        If the peer runs an older version, fall back to its `BytecodeCache` interface.
+        """
         try:
             return await super().blobs(peer)
         except UnimplementedError:

@@ -16,7 +16,7 @@ __all__ = ["NodeSource"]
 
 
 class NodeSource(SourceServer):
-    """Serves a node's blobs and programs by CID to other nodes."""
+    """Lets other nodes download this node's blobs and programs by CID."""
 
     __slots__ = ("_last", "_programs")
 

@@ -106,7 +106,7 @@ class RemoteNodes:
         return (await peering.session_for(account=(account or cluster.me).binary)).session
 
     def revoke(self, account: PeerId, reason: str) -> None:
-        """Revoke the capabilities that an account has passed between nodes.
+        """Revoke the capabilities that an account has transferred from one node to another.
 
         This covers three-party handoffs and the sessions that the account opened on other nodes.
         """
@@ -130,7 +130,7 @@ class RemoteNodes:
 
     # --- offered capabilities ---
     async def introduce(self, process: ProcessClient) -> Client:
-        """Return the capability that a process exports, over a direct connection to that process's node.
+        """Return the capability that a process exports, connecting directly to the node that runs it.
 
         Raises:
             RemoteError: the process has ended, or is not on a node of the cluster.

@@ -48,7 +48,10 @@ def effective_limits(asked: WireLimits, allowed: Limits, *, strict: bool = False
 
 @lru_cache(maxsize=64)
 def limits_within(asked: Limits, allowed: Limits) -> Limits:
-    """Return what the strict form of `effective_limits` returns for a request with the limits `asked`."""
+    """Cap a `Limits` object at `allowed`, like `effective_limits` with `strict=True`.
+
+    Fields of `asked` that have their default value count as not requested.
+    """
     values = (
         0 if getattr(asked, name) == getattr(DEFAULT_LIMITS, name) else getattr(asked, name)
         for name in _LIMIT_NAMES

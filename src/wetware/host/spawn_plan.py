@@ -52,7 +52,7 @@ class ProcessSpec(SpawnSpec, total=False):
 
 
 class NodeSpawnSpec(ProcessSpec, total=False):
-    """The arguments of `Node.spawn`: those of `ProcessSpec`, and the following.
+    """The arguments of `Node.spawn`. This extends `ProcessSpec` with the attributes below.
 
     Attributes:
         raw: give the spawner the raw bytes of the process's channel (`Process.channel`). Otherwise the

@@ -5,7 +5,7 @@ Invariants:
 1. A login returns only a session, which holds exactly what the policy grants to the account.
 2. The account must be the key at the other end of the channel. No other signature is accepted
    (`cluster/core/login.py`).
-3. At most `MAX_LOGINS` logins per connection can be waiting for a signature.
+3. At most `MAX_PENDING_LOGINS` logins per connection can be waiting for a signature.
 
 Tested in `tests/host/test_terminal.py`.
 """
@@ -29,9 +29,9 @@ if TYPE_CHECKING:
     from wetware.schema.cluster_capnp import Signer
     from wetware.schema.core_capnp import Session_Builder
 
-__all__ = ["MAX_LOGINS", "Terminal"]
+__all__ = ["MAX_PENDING_LOGINS", "Terminal"]
 
-MAX_LOGINS: Final = 4
+MAX_PENDING_LOGINS: Final = 4
 
 
 class Terminal(Terminal_Server):
@@ -57,9 +57,9 @@ class Terminal(Terminal_Server):
         """Authenticate an account by having it sign a challenge, and return the account's session."""
         if not account:
             raise LocalError("cannot log in without an account: pass a signer")
-        if self._pending >= MAX_LOGINS:
+        if self._pending >= MAX_PENDING_LOGINS:
             raise LimitError(
-                f"too many pending logins on this connection (maximum {MAX_LOGINS})", limit="logins"
+                f"too many pending logins on this connection (maximum {MAX_PENDING_LOGINS})", limit="logins"
             )
         loop = asyncio.get_running_loop()
         login = Login(self._channel, secrets.token_bytes(NONCE_BYTES), loop.time())

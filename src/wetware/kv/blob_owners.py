@@ -26,7 +26,7 @@ def key_owner(key: str) -> str:
 
 
 def hold_for(key: str, writer: str) -> Hold:
-    """Return the `Hold` record that prevents the eviction of the blobs that a key refers to.
+    """Return the `Hold` record that protects the blobs referenced by a key's value from eviction.
 
     Unless the key is shared, the hold also hides the blobs from other accounts.
     """

@@ -200,7 +200,7 @@ class ClusterNames:
                 self._ahead[name] = revision
 
     async def _replay(self, name: str, revision: int) -> None:
-        """Replay the events of a record that no longer exists at `revision`, up to its removal.
+        """Apply the missed events of a name whose record was removed at or before `revision`.
 
         Only the events show whether the name was deleted on purpose or its provider was lost. Without the
         replay, a deleted name would be reported as lost, and the provider's node would register it again.

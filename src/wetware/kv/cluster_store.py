@@ -28,14 +28,14 @@ from wetware.errors import (
 )
 from wetware.kv.backup.server import BackupServer
 from wetware.kv.core.group import ETCD, ReplicaState, choose_route
-from wetware.kv.core.inherited_voters import RECORD_FROM_SECONDS
+from wetware.kv.core.inherited_voters import RECORDING_START_SECONDS
 from wetware.kv.core.transaction import CompactedError
 from wetware.kv.etcd import EtcdAddress, EtcdEngine
 from wetware.kv.etcd.member import check_setup
 from wetware.kv.fencing import advance_past
 from wetware.kv.local_replica import LocalReplica
 from wetware.kv.member_server import MemberServer
-from wetware.kv.named_blobs import NamedBlobs
+from wetware.kv.named_blobs import ReferencedBlobs
 from wetware.kv.operations import Operations
 from wetware.kv.remote import RemoteEngine
 from wetware.kv.server import StoreService
@@ -99,13 +99,13 @@ class ClusterStore:
         sessions: SessionReplicator | None = None,
     ) -> None:
         self.service: StoreService[PeerId] = StoreService(lambda: self, self.recover)
-        self.blobs = NamedBlobs(blobs, self)
+        self.blobs = ReferencedBlobs(blobs, self)
         self.sessions = sessions
         self.backups = BackupServer(self, blobs)
         self.service.local_engine = self._local_engine
         self.service.resume_watch = self._resume_watch
         self.service.keep = self.blobs.reference
-        self.named: Callable[[int], Client] = _unknown_name
+        self.named: Callable[[int], Client] = _fail_unknown_capability
         self._etcd = EtcdAddress.parse(etcd) if etcd else None
         self.own = LocalReplica(None if etcd else data)
         self._etcd_engine: EtcdEngine | None = None
@@ -238,7 +238,7 @@ class ClusterStore:
                     advance_past(self, revision), name="skipping versions"
                 )
             if (
-                neighbours.uptime > RECORD_FROM_SECONDS + _POLL_INTERVAL_SECONDS
+                neighbours.uptime > RECORDING_START_SECONDS + _POLL_INTERVAL_SECONDS
             ):  # inherited voters are recorded by then
                 neighbours.log_policy_problems()
 
@@ -310,7 +310,7 @@ class ClusterStore:
                 route = choose_route(neighbours.me, copies)
                 self.own.record_store_id(copies)
             except BrokenError as error:
-                if discovery_settled and (ignored := neighbours.ignored()):
+                if discovery_settled and (ignored := neighbours.unadmitted_peers()):
                     raise BrokenError(
                         f"this node's policy does not grant 'peering' to {min(ignored)}, so {error}"
                     ) from None
@@ -453,7 +453,7 @@ class ClusterStore:
         return await self._events(prefix, since, self.own.divergences)
 
     def _resume_watch(self, prefix: str, since: int) -> Coroutine[Any, Any, tuple[list[Event], int]]:
-        """Continue a watch whose replica has just stopped, and may be about to be replaced."""
+        """Retry a watch after the replica that served it has stopped, since a new one may replace it."""
         divergences = self.own.divergences
 
         async def resume() -> tuple[list[Event], int]:
@@ -521,5 +521,5 @@ class ClusterStore:
             await self._closing.wait()
 
 
-def _unknown_name(number: int) -> Client:
+def _fail_unknown_capability(number: int) -> Client:
     raise RemoteError(f"this node has no cluster-wide capability with the number {number}")

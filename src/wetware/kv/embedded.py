@@ -86,7 +86,7 @@ class _Machine:
         self.watches.answer_all(self.keyspace)
 
     def get(self, key: bytes) -> None:
-        """Do nothing: reads use the keyspace directly, after a read barrier."""
+        """Do nothing. Reads bypass this method: they wait for a read barrier and then use the keyspace."""
 
     def items(self) -> Iterable[tuple[bytes, bytes]]:
         """See `StateMachine.items`."""
@@ -117,7 +117,7 @@ class _Machine:
 
 
 def encode_initial_snapshot(state: State) -> bytes:
-    """Encode a state as the `content` of a new store."""
+    """Encode a keyspace state as the snapshot from which a new store starts (its `content`)."""
     return b"".join([snapshot_head(Sessions()), *snapshot_parts(state)])
 
 
@@ -133,7 +133,9 @@ def _first_write_index(log: Log) -> int:
 
 
 class CommitAnswer(DeferredAnswer):
-    """The pending response to a commit call. Raft completes this object as if it were a future.
+    """The pending response to a `commit` RPC call.
+
+    Raft treats this object as a future, and sets its result when the commit has finished.
 
     See `decode_commit_result` for the format of Raft's result.
 
@@ -149,7 +151,7 @@ class CommitAnswer(DeferredAnswer):
     started: float
 
     def set_result(self, value: Answer) -> None:
-        """Respond to the call. A successful commit uses a prebuilt message, which is faster."""
+        """Respond to the RPC call. For speed, the response to a successful commit is prebuilt."""
         self.latency.observe(perf_counter() - self.started)
         if value.verdict is Verdict.DONE and (revision := success_revision(value.result)) is not None:
             self._context.finish(MessageBuilder(_SUCCESS_PREFIX + revision + _SUCCESS_SUFFIX), None)

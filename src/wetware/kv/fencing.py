@@ -1,4 +1,4 @@
-"""Ensures that fencing tokens keep increasing after a replica with a diverged history is discarded.
+"""Keeps fencing tokens increasing after the store discards a replica whose history had diverged.
 
 A token is a revision. If the abandoned history was ahead, the surviving one would issue its tokens again, and
 services that have seen the higher tokens would reject the new holders.

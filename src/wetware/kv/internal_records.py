@@ -26,7 +26,10 @@ _PREFIX_LENGTH = len(RESERVED_PREFIX)
 
 
 class InternalRecords(Store):
-    """Gives the node itself access to the store's internal keys, like `StoreService.internal_handle("")`."""
+    """Lets the node read and write the store's internal keys directly.
+
+    It is equivalent to the handle from `StoreService.internal_handle("")`, without RPC messages.
+    """
 
     __slots__ = ("_engine",)
 

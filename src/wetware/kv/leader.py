@@ -175,7 +175,7 @@ class Leader:
         self._home_watchers.pop(home, None)
 
     async def _watch(self, home: str) -> None:
-        """Monitor a node through which leases were granted, and revoke those leases if the node dies.
+        """Monitor a node whose clients hold leases, and revoke those leases if the node dies.
 
         If the node is only unreachable, each lease ends when its time to live has passed.
         """

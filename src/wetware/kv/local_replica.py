@@ -21,8 +21,8 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
 from wetware.kv.core.group import ReplicaState, must_drop_replica
 from wetware.kv.core.inherited_voters import (
-    RECORD_FROM_SECONDS,
-    RECORD_UNTIL_SECONDS,
+    RECORDING_END_SECONDS,
+    RECORDING_START_SECONDS,
     select_inherited_voters,
 )
 from wetware.kv.core.keyspace import State
@@ -145,7 +145,7 @@ class LocalReplica:
         return [self.failure, *found] if self.failure else found
 
     def raft(self, store: str, member: int) -> Any:
-        """Return the Raft capability for the given member, or for a client if `member` is 0."""
+        """Return the Raft capability for a remote member to call, or for a client if `member` is 0."""
         if self._identity is None or self.engine is None or self._identity.store != store:
             raise BrokenError(f"this node has no replica of the store {store[:8]}")
         return self.engine.node.peer(member) if member else self.engine.node.client
@@ -238,7 +238,7 @@ class LocalReplica:
             }
 
     def _record_inherited_voters(self, store: str, neighbours: StoreNeighbours) -> None:
-        recording = self._upgraded and RECORD_FROM_SECONDS <= neighbours.uptime <= RECORD_UNTIL_SECONDS
+        recording = self._upgraded and RECORDING_START_SECONDS <= neighbours.uptime <= RECORDING_END_SECONDS
         if self._directory is None or self.engine is None or not (recording or self._inherited_voters):
             return
         previous, claims, granted = (

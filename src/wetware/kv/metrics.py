@@ -1,4 +1,7 @@
-"""The metrics of the key-value store. They are read from this node's own state, so they need no quorum."""
+"""The metrics of the key-value store.
+
+They come from this node's local state, so they are available even without a quorum.
+"""
 
 from __future__ import annotations
 

@@ -8,10 +8,10 @@ Invariants:
 1. A majority of the store's voters has a blob before the value that names it is written. With etcd, a
    majority of the chosen nodes has it.
 2. Every voter stores every blob. If too few voters are alive, the CID selects further nodes. A node that is
-   silent for `NODE_LOST_SECONDS` is replaced.
+   silent for `NODE_LOST_AFTER_SECONDS` is replaced.
 3. A record is valid while its key has the version with which both were written.
-4. A node releases a blob once no value has named it for `UNNAMED_RETENTION_SECONDS`. Until then, other nodes
-   may still be fetching it for a value that is not written yet. An account's own pins stay.
+4. A node releases a blob once no value has referred to it for `UNREFERENCED_RETENTION_SECONDS`. Until then,
+   other nodes may still be fetching it for a value that is not written yet. An account's own pins stay.
 5. An account can name only blobs that it can read, and each replica counts them against its limit.
 
 Tests: `tests/kv/test_named_blobs.py`.
@@ -42,12 +42,12 @@ if TYPE_CHECKING:
     from wetware.services.blobs.server import NodeBlobs
     from wetware.services.blobs.store import BlobStore
 
-__all__ = ["NamedBlobs"]
+__all__ = ["ReferencedBlobs"]
 
 RECORD_PREFIX: Final = ".ww/blobs/"
-NODE_LOST_SECONDS: Final = 60.0
+NODE_LOST_AFTER_SECONDS: Final = 60.0
 """How long a node must be unreachable before its blobs count as lost."""
-UNNAMED_RETENTION_SECONDS: Final = 3600.0
+UNREFERENCED_RETENTION_SECONDS: Final = 3600.0
 """How long a node retains a blob that no stored value references."""
 RELEASE_DELAY_SECONDS: Final = 30.0
 """How long a blob is retained after an account has deleted the value that referenced it.
@@ -60,7 +60,7 @@ SCAN_INTERVAL_SECONDS: Final = 5.0
 log: Final = logging.getLogger("wetware.store")
 
 
-class NamedBlobs:
+class ReferencedBlobs:
     """Performs this node's part in replicating the blobs that values in the key-value store refer to.
 
     Args:
@@ -103,7 +103,7 @@ class NamedBlobs:
         return {RECORD_PREFIX + key: lines[hold] for key, hold in holds.items()}
 
     async def _authorize_hold(self, cid: BlobCid, hold: Hold, writer: str) -> tuple[BlobCid, Hold] | None:
-        """Check that `writer` may retain a blob, and return the blob together with its `Hold`.
+        """Check that `writer` may protect a blob from eviction, and return the blob's CID and `Hold`.
 
         Return None if the writer is the node itself and the blob must be skipped.
         """
@@ -168,7 +168,10 @@ class NamedBlobs:
         await self._replicate(cid, hold, limited=False)
 
     async def forget(self, cid: BlobCid, owner: str) -> None:
-        """Immediately remove an account's `Hold` records from a blob, unless the blob is a saved session."""
+        """Stop protecting a blob from eviction on behalf of an account, effective immediately.
+
+        This removes the account's `Hold` records. It does nothing if the blob is a saved session.
+        """
         store = (await self._blobs.ensure_open()).store
         if await asyncio.to_thread(store.session_owner, cid) is None:
             await asyncio.to_thread(
@@ -205,7 +208,10 @@ class NamedBlobs:
         self._following = self._neighbours = None
 
     async def wait_caught_up(self) -> bool:
-        """Wait briefly until this voter has tried to fetch every referenced blob. Return False on timeout."""
+        """Wait until this node has tried to fetch every blob that the store's values refer to.
+
+        Return False if that takes more than about a second.
+        """
         self._scan_requested.set()
         for _ in range(20):
             if self._caught_up_replica == self._store.replica_state:
@@ -230,7 +236,9 @@ class NamedBlobs:
         if self._neighbours.me not in copies or not any(copy.store for copy in copies.values()):
             return  # this node has no data directory, or there is no store yet
         self._last_seen.update(dict.fromkeys(copies, now))
-        self._last_seen = {peer: at for peer, at in self._last_seen.items() if now - at < NODE_LOST_SECONDS}
+        self._last_seen = {
+            peer: at for peer, at in self._last_seen.items() if now - at < NODE_LOST_AFTER_SECONDS
+        }
         named = await self._referenced_blobs()
         voters, mine = await self._store.voters(), set()
         for cid in named:
@@ -265,9 +273,9 @@ class NamedBlobs:
             delay = (
                 RELEASE_DELAY_SECONDS
                 if hold.owner and (cid, hold) in self._committed
-                else UNNAMED_RETENTION_SECONDS
+                else UNREFERENCED_RETENTION_SECONDS
             )
-            if (replaced or now - since >= min(delay, UNNAMED_RETENTION_SECONDS)) and (
+            if (replaced or now - since >= min(delay, UNREFERENCED_RETENTION_SECONDS)) and (
                 cid,
                 hold,
             ) in self._unreferenced_since:

@@ -18,7 +18,7 @@ __all__ = ["Operations"]
 
 REPORT_TIMEOUT_SECONDS: Final = 2.0
 READY_TIMEOUT_SECONDS: Final = 3.0
-SWITCH_TIMEOUT_SECONDS: Final = 15.0
+STORE_SWITCH_TIMEOUT_SECONDS: Final = 15.0
 QUORUM_TIMEOUT_SECONDS: Final = 3.0
 """The timeout for a quorum check. It exceeds an election, which must not be mistaken for quorum loss."""
 
@@ -79,7 +79,7 @@ class Operations:
         everyone = await asyncio.gather(*map(self._query, sorted({*copies, *neighbours.admitted_peers()})))
         answers = [(row, raft) for row, raft in everyone if row["peer"] in copies or row.get("problems")]
         rows = [row for row, _ in answers]
-        ignored = sorted(neighbours.ignored())
+        ignored = sorted(neighbours.unadmitted_peers())
         rows += [{"peer": peer, "name": neighbours.name(peer), "role": "not admitted"} for peer in ignored]
         if problems:  # nodes of different stores have met: a recovery would only add another one
             for row in rows:
@@ -142,7 +142,7 @@ class Operations:
         store = await self._recover_newest()
         # Until the other survivors have dropped the old store, calls would fail with `TwoStoresError`.
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(SWITCH_TIMEOUT_SECONDS):
+            async with asyncio.timeout(STORE_SWITCH_TIMEOUT_SECONDS):
                 while {c.store for c in self._neighbours.replicas().values()} - {""} != {store}:  # noqa: ASYNC110
                     await asyncio.sleep(0.1)
         return store

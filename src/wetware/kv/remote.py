@@ -29,7 +29,7 @@ T = TypeVar("T")
 
 
 class ReplicaConnector(NamedTuple):
-    """The functions that connect to another node's replica: one for Raft, and one for its store handle."""
+    """Two functions that connect to another node's replica: to its Raft member, and to its store."""
 
     raft: Callable[[], Awaitable[Raft]]
     store: Callable[[], Awaitable[StoreCapability]]

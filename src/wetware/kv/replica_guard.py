@@ -33,7 +33,7 @@ __all__ = ["Quorum", "ReplicaGuard", "RetirementDecision"]
 
 CHECKPOINT_INTERVAL_SECONDS: Final = 5.0
 PROBE_TIMEOUT_SECONDS: Final = 1.0
-GRACE_SECONDS: Final = 2.0
+NO_QUORUM_GRACE_SECONDS: Final = 2.0
 """How long a replica must lack a quorum before it is set aside. This is longer than an election."""
 
 log: Final = logging.getLogger("wetware.store")
@@ -163,8 +163,8 @@ class ReplicaGuard:
 
     @property
     def has_revoked_link(self) -> bool:
-        """Whether Raft is connected to a node that the policy no longer admits."""
-        return not self._linked_peers.isdisjoint(self._neighbours.ignored())
+        """Whether this Raft member is connected to a node that the policy no longer admits."""
+        return not self._linked_peers.isdisjoint(self._neighbours.unadmitted_peers())
 
     async def quorum_at(self, peer: str) -> Quorum | None:
         """Return the Raft group's state at a node, or None if that node cannot confirm a quorum."""
@@ -219,14 +219,17 @@ class ReplicaGuard:
         return await self._decide_retirement(others, now)
 
     async def _decide_retirement(self, others: dict[str, int], now: float) -> RetirementDecision | None:
-        """Decide whether to discard this replica because of a conflict or its removal from the Raft group.
+        """Decide whether to discard this replica.
+
+        There are two reasons to discard it: its startup history conflicts with another replica's, or it was
+        removed from the Raft group.
 
         If startup histories conflict, this replica is discarded only if the other replica has a quorum.
         """
         me, member = self._neighbours.me, self._identity.member
         mine = await self.quorum_at(me)
         self._no_quorum_since = None if mine else self._no_quorum_since or now
-        if mine is None and now - (self._no_quorum_since or now) < GRACE_SECONDS:
+        if mine is None and now - (self._no_quorum_since or now) < NO_QUORUM_GRACE_SECONDS:
             return None
         for peer in list(others if mine is None else self.conflicts):
             if (theirs := await self.quorum_at(peer)) is None:

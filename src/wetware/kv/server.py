@@ -1,4 +1,4 @@
-"""Serves an engine as the capability `store.capnp:Store`.
+"""Serves a storage engine over RPC, as the capability `store.capnp:Store`.
 
 Invariants:
 
@@ -48,11 +48,11 @@ if TYPE_CHECKING:
 
     Admit = Callable[[Mapping[str, bytes], Iterable[str]], None]
 
-__all__ = ["STORE", "StoreHandle", "StoreService"]
+__all__ = ["STORE_GRANT", "StoreHandle", "StoreService"]
 
 K = TypeVar("K")
 
-STORE: Final = "store"
+STORE_GRANT: Final = "store"
 """The store's name in sessions and policies. `store:PREFIX` and `store:read:PREFIX` grant a part of it."""
 RESERVED_PREFIX: Final = "\0"
 """The key prefix of internal records."""
@@ -140,7 +140,7 @@ class StoreService(Generic[K]):
             usage.close()
 
     def handle(self, account: K | None = None, limits: Mapping[str, int] | None = None) -> StoreHandle:
-        """Return an unrestricted handle.
+        """Return a store handle that is not restricted to any key prefix.
 
         Args:
             account: the account; None for the node itself.
@@ -165,9 +165,11 @@ class StoreService(Generic[K]):
 
     def handle_for_grant(self, account: K, grant: Grant) -> StoreHandle | None:
         """Return the store handle for an account's grant, or None if the grant excludes the store."""
-        if STORE in grant:
+        if STORE_GRANT in grant:
             return self.handle(account, grant.limits.store)
-        parts = [name.removeprefix(f"{STORE}:") for name in grant.names if name.startswith(f"{STORE}:")]
+        parts = [
+            name.removeprefix(f"{STORE_GRANT}:") for name in grant.names if name.startswith(f"{STORE_GRANT}:")
+        ]
         if grant.tenant:
             own = tenant_prefix(account)
             if not parts:  # its prefix is then the root of all that it sees, also for its limits
@@ -209,7 +211,10 @@ class StoreService(Generic[K]):
         return await self._recover()
 
     def track_write(self, answer: Token) -> None:
-        """Track a write whose response the engine sends later; see `_check_quorum`."""
+        """Track a write that the engine has not answered yet.
+
+        `_check_quorum` fails the tracked writes if the store loses its quorum.
+        """
         self._pending_writes.append(answer)
         if self._quorum_check_task is None:
             self._quorum_check_task = asyncio.get_running_loop().create_task(
@@ -448,8 +453,8 @@ class StoreHandle(Store_Server):
         self._engine([""], write=write)
         if self._prefix:
             raise RemoteError(
-                "access to the store's members requires a handle without a key prefix, "
-                "which the grant 'all' provides"
+                "this handle is limited to a key prefix, so it cannot access the store's members: "
+                "use a handle for the whole store, which the grant 'all' provides"
             )
         if self._service.operations is None:
             raise LocalError("the store has no members: this node is not in a cluster")

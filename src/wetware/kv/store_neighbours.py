@@ -110,7 +110,7 @@ class StoreNeighbours:
         """The seconds since this node joined the cluster."""
         return asyncio.get_running_loop().time() - self._joined
 
-    def ignored(self) -> set[str]:
+    def unadmitted_peers(self) -> set[str]:
         """Return the nodes that advertise a replica but lack the `peering` grant."""
         offers = {
             each.beat.peer.text

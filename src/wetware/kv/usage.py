@@ -108,9 +108,9 @@ class Usage:
             await self._drop_stale()
             if (excess := self._exceeded_limit(sizes, limits)) is not None:
                 raise self._limit_error(*excess)
-        growth = {key: max(size - self._size(key), 0) for key, size in sizes.items()}
-        records = {self._record(key): f"{sizes[key]} {key}".encode() for key in own}
-        gone = tuple(map(self._record, deletes))
+        growth = {key: max(size - self._counted_size(key), 0) for key, size in sizes.items()}
+        records = {self._usage_record_key(key): f"{sizes[key]} {key}".encode() for key in own}
+        gone = tuple(map(self._usage_record_key, deletes))
         self._add(growth)  # reserve the space, or concurrent writes would all count on it
         try:
             committed = await self._engine().commit(
@@ -125,12 +125,12 @@ class Usage:
                 self._apply(record, b"", committed.revision)
         return committed
 
-    def _record(self, key: str) -> str:
+    def _usage_record_key(self, key: str) -> str:
         """Return the key of the usage record for `key`. Hashing keeps it within the maximum key length."""
         return self._records + sha256(key.encode()).hexdigest()[:32]
 
-    def _size(self, key: str) -> int:
-        held = self._counted_keys.get(self._record(key))
+    def _counted_size(self, key: str) -> int:
+        held = self._counted_keys.get(self._usage_record_key(key))
         return 0 if held is None else held.size
 
     def _exceeded_limit(
@@ -142,7 +142,9 @@ class Usage:
                 self._totals[prefix] = sum(
                     held.size for held in self._counted_keys.values() if held.key.startswith(prefix)
                 )
-            growth = sum(size - self._size(key) for key, size in sizes.items() if key.startswith(prefix))
+            growth = sum(
+                size - self._counted_size(key) for key, size in sizes.items() if key.startswith(prefix)
+            )
             if growth > 0 and self._totals[prefix] + growth > maximum:
                 return prefix, self._totals[prefix] + growth, maximum
         return None

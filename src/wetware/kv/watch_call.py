@@ -1,4 +1,4 @@
-"""Answers a call of `Store.watch` from this node's replica, without a task that waits for the events."""
+"""Answers `Store.watch` calls from this node's replica, using callbacks instead of one task per call."""
 
 from __future__ import annotations
 
@@ -23,7 +23,10 @@ __all__ = ["WatchCall"]
 
 
 class WatchCall(DeferredAnswer):
-    """A `Watch` that answers an RPC call, whose handler returns `LATER`.
+    """A `Watch` that sends its events as the response to an RPC call.
+
+    The RPC method that creates it returns `LATER`, which tells the RPC layer that the response is sent
+    afterwards.
 
     Args:
         context: the call.
@@ -65,9 +68,9 @@ class WatchCall(DeferredAnswer):
 
     def on_stop(self) -> None:
         self._resumed = asyncio.create_task(self._resume(self.prefix, self.since), name="resumed watch")
-        self._resumed.add_done_callback(self._on_resumed_done)
+        self._resumed.add_done_callback(self._on_resumed_watch_done)
 
-    def _on_resumed_done(self, task: asyncio.Task[Events]) -> None:
+    def _on_resumed_watch_done(self, task: asyncio.Task[Events]) -> None:
         error = ClosedError("the watch was cancelled") if task.cancelled() else task.exception()
         if error is None:
             self.on_events(*task.result())

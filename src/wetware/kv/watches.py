@@ -1,4 +1,4 @@
-"""The watches that wait for changes of this node's replica, without a task for each.
+"""Tracks the watches that wait for changes in this node's replica, using callbacks instead of tasks.
 
 A watch is answered in the event loop iteration that applies its events, together with the write that caused
 them. A task would be woken by every change of the store, whatever its key. Invariants:
@@ -34,10 +34,10 @@ class Watch(Protocol):
         """Receive the events, which are complete up to `revision`."""
 
     def on_compacted(self, error: CompactedError) -> None:
-        """Handle that some of the events are no longer retained."""
+        """Called if some of the requested events were compacted, and are no longer available."""
 
     def on_stop(self) -> None:
-        """Handle that the replica has stopped."""
+        """Called if the replica stops before the watch has received any events."""
 
 
 class AwaitedWatch:
@@ -71,7 +71,7 @@ class Watches:
         self._seen_revision = 0
 
     def add(self, watch: Watch, keyspace: Keyspace) -> None:
-        """Answer a watch now if it has events, and otherwise once it has."""
+        """Add a watch, which is answered as soon as there are events for it, possibly immediately."""
         self._waiting[watch] = None
         self._answer(watch, keyspace)
 

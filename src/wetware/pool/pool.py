@@ -59,7 +59,7 @@ MAX_IDLE_POLLS: Final = 5
 """The number of idle refreshes after which polling stops."""
 DEFAULT_CONCURRENCY: Final = 256
 """The default limit on the `map` items that are running, or finished but not yet consumed."""
-CAPACITY_LIMITS: Final = frozenset({"maps", "processes", "node-memory"})
+FULL_NODE_LIMIT_NAMES: Final = frozenset({"maps", "processes", "node-memory"})
 """The names of the limits that indicate that a node is temporarily full, so that a run should wait."""
 
 
@@ -180,7 +180,7 @@ class Pool:
                     problem = error
                     orders = self._queue.lost(run, loop.time(), begun=error.begun)
                 except LimitError as error:
-                    if error.limit not in CAPACITY_LIMITS and not (
+                    if error.limit not in FULL_NODE_LIMIT_NAMES and not (
                         isinstance(error, OverloadedError) and not error.limit
                     ):
                         raise

@@ -17,11 +17,11 @@ __all__ = ["SandboxExtension"]
 
 
 class SandboxExtension(Extension):
-    """Stores the saved sessions of a node, and offers them to accounts through the executor."""
+    """The extension that stores a node's saved sessions. Accounts reach them through the executor."""
 
     def __init__(self, guests: Guests) -> None:
         self._guests = guests
-        guests.states = self._states_of
+        guests.states = self._session_states_of
 
     @cached_property
     def replicas(self) -> SessionReplicator:
@@ -37,7 +37,7 @@ class SandboxExtension(Extension):
 
         return SessionStore(self._guests.blobs, self._guests.loader, lambda: self.replicas)
 
-    def _states_of(self, account: str, max_bytes: int | None) -> SessionStates:
+    def _session_states_of(self, account: str, max_bytes: int | None) -> SessionStates:
         from wetware.sandbox.snapshots.session_states import SessionStates
 
         return SessionStates(self.sessions.for_account(account, max_bytes))

@@ -41,7 +41,7 @@ from wetware.sandbox.run import (
     apply_output_limit,
     as_bytes,
     initial_request,
-    program_of,
+    snippet_runner_for,
 )
 from wetware.sandbox.session_streams import SessionStreams
 from wetware.sandbox.snapshots.saved import sessions_of
@@ -119,8 +119,8 @@ class Interpreter:
             for name in _FIXED_AT_CREATION:
                 if spec.get(name):
                     raise LocalError(
-                        f"cannot change {name} of a saved session: pass this option when you create the "
-                        "session"
+                        f"cannot change the option `{name}` when resuming a saved session: pass it when you "
+                        "create the session"
                     )
         self._limits = Limits.of(spec.get("limits"))
         granted = [*(spec.get("capabilities") or {}).values(), spec.get("http"), spec.get("tcp")]
@@ -163,7 +163,7 @@ class Interpreter:
         first = initial_request(self._token, options)
         options["limits"] = replace(self._limits, output=None)
         if self._start is None:
-            program = await program_of(self._node, options)
+            program = await snippet_runner_for(self._node, options)
             first["persistent"] = True
         else:
             first |= {"environment": dict(options.get("env") or {}), "renewed": self._renewed}
@@ -266,7 +266,7 @@ class Interpreter:
                 self._start_idle_timer()
 
     async def _wait_until_started(self, seconds: float) -> Result | None:
-        """Run an empty snippet, so that the first real one is not charged for the start of the process.
+        """Run an empty snippet, so that process startup does not count against the first real snippet.
 
         Return its result if the process has ended or has not started in time, otherwise None.
         """
@@ -276,7 +276,10 @@ class Interpreter:
         return result if is_late or not self.alive else None
 
     async def _check_alive(self) -> None:
-        """Wake the process for a caller that holds the lock. Raises `ClosedError` if it has ended."""
+        """Restart the interpreter's process if it is suspended, and raise `ClosedError` if it has ended.
+
+        The caller must hold the lock.
+        """
         await self._wake()
         if not self.alive:
             raise ClosedError(f"this interpreter has ended ({self.ended}); create a new one")
@@ -387,7 +390,7 @@ class Interpreter:
         cpu, memory = await self._cpu_and_memory()
         self._cpu_used = cpu
         output, errors = streams.output[:], streams.errors.replace(self._token.encode(), b"")
-        reason = self._reason(reply, stopped)
+        reason = self._snippet_exit_reason(reply, stopped)
         if isinstance(reason, Exited):
             reason = exceeded_limit(reply, output, self._token) or reason
             reason = apply_output_limit(reason, output, errors, self._output_limit)
@@ -403,7 +406,7 @@ class Interpreter:
             seconds=time.monotonic() - started,
         )
 
-    def _reason(self, reply: dict[str, Any] | None, stopped: ExitReason | None) -> ExitReason:
+    def _snippet_exit_reason(self, reply: dict[str, Any] | None, stopped: ExitReason | None) -> ExitReason:
         if reply is None or "done" not in reply:  # no "done": the snippet raised SystemExit
             assert self.ended is not None
             return self.ended

@@ -150,5 +150,5 @@ def interpreter(
     if keep is None:
         return Interpreter(node, idle, spec, start)
     if start is not None:
-        raise LocalError("`keep` resumes the session of that name, so `start` cannot be given as well")
+        raise LocalError("cannot use both `keep` and `start`: `keep` already names the session to resume")
     return NamedInterpreter(node, idle, spec, keep, expires)

@@ -150,7 +150,7 @@ def _get_or_build(
     """Return the program's path in the cache, and whether this call built it."""
     # Without the extras in the key, a list that was cached before their installation would not use them.
     extras = data_package.folders(data_package.WHEELS) if requirements else []
-    found = _wheels([*links, *extras])
+    found = _find_wheels([*links, *extras])
     wheels = [(str(wheel), wheel.stat().st_size, wheel.stat().st_mtime_ns) for wheel in found]
     made_of = [
         PYTHON_VERSION,
@@ -169,7 +169,7 @@ def _get_or_build(
     return path, made
 
 
-def _wheels(links: list[Path]) -> list[Path]:
+def _find_wheels(links: list[Path]) -> list[Path]:
     return sorted(wheel.resolve() for link in links for wheel in link.glob("*.whl"))
 
 
@@ -182,7 +182,7 @@ def _build(requirements: list[str], links: list[Path], imports: bytes, say: Call
     # If only directories are given, install all wheels in them.
     named = requirements
     if set(named) <= {COMPRESSION}:
-        named = [*sorted({wheel.name.partition("-")[0] for wheel in _wheels(links)}), *named]
+        named = [*sorted({wheel.name.partition("-")[0] for wheel in _find_wheels(links)}), *named]
     if not named:
         raise LocalError(f"there are no wheels in {', '.join(map(str, links))}")
     with tempfile.TemporaryDirectory(prefix="ww-packages-") as scratch:

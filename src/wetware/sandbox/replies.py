@@ -50,7 +50,7 @@ def new_token() -> str:
 
 
 def request(content: Mapping[str, object]) -> bytes:
-    """Encode a request as length-prefixed plain data. Raises `LocalError` for other objects."""
+    """Encode a request with a length prefix. Raises `LocalError` if it is not plain data."""
     return framed(plain_data.encode(content))
 
 
@@ -62,7 +62,7 @@ def framed(encoded: bytes) -> bytes:
 
 
 def exceeded_limit(reply: Mapping[str, Any] | None, output: bytearray, token: str) -> Limit | None:
-    """Return the size limit that the reply or its value exceeded, or None.
+    """Return the exceeded `Limit` if the snippet's reply or result value was too large, or else None.
 
     `output` must be the process's complete output.
     """

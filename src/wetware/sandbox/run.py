@@ -179,8 +179,8 @@ async def _start_program(
     # Use a list to pop every option: `any` over a generator would stop at the first one that is set.
     if any([options.pop(name, None) for name in _SOURCE_ONLY_ARGUMENTS]):  # noqa: C419
         raise LocalError(
-            "only Python source takes values, files, packages and imports; other programs take arguments, "
-            "stdin and dirs"
+            "`values`, `files`, `packages` and `imports` can only be used with Python source: give other "
+            "programs their input through command-line arguments, `stdin` or `dirs`"
         )
     options |= {"limits": limits, "stdin": as_bytes(options.get("stdin", b""))}
     process = await _spawn_method(node, on_output)(program, stdout="pipe", stderr="pipe", **options)
@@ -211,7 +211,7 @@ async def _start_snippet(
         content = framed(snippet_request.encode(token, source))
     content += stdin
     options["limits"] = allowed
-    program = await program_of(node, options)
+    program = await snippet_runner_for(node, options)
     process = await _spawn_method(node, on_output)(
         program, stdin=content, stdout="pipe", stderr="pipe", **options
     )
@@ -238,8 +238,11 @@ def _spawn_method(node: Spawner, on_output: Callable[[str], object] | None) -> A
     return node.spawn if on_output is not None else getattr(node, "spawn_run", node.spawn)
 
 
-async def program_of(node: Spawner, options: dict[str, Any]) -> bytes | Path:
-    """Remove `packages` and `imports` from `options`, and return a snippet runner that includes them."""
+async def snippet_runner_for(node: Spawner, options: dict[str, Any]) -> bytes | Path:
+    """Return the program that runs snippets with the `packages` and `imports` in `options`.
+
+    Both entries are removed from `options`.
+    """
     packages, imports = options.pop("packages", ()), options.pop("imports", ())
     if not packages and not imports:
         return SNIPPET_RUNNER_PROGRAM

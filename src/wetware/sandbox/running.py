@@ -41,7 +41,7 @@ SHORT_RUN_SECONDS: Final = 0.02
 
 @dataclass(frozen=True, slots=True)
 class EndedRun:
-    """A run that had already finished when its node responded.
+    """A run that finished before the remote node had responded to the spawn request.
 
     Attributes:
         info: Its final state, including the exit reason.

@@ -49,7 +49,10 @@ class SessionStreams:
 
     # --- requests
     def send_and_run(self, request: bytes) -> bool:
-        """Send a request if that needs no waiting, and let the process run. Return whether it was sent."""
+        """Send a request if that is possible without blocking, and run the process immediately.
+
+        Return whether the request was sent.
+        """
         if not self._is_local:
             return False
         sent: list[bool] = []

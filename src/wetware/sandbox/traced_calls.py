@@ -60,12 +60,15 @@ class TracedCalls:
         if wrapped:
             options["capabilities"] = wrapped
 
-    def enter(self, span: Span) -> None:
+    def enter_span(self, span: Span) -> None:
         """Make a tracing span the parent of the spans of all subsequent calls."""
         self.parent, self._count = set_span_in_context(span), 0
 
-    def leave(self, span: Span) -> None:
-        """Record the total number of calls on `span`, if there were too many calls to trace individually."""
+    def leave_span(self, span: Span) -> None:
+        """Finish tracing calls under `span`.
+
+        If there were too many calls to trace individually, record their total number on `span`.
+        """
         if self._count > MAX_CALL_SPANS:
             span.set_attribute("wetware.calls", self._count)
 
@@ -74,13 +77,13 @@ class TracedCalls:
         while self._open:
             self._open.popitem()[1].end()
 
-    def admit(self) -> bool:
+    def count_call(self) -> bool:
         """Count a call, and return whether a tracing span should be created for it."""
         self._count += 1
         return self._count <= MAX_CALL_SPANS
 
     def _start(self, granted_as: str, crossing: Crossing) -> None:
-        if crossing.inward and self.admit():
+        if crossing.inward and self.count_call():
             name, kind, attributes = _describe(granted_as, crossing)
             self._open[crossing] = self.tracer.start_span(name, self.parent, kind, attributes)
 
@@ -114,7 +117,7 @@ class _TracedObject(HostObject_Server):
 
     async def call(self, *, method: str, arguments: Any, number: str, context: Any) -> Any:
         call = partial(self._target.call, method=method, arguments=arguments, number=number, context=context)
-        if not self._calls.admit():
+        if not self._calls.count_call():
             return await call()
         with current_span(
             self._calls.tracer, _call_name(self._name, method), context=self._calls.parent
@@ -136,7 +139,7 @@ def _request_info(crossing: Crossing) -> Any:
 
 
 def _describe(granted_as: str, crossing: Crossing) -> tuple[str, SpanKind, dict[str, Any]]:
-    """Return the name, kind and attributes of a call's span."""
+    """Return the name, kind and attributes for the tracing span of a capability call."""
     info: Any = HostObject.METHODS.get((crossing.interface_id, crossing.method_id))
     if info is not None:
         return _call_name(granted_as, crossing.params.root(info.params).method), SpanKind.INTERNAL, {}

@@ -1,4 +1,4 @@
-"""OpenTelemetry spans for runs, snippets and durable work, and for the calls that their code makes.
+"""OpenTelemetry spans for runs, snippets, jobs and durable functions, and for their capability calls.
 
 Invariants:
 
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.traced_calls import TracedCalls
 
 __all__ = ["TracedSpan", "current_span", "is_enabled", "set_error", "trace_calls"]
-__all__ += ["traced_run", "traced_send", "traced_snippet", "traced_task"]
+__all__ += ["traced_run", "traced_snippet", "traced_submission", "traced_task"]
 
 
 def _tracer() -> Tracer | None:
@@ -95,17 +95,20 @@ def _traced_code(name: str, node: object, calls: TracedCalls, *, last: bool) -> 
     with current_span(
         calls.tracer, name, attributes={"wetware.node": node_name} if node_name else {}
     ) as span:
-        calls.enter(span)
+        calls.enter_span(span)
         try:
             yield TracedSpan(span)
         finally:
-            calls.leave(span)
+            calls.leave_span(span)
             if last:
                 calls.end_open_calls()
 
 
 def traced_run(node: object, options: dict[str, Any]) -> AbstractContextManager[TracedSpan | None]:
-    """Return a context manager that traces a run, and wrap the capabilities in `options`."""
+    """Return a context manager that traces a run.
+
+    This also replaces the capabilities in `options` with wrappers that trace their calls.
+    """
     calls = trace_calls(options)
     return nullcontext() if calls is None else _traced_code("run", node, calls, last=True)
 
@@ -125,7 +128,7 @@ def _messaging_attributes(operation: str, queue: str) -> dict[str, str]:
 
 
 @contextmanager
-def traced_send(queue: str, count: int) -> Iterator[str]:
+def traced_submission(queue: str, count: int) -> Iterator[str]:
     """Trace the submission of work. Yield the span's W3C `traceparent`, or "" if it is not recorded."""
     if (tracer := _tracer()) is None:
         yield ""
@@ -145,7 +148,7 @@ def traced_send(queue: str, count: int) -> Iterator[str]:
 def traced_task(queue: str, traceparent: str, attributes: Mapping[str, Any]) -> Iterator[TracedSpan | None]:
     """Trace one attempt of a job, or one period of execution of a durable function.
 
-    The new span links to the span from `traced_send`.
+    The new span links to the span from `traced_submission`.
     """
     if (tracer := _tracer()) is None:
         yield None

@@ -1,4 +1,7 @@
-"""Connects the API of durable work to an account's records and blobs, through a client or on a node."""
+"""Gives the job, service and durable function APIs access to an account's records and blobs.
+
+The access goes either through a client's connection or directly to a local node.
+"""
 
 from __future__ import annotations
 
@@ -36,8 +39,8 @@ class Access(Protocol):
     Requests may be retried, so they must be idempotent.
     """
 
-    async def work(self, request: Callable[[Store], Awaitable[T]], /) -> T:
-        """Run a request against the account's job, service and function records in the key-value store."""
+    async def with_records(self, request: Callable[[Store], Awaitable[T]], /) -> T:
+        """Call `request` with a store handle for the account's job, service and function records."""
 
     async def blobs(self, request: Callable[[Blobs], Awaitable[T]], /) -> T:
         """Run a request against a node's blob store."""
@@ -52,7 +55,7 @@ class ClientAccess:
     def __init__(self, client: RemoteWorkMethods) -> None:
         self._client = client
 
-    async def work(self, request: Callable[[Store], Awaitable[T]], /) -> T:
+    async def with_records(self, request: Callable[[Store], Awaitable[T]], /) -> T:
         return await self._client.repeat(lambda node: request(node.work))
 
     async def blobs(self, request: Callable[[Blobs], Awaitable[T]], /) -> T:
@@ -86,7 +89,7 @@ class NodeAccess:
         self._blobs = blobs
         self._check = check
 
-    async def work(self, request: Callable[[Store], Awaitable[T]], /) -> T:
+    async def with_records(self, request: Callable[[Store], Awaitable[T]], /) -> T:
         return await request(self._work)
 
     async def blobs(self, request: Callable[[Blobs], Awaitable[T]], /) -> T:

@@ -60,7 +60,7 @@ async def store_answer(store: Store, address: str, answer: Any, *, shown: Wait |
         if shown is not None and wait is not None and wait[:2] != [shown.to, shown.what]:
             return False  # a repeated turn has replaced the question since it was listed
         if wait is not None and wait[0] and not as_person:
-            raise LocalError(f"this question is addressed to {wait[0]}, who can answer it with `ww approve`")
+            raise LocalError(f"only {wait[0]} can answer this question, using `ww approve`")
         absent = {key: 0} if as_person else {key: 0, early: 0}
         put = {early if wait is None else key: content}
         outcome = await store.commit(expect={found.key: found.version, **absent}, put=put)

@@ -71,7 +71,7 @@ class WorkExtension(Extension):
 
         return work_metrics(await self.follower.index(), time.time())
 
-    def handles(self, account: str) -> tuple[Server, Client | Server | None]:
+    def record_and_blob_capabilities(self, account: str) -> tuple[Server, Client | Server | None]:
         """Return an account's capabilities for its job, service and function records, and for its blobs."""
         from wetware.cluster.keys.identity import PeerId
 

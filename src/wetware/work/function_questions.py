@@ -1,4 +1,4 @@
-"""Presents the questions of durable functions as a `Source` for `leashes/approvals/`.
+"""Exposes the questions that durable functions ask people to the package `leashes/approvals/`.
 
 That package decides who may answer.
 """

@@ -79,9 +79,9 @@ __all__ = ["FunctionSpec", "FunctionState", "Functions"]
 
 T = TypeVar("T")
 
-MAX_START_BYTES: Final = MAX_TRANSACTION - 8192
+MAX_DEFINITION_BYTES: Final = MAX_TRANSACTION - 8192
 """The maximum size of a function's source, arguments and settings, which one transaction writes."""
-_NEW_RUNTIME_PATTERN: Final = re.compile(r"\b(approve|timedelta)\b")
+_NEEDS_NEW_RUNTIME_PATTERN: Final = re.compile(r"\b(approve|timedelta)\b")
 MAX_NAME_LENGTH: Final = 100
 
 _log: Final = logging.getLogger("wetware.jobs")
@@ -162,7 +162,7 @@ class Functions:
         return exported(FunctionsObject(self))
 
     async def _request(self, request: Callable[[Store], Awaitable[T]]) -> T:
-        return await self._access.work(lambda work: request(work.narrowed(f"{FUNCTIONS_QUEUE}/")))
+        return await self._access.with_records(lambda work: request(work.narrowed(f"{FUNCTIONS_QUEUE}/")))
 
     async def start(
         self,
@@ -213,7 +213,7 @@ class Functions:
         content = _encode_definition(given)
         self._queue.warn(await self._access.refusal_reason(given.spec))
         task = Function(started=time.time(), named=needs_newer_node(given.spec))
-        if "grants" in given.spec or _NEW_RUNTIME_PATTERN.search(given.source):
+        if "grants" in given.spec or _NEEDS_NEW_RUNTIME_PATTERN.search(given.source):
             task = replace(task, runtime=RUNTIME_VERSION, unique=True)  # an older node would fail it
         digest = blake2b(content, digest_size=32).digest()
         absent = {f"{kind}{name}": 0 for kind in (FUNCTION_PREFIX, DEFINITION_PREFIX, RESULT_PREFIX)}
@@ -251,7 +251,8 @@ class Functions:
         name = name or given.name
         if not (str(name).isidentifier() and len(name) <= MAX_NAME_LENGTH):
             raise LocalError(
-                f"invalid name {name!r}: use an identifier of up to {MAX_NAME_LENGTH} characters"
+                f"invalid name {name!r} for a registered function: "
+                f"use a Python identifier of up to {MAX_NAME_LENGTH} characters"
             )
         put = {f"{REGISTERED_PREFIX}{name}": _encode_definition(given)}
         self._queue.warn(await self._access.refusal_reason(given.spec))
@@ -274,7 +275,7 @@ class Functions:
         return await self._request(listed)
 
     async def states(self) -> AsyncIterator[FunctionState]:
-        """Yield the state of each function, in name order, starting with the unfinished functions."""
+        """Yield the state of each function: first the unfinished ones, then the others, each by name."""
         answered = {
             item.key for kind in (ANSWER_PREFIX, EARLY_ANSWER_PREFIX) for item in await self._items(kind)
         }
@@ -356,8 +357,8 @@ class Functions:
         """
         if not await self._request(partial(store_answer, address=str(address), answer=answer)):
             raise LocalError(
-                f"no function expects the answer {address!r}: it was already answered, its wait is over, "
-                "or the function does not exist"
+                f"no function expects an answer at {address!r}: an answer was already sent, the function "
+                "has stopped waiting, or the function does not exist"
             )
 
     async def cancel(self, *names: str) -> int:
@@ -370,7 +371,7 @@ class Functions:
         return sum([await self._request(partial(_cancel, name=name)) for name in dict.fromkeys(names)])
 
     async def remove(self, *names: str) -> None:
-        """Stop functions without cleanup, and delete them and their results."""
+        """Kill functions without running their cleanup code, and delete them and their results."""
         for name in names:
             _check_name(name)
             await self._request(partial(_remove, name=name))
@@ -402,13 +403,13 @@ def _build_definition(
 
 def _encode_definition(given: FunctionDefinition) -> bytes:
     content = given.content()
-    if len(content) > MAX_START_BYTES:
+    if len(content) > MAX_DEFINITION_BYTES:
         raise LimitError(
-            f"source and arguments are too large: {len(content)} bytes (maximum {MAX_START_BYTES}); "
+            f"source and arguments are too large: {len(content)} bytes (maximum {MAX_DEFINITION_BYTES}); "
             "send the data as a blob, and pass its CID in `dirs`",
             limit="work-bytes",
             used=len(content),
-            allowed=MAX_START_BYTES,
+            allowed=MAX_DEFINITION_BYTES,
         )
     return content
 
@@ -421,7 +422,7 @@ def _active_state(
     except LocalError as error:  # one record must not fail the listing
         return FunctionState(name, "waiting", asks={}, stays=(f"a node that can read it ({error})",))
     asks = {
-        f"{task.identity(name)}/{number}": (to, what)
+        f"{task.answer_address_prefix(name)}/{number}": (to, what)
         for number, (to, what, _) in task.asks.items()
         if f"{ANSWER_PREFIX}{name}/{number}" not in answered
         and (to or f"{EARLY_ANSWER_PREFIX}{name}/{task.start_id}/{number}" not in answered)
@@ -431,7 +432,7 @@ def _active_state(
         tuple(task.stays)
         if task.holder
         else tuple(
-            f"a node that can start it, for {_age(each.since)} ({each})"
+            f"a node that can start it, for {_format_age(each.since)} ({each})"
             for each in reasons
             if each.covers(FUNCTION_PREFIX, name)
         )
@@ -442,7 +443,7 @@ def _active_state(
     )
 
 
-def _age(since: float) -> str:
+def _format_age(since: float) -> str:
     return format_duration(max(0, round(time.time() - since)))
 
 

@@ -20,13 +20,15 @@ def split_grants(spec: dict[str, Any]) -> None:
     given = spec.get("capabilities") or {}
     if not isinstance(given, Mapping) or not all(isinstance(variable, str) for variable in given):
         raise LocalError("`capabilities` must be a mapping from variable names to capabilities")
-    grants = {variable: grant for variable, held in given.items() if (grant := _describe(variable, held))}
+    grants = {
+        variable: grant for variable, held in given.items() if (grant := _describe_capability(variable, held))
+    }
     if grants:
         spec["grants"] = grants
         spec["capabilities"] = {variable: held for variable, held in given.items() if variable not in grants}
 
 
-def _describe(variable: str, held: object) -> dict[str, Any] | None:
+def _describe_capability(variable: str, held: object) -> dict[str, Any] | None:
     # These modules import this one.
     from wetware.work.functions import Functions
     from wetware.work.jobs import Jobs

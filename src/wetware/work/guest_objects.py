@@ -55,7 +55,7 @@ def _with_builtin_errors(method: Callable[P, Awaitable[T]]) -> Callable[P, Await
     return called
 
 
-def _result(done: JobResult | None) -> dict[str, Any] | None:
+def _result_for_guest(done: JobResult | None) -> dict[str, Any] | None:
     if done is None:
         return None
     fields = {
@@ -67,13 +67,13 @@ def _result(done: JobResult | None) -> dict[str, Any] | None:
     return {**fields, "item": item, "reason": str(done.reason)}
 
 
-def _state(fields: dict[str, Any]) -> dict[str, Any]:
+def _state_for_guest(fields: dict[str, Any]) -> dict[str, Any]:
     return {**fields, "reason": fields["reason"] and str(fields["reason"])}
 
 
 async def _next_result(results: AsyncGenerator[JobResult, None]) -> dict[str, Any] | None:
     async with contextlib.aclosing(results):
-        return _result(await anext(results, None))
+        return _result_for_guest(await anext(results, None))
 
 
 class QueueObject:
@@ -99,12 +99,12 @@ class QueueObject:
     async def states(self, after: str = "") -> list[dict[str, Any]]:
         """Return one page of job states, starting after the key `after`."""
         found = {state.key: state async for state in self._jobs.states() if state.key > after}
-        return [_state(found[key]._asdict()) for key in sorted(found)[:PAGE_SIZE]]
+        return [_state_for_guest(found[key]._asdict()) for key in sorted(found)[:PAGE_SIZE]]
 
     @_with_builtin_errors
     async def result(self, key: str) -> dict[str, Any] | None:
         """Return the result of a job, or None if it has none."""
-        return _result(await self._jobs.result(key))
+        return _result_for_guest(await self._jobs.result(key))
 
     @_with_builtin_errors
     async def next_result(self, after: int = 0) -> dict[str, Any] | None:
@@ -143,19 +143,19 @@ class FunctionsObject:
         """Return one page of function states, starting after the name `after`."""
         found = {state.name: state async for state in self._functions.states() if state.name > after}
         return [
-            _state({**asdict(found[name]), "reason": found[name].reason})
+            _state_for_guest({**asdict(found[name]), "reason": found[name].reason})
             for name in sorted(found)[:PAGE_SIZE]
         ]
 
     @_with_builtin_errors
     async def result(self, name: str) -> dict[str, Any] | None:
         """Return the result of a function, or None if it has not finished."""
-        return _result(await self._functions.result(name))
+        return _result_for_guest(await self._functions.result(name))
 
     @_with_builtin_errors
     async def wait(self, name: str) -> dict[str, Any] | None:
         """Wait until a function has finished, and return its result."""
-        return _result(await self._functions.wait(name))
+        return _result_for_guest(await self._functions.wait(name))
 
     @_with_builtin_errors
     async def output(self, name: str) -> tuple[str, str] | None:

@@ -115,7 +115,7 @@ def distinct_keys(keys: tuple[str, ...]) -> list[str]:
     """Return the keys with duplicates removed, because a transaction rejects duplicate keys."""
     for key in keys:
         if not isinstance(key, str):
-            raise LocalError(f"invalid job key {key!r:.60}: pass each key as a string of its own")
+            raise LocalError(f"invalid job key {key!r:.60}: pass each key as a separate string argument")
     return list(dict.fromkeys(keys))
 
 
@@ -149,7 +149,8 @@ async def source_of(program: object, stored: Mapping[str, Any]) -> tuple[str | b
         _warn_about_source(program.removeprefix("\ufeff"))
     if isinstance(source, bytes) and any(map(stored.get, ("values", "files", "packages", "imports"))):
         raise LocalError(
-            "values, files, packages and imports cannot be used with a program file: pass Python source"
+            "`values`, `files`, `packages` and `imports` cannot be used with a program file: "
+            "pass Python source"
         )
     return source.removeprefix("\ufeff") if isinstance(source, str) else source, suffix
 

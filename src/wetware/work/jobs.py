@@ -321,7 +321,7 @@ class Jobs(QueueRecords):
         return len(contents)
 
     async def states(self) -> AsyncIterator[JobState]:
-        """Yield the state of each job once, by key, starting with the unfinished jobs."""
+        """Yield the state of each job once: first the unfinished ones, then the others, each by key."""
         # Jobs are listed before results, so that one that ends meanwhile is in both lists, not in neither.
         jobs, results, runs = (
             await self._by_key(JOB_PREFIX),

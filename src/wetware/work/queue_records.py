@@ -28,7 +28,7 @@ __all__ = ["QueueRecords"]
 
 T = TypeVar("T")
 
-_BATCHING_THRESHOLD: Final = 32
+_BATCH_ABOVE_UNFINISHED_JOBS: Final = 32
 """The number of unfinished jobs above which `results` fetches changes in batches."""
 _BATCHING_DELAY_SECONDS: Final = 0.02
 """How long changes accumulate. One response per change would slow the node down."""
@@ -55,7 +55,7 @@ class QueueRecords:
         self._warned: set[str] = set()
 
     async def _send_request(self, request: Callable[[Store], Awaitable[T]]) -> T:
-        return await self._access.work(lambda work: request(work.narrowed(f"{self.name}/")))
+        return await self._access.with_records(lambda work: request(work.narrowed(f"{self.name}/")))
 
     async def _items(self, prefix: str) -> list[Item]:
         async def listed(store: Store) -> list[Item]:
@@ -138,7 +138,7 @@ class QueueRecords:
                             yield await self._with_attempts(Item(key, value, version, 0), its_runs)
                         elif key.startswith(self._tasks):
                             (unfinished.discard if value is None else unfinished.add)(key)
-                    if len(unfinished) > _BATCHING_THRESHOLD > len(events):
+                    if len(unfinished) > _BATCH_ABOVE_UNFINISHED_JOBS > len(events):
                         await asyncio.sleep(_BATCHING_DELAY_SECONDS)
 
     async def _load_result(

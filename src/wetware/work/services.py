@@ -1,4 +1,4 @@
-"""Services: programs of which the cluster keeps a number of replicas running until they are removed.
+"""Services: programs that the cluster keeps running, in a given number of replicas, until removed.
 
     web = await client.service("web")                     # or node.service(…)
     await web.run("app.py", replicas=3, serve="0.0.0.0:8080", where=["zone=north"])
@@ -197,7 +197,7 @@ class Service:
         return exported(ServiceObject(self))
 
     async def _request(self, request: Callable[[Store], Awaitable[T]]) -> T:
-        return await self._access.work(lambda work: request(work.narrowed(f"{self.name}/")))
+        return await self._access.with_records(lambda work: request(work.narrowed(f"{self.name}/")))
 
     @renamed_keywords(copies="replicas")
     async def run(
@@ -230,7 +230,7 @@ class Service:
         """
         count = 1 if replicas is None else replicas
         _check_replicas(count)
-        version, blobs = await self._version(program, where, max_surge, spec, fetch=fetch_packages)
+        version, blobs = await self._build_version(program, where, max_surge, spec, fetch=fetch_packages)
         while (found := await self._records()).get(SERVICE_KEY) is None:
             if QUEUE_CONFIG_KEY in found or PROGRAM_KEY in found:
                 raise LocalError(f"{self.name!r} is the name of a queue: choose another name for the service")
@@ -274,7 +274,7 @@ class Service:
         Raises:
             LocalError: there is no such service, an argument is invalid, or the program cannot be read.
         """
-        version, blobs = await self._version(program, where, max_surge, spec, fetch=fetch_packages)
+        version, blobs = await self._build_version(program, where, max_surge, spec, fetch=fetch_packages)
         await self._update(version, blobs, keep_surge=max_surge is None, restart=True)
 
     async def _update(self, version: Version, blobs: list[str], *, keep_surge: bool, restart: bool) -> None:
@@ -292,7 +292,7 @@ class Service:
             return then, {f"{VERSION_PREFIX}{number}": new.content()}, []
 
         self._updated_to = 0
-        await self._change(change, blobs)
+        await self._commit_change(change, blobs)
 
     @renamed_keywords(copies="replicas")
     async def scale(self, replicas: int) -> None:
@@ -311,7 +311,7 @@ class Service:
             ]
             return replace(wished, copies=replicas), new, gone
 
-        await self._change(change)
+        await self._commit_change(change)
 
     async def remove(self) -> None:
         """Stop all replicas and delete the service. Raises `LocalError` if it does not exist."""
@@ -397,10 +397,10 @@ class Service:
 
         return await self._request(listed)
 
-    async def _change(
+    async def _commit_change(
         self, change: Callable[[DesiredState, _Records], _Change | None], blobs: Sequence[str] = ()
     ) -> None:
-        """Compute and commit a change, retrying on concurrent updates.
+        """Update the service's records with the result of `change`, retrying on concurrent updates.
 
         Do nothing if `change` returns None.
         """
@@ -419,7 +419,7 @@ class Service:
     def _not_found_error(self) -> LocalError:
         return LocalError(f"there is no service {self.name!r}; `ww service ls` lists the services")
 
-    async def _version(
+    async def _build_version(
         self,
         program: str | Path | bytes,
         where: Sequence[str],
@@ -517,7 +517,7 @@ def _last_output_suffix(state: ServiceState) -> str:
 async def services(access: Access) -> list[ServiceState]:
     """Return the states of an account's services."""
     states = []
-    for name in (await access.work(list_queues_and_services))[1]:
+    for name in (await access.with_records(list_queues_and_services))[1]:
         with contextlib.suppress(LocalError):  # it was removed meanwhile
             states.append(await Service(access, name).state())
     return states

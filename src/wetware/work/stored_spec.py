@@ -48,7 +48,7 @@ class CommonWorkSpec(TypedDict, total=False):
 
 
 def stored_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[str, Any]:
-    """Return the arguments as plain data, with names in place of the node's resources.
+    """Convert spawn arguments to plain data for the store, referring to a node's resources by name.
 
     Args:
         spec: the arguments.
@@ -62,8 +62,8 @@ def stored_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[
     for name in ("http", "tcp", "executor", "cap_store", "on_output"):
         if name in spec:
             raise LocalError(
-                f"durable work cannot take `{name}`, since the work may run after this program has exited: "
-                "use `network=True` or `capabilities` instead"
+                f"jobs, services and durable functions cannot take `{name}` as an argument, since they may "
+                "run after this program has exited: use `network=True` or `capabilities` instead"
             )
     spec = with_current_names(spec, {"patience": "call_timeout"})
     check_names(spec, declared, function)
@@ -85,8 +85,8 @@ def stored_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[
         }
         if not all(isinstance(what, str | dict) for what in stored["dirs"].values()):
             raise LocalError(
-                "a local directory is not available when a node runs the work: upload it with "
-                "`blobs.put`, and pass its CID"
+                "jobs, services and durable functions cannot use a local directory, since they may run on "
+                "any node: upload it with `blobs.put`, and pass its CID"
             )
     return stored
 
@@ -134,9 +134,9 @@ def _check_objects(objects: Mapping[str, object]) -> None:
     for variable, name in objects.items():
         if not isinstance(name, str):
             raise LocalError(
-                f"cannot store the capability {variable!r}, since it may no longer exist when the work "
-                f"calls it: offer it with `cap_store.set('cluster/{variable}', wetware.exported(...))`, and "
-                "pass that name"
+                f"cannot store the capability {variable!r}, since it may no longer exist when the job, "
+                "service or function runs: register it under a name with "
+                f"`cap_store.set('cluster/{variable}', wetware.exported(...))`, and pass that name instead"
             )
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-from wetware.sandbox.tracing import traced_send, traced_task
+from wetware.sandbox.tracing import traced_submission, traced_task
 from wetware.work.core.records import AttemptHistory
 
 if TYPE_CHECKING:
@@ -28,7 +28,7 @@ def trace_submission(queue: str, kind: str, keys: Collection[str]) -> Iterator[d
 
     The yielded `AttemptHistory` records have keys with the prefix `kind`.
     """
-    with traced_send(queue, len(keys)) as traceparent:
+    with traced_submission(queue, len(keys)) as traceparent:
         link = AttemptHistory(trace=traceparent).content() if traceparent else b""
         yield {f"{kind}{key}": link for key in keys} if link else {}
 

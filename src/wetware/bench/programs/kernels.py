@@ -1,4 +1,7 @@
-"""Small programs that compute, the same in C, Go, Rust and Python: `kernels NAME SIZE` prints a result."""
+"""Small CPU-bound benchmarks, with equivalent versions in C, Go, Rust and Python.
+
+`kernels NAME SIZE` runs one benchmark and prints its result.
+"""
 
 import hashlib
 import json

@@ -85,7 +85,8 @@ class Backoff:
     def __post_init__(self) -> None:
         if not (0 <= self.first <= self.most and self.steady >= 0):
             raise LocalError(
-                "invalid backoff: expected 0 <= `first` <= `most` and `steady` >= 0 (all in seconds)"
+                "invalid backoff: `first`, `most` and `steady` must be 0 or more seconds, "
+                "and `first` must not exceed `most`"
             )
 
     def delay(self, failures: int) -> float:
@@ -299,13 +300,13 @@ class Supervision:
         for other in self._children[0 if self._strategy == "one-for-all" else child.at :]:
             if other.restart == "temporary" and other.state != _STATE_DOWN:
                 self._disable_restart(other)
-            self._stop_later(other)
+            self._queue_for_stopping(other)
 
     def _close(self) -> None:
         self._closing = True
         for child in self._children:
             self._disable_restart(child)
-            self._stop_later(child)
+            self._queue_for_stopping(child)
 
     def _step(self, now: float) -> list[Instruction]:
         """Return the instructions that are due now."""
@@ -354,7 +355,7 @@ class Supervision:
         if self._first_unstarted < len(self._children):
             heappush(self._to_start, (0.0, self._first_unstarted))
 
-    def _stop_later(self, child: _Child) -> None:
+    def _queue_for_stopping(self, child: _Child) -> None:
         if child.state in (_STATE_UP, _STATE_STARTING) and not child.to_stop:
             child.to_stop = True
             heappush(self._to_stop, -child.at)

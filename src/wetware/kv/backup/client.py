@@ -48,7 +48,7 @@ if TYPE_CHECKING:
 
 __all__ = ["VERSIONS_SKIPPED_ON_RESTORE", "backups_of", "open_backup", "restore_backup", "take_backup"]
 
-MAX_SNAPSHOTS: Final = 10
+MAX_SNAPSHOT_ATTEMPTS: Final = 10
 
 _log: Final = logging.getLogger("wetware.store")
 
@@ -115,7 +115,7 @@ class _Download:
 
     async def run(self, backups: Backups, *, allow_missing: bool) -> Summary:
         missing: dict[str, str] = {}
-        for _ in range(MAX_SNAPSHOTS):
+        for _ in range(MAX_SNAPSHOT_ATTEMPTS):
             time = dt.datetime.now(dt.UTC).isoformat(timespec="seconds")
             taken = await backups.snapshot()
             snapshot, before = taken.snapshot, missing

@@ -1,4 +1,4 @@
-"""The backup file.
+"""Reads and writes backup files, which have the following format.
 
     header          the line `wetware backup 1`
     frames          kind (1 byte), length (8 bytes, little-endian), payload

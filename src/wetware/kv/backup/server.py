@@ -52,8 +52,8 @@ MAX_TRANSFERS: Final = 4
 """The maximum number of concurrent backups and restores. Each can hold a copy of the store in memory."""
 MAX_REVISION: Final = 1 << 62
 PEER_TIMEOUT_SECONDS: Final = 15.0
-SWITCH_ATTEMPTS: Final = 300
-SWITCH_INTERVAL_SECONDS: Final = 0.1
+MAX_STORE_SWITCH_POLLS: Final = 300
+STORE_SWITCH_POLL_SECONDS: Final = 0.1
 
 log: Final = logging.getLogger("wetware.store")
 
@@ -284,10 +284,10 @@ class _RestoreServer(Restore_Server):
             # Shielded: a client that disconnects now must not leave the store half replaced.
             await asyncio.shield(self._target.commit(self._min_revision))
             self.transfer.active = False
-        for _ in range(SWITCH_ATTEMPTS):  # other nodes take a moment to drop the empty store
+        for _ in range(MAX_STORE_SWITCH_POLLS):  # other nodes take a moment to drop the empty store
             with contextlib.suppress(TwoStoresError):
                 return {"revision": (await self._store.get(()))[1], "warnings": await self._warnings()}
-            await asyncio.sleep(SWITCH_INTERVAL_SECONDS)
+            await asyncio.sleep(STORE_SWITCH_POLL_SECONDS)
         raise RemoteError(
             "the backup is restored, but some nodes still use a different store: see `ww doctor`"
         )

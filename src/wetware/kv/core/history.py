@@ -45,7 +45,7 @@ class StartupHistory(NamedTuple):
         )
 
     def with_checkpoint(self) -> StartupHistory:
-        """Return a copy with the checkpoint count of the latest startup increased by one.
+        """Return a copy of this history in which the latest startup has one more checkpoint.
 
         A running member counts a checkpoint periodically while its log grows, so that an older copy of its
         data has a lower count.

@@ -21,21 +21,21 @@ from typing import TYPE_CHECKING, Final
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
 
-__all__ = ["RECORD_FROM_SECONDS", "RECORD_UNTIL_SECONDS", "select_inherited_voters"]
+__all__ = ["RECORDING_END_SECONDS", "RECORDING_START_SECONDS", "select_inherited_voters"]
 
-RECORD_FROM_SECONDS: Final = 2.0
+RECORDING_START_SECONDS: Final = 2.0
 """The delay before voters are recorded, so that all heartbeats can arrive.
 
 Without the delay, an impostor could be recorded before the real voter is seen.
 """
-RECORD_UNTIL_SECONDS: Final = 60.0
+RECORDING_END_SECONDS: Final = 60.0
 """The end of the recording period. It gives voters that restart along with this node time to return."""
 
 
 def select_inherited_voters(
     recorded: Mapping[int, str], voters: Collection[int], claims: Mapping[str, int], granted: Collection[str]
 ) -> dict[int, str]:
-    """Return the voters that may stay after an upgrade although they lack the `peering` grant.
+    """Return the Raft voters that lack the `peering` grant, but keep their vote after an upgrade.
 
     The result maps Raft member ids to peer ids.
 

@@ -61,11 +61,11 @@ class EtcdAddress(NamedTuple):
             tuple(dict.fromkeys(map(str, addresses))),
             (unquote(name), unquote(password)) if at else None,
             (ca, certificate, key) if options.keys() & {*_TLS_FILE_OPTIONS} else None,
-            _retention(options["compact"][0]) if "compact" in options else None,
+            _parse_retention(options["compact"][0]) if "compact" in options else None,
         )
 
 
-def _retention(text: str) -> float:
+def _parse_retention(text: str) -> float:
     with contextlib.suppress(ValueError):
         if (seconds := parse_duration(text)) >= MIN_RETENTION_SECONDS:
             return seconds

@@ -34,7 +34,7 @@ CALL_TIMEOUT_SECONDS: Final = 10.0
 PROBE_INTERVAL_SECONDS: Final = 0.5
 SLOW_PROBE_SECONDS: Final = 1.0
 PROBE_TIMEOUT_SECONDS: Final = 5.0
-STANDBY_INTERVAL_SECONDS: Final = 5.0
+STANDBY_PROBE_INTERVAL_SECONDS: Final = 5.0
 """The probe interval for standby members. Probes keep their connections and tokens ready for a failover."""
 RETRY_INTERVAL_SECONDS: Final = 0.1
 IDLE_SECONDS: Final = 60.0
@@ -141,7 +141,7 @@ class Connection:
                 if self._healthy and self._current is not None:
                     if self._current.connected:
                         return self._current
-                    self._suspect(self._current)
+                    self._mark_unhealthy(self._current)
                 if self._current is None and len(self._errors) == len(self._members):
                     break  # never reached: more likely a wrong address than a failover
                 async with asyncio.timeout_at(deadline):
@@ -175,13 +175,13 @@ class Connection:
         loop = asyncio.get_running_loop()
         responded = loop.time()
         while self._pending or loop.time() - self._last_call < IDLE_SECONDS:
-            late = loop.call_later(SLOW_PROBE_SECONDS, self._suspect, member)
+            late = loop.call_later(SLOW_PROBE_SECONDS, self._mark_unhealthy, member)
             try:
                 async with asyncio.timeout(PROBE_TIMEOUT_SECONDS):
                     term = await member.call(self._probe)
             except (BrokenError, TimeoutError) as error:
                 self._errors[member] = str(error) or "no response"
-                self._suspect(member)
+                self._mark_unhealthy(member)
                 self._notify()
                 if loop.time() - responded >= PROBE_TIMEOUT_SECONDS:
                     responded = loop.time()
@@ -199,7 +199,9 @@ class Connection:
                 continue
             with contextlib.suppress(TimeoutError):
                 in_use = member is self._current
-                async with asyncio.timeout(PROBE_INTERVAL_SECONDS if in_use else STANDBY_INTERVAL_SECONDS):
+                async with asyncio.timeout(
+                    PROBE_INTERVAL_SECONDS if in_use else STANDBY_PROBE_INTERVAL_SECONDS
+                ):
                     await self._failure_suspected.wait()
         for monitor in self._monitors.values():
             monitor.cancel()
@@ -215,7 +217,7 @@ class Connection:
         else:
             self._start(old.close())
 
-    def _suspect(self, member: Member) -> None:
+    def _mark_unhealthy(self, member: Member) -> None:
         if member is self._current:
             self._healthy = False
             self._failure_suspected.set()

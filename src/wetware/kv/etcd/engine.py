@@ -172,7 +172,7 @@ class EtcdEngine:
             number: int = response.header.revision + numbering.offset
             request = self.keys.rpc.LeaseGrantRequest(TTL=math.ceil(lease.seconds), ID=number)
             with contextlib.suppress(LeaseExistsError):  # from a retried request, or of another namespace
-                await self.keys.connection.call(partial(_lease_call, "LeaseGrant", request))
+                await self.keys.connection.call(partial(_call_lease_method, "LeaseGrant", request))
                 break
         self._renewal_tasks[number] = asyncio.create_task(
             self._renew(number, lease.seconds), name=f"lease {number}"
@@ -204,14 +204,14 @@ class EtcdEngine:
         for number in numbers:
             request = self.keys.rpc.LeaseRevokeRequest(ID=number)
             with contextlib.suppress(RemoteError):  # the lease has ended already
-                await self.keys.connection.call(partial(_lease_call, "LeaseRevoke", request))
+                await self.keys.connection.call(partial(_call_lease_method, "LeaseRevoke", request))
 
 
 def _key_values(responses: Iterable[Any]) -> list[Any]:
     return [kv for response in responses for kv in response.response_range.kvs]
 
 
-async def _lease_call(method: str, request: Any, member: Member) -> None:
+async def _call_lease_method(method: str, request: Any, member: Member) -> None:
     await getattr(member.leases, method)(request, metadata=member.metadata)
 
 

@@ -117,7 +117,10 @@ class EtcdKeyspace:
             idempotent=idempotent,
         )
         self.highest_revision = max(self.highest_revision, response.header.revision)
-        if not response.succeeded and self._observe(response.responses[-1].response_range) != numbering:
+        if (
+            not response.succeeded
+            and self._update_numbering(response.responses[-1].response_range) != numbering
+        ):
             return None
         return response
 
@@ -155,10 +158,10 @@ class EtcdKeyspace:
         )
         if started > self._read_at:  # a slow member's response may be older than the last one
             self._read_at = started
-            self._observe(response)
+            self._update_numbering(response)
         return int(response.header.raft_term)
 
-    def _observe(self, response: Any) -> VersionNumbering:
+    def _update_numbering(self, response: Any) -> VersionNumbering:
         found = response.kvs
         numbering = (
             VersionNumbering.parse(found[0].value, found[0].mod_revision) if found else VersionNumbering()

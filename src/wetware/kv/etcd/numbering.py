@@ -60,7 +60,7 @@ class VersionNumbering(NamedTuple):
 
     @property
     def floor(self) -> int:
-        """The version assigned to the restore itself.
+        """The store version at which the backup was restored.
 
         Restored keys have lower versions, and later writes have higher versions.
         """

@@ -211,7 +211,7 @@ class RunDispatcher:
             if run not in self._waiting:
                 continue
             del self._waiting[run]
-            shares = {node.peer: self._running[node.peer] / _processors(node) for node in free}
+            shares = {node.peer: self._running[node.peer] / _cpu_count(node) for node in free}
             chosen = least_loaded(free, shares)
             run.peer, run.server = chosen.peer, chosen.server
             self._running[run.peer] += 1
@@ -223,7 +223,7 @@ class RunDispatcher:
         return [
             node
             for peer, node in self._nodes.items()
-            if self._running[peer] < (self._per_node_concurrency or RUNS_PER_CPU * _processors(node))
+            if self._running[peer] < (self._per_node_concurrency or RUNS_PER_CPU * _cpu_count(node))
             and self._full_until.get(peer, now) <= now
             and self._lost.get(peer, (0, now))[1] <= now
         ]
@@ -233,5 +233,5 @@ def _run_number(run: Run) -> int:
     return run.number
 
 
-def _processors(node: Candidate) -> int:
+def _cpu_count(node: Candidate) -> int:
     return node.processors or DEFAULT_CPU_COUNT

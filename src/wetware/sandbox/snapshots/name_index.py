@@ -67,8 +67,8 @@ class NameIndex:
             (self._root / cid.hex).rmdir()
 
     @contextlib.contextmanager
-    def changing(self) -> Iterator[None]:
-        """Keep the index marked as up to date while the `with` block changes the folder of name records.
+    def changing_records(self) -> Iterator[None]:
+        """Return a context manager for changing name records without making the index look outdated.
 
         The caller must make the corresponding change in the index.
         """

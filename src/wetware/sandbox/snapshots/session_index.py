@@ -130,7 +130,7 @@ class SessionIndex:
         """Lock a session name for exclusive use. Raises `LocalError` if it is already in use."""
         path = self._path(name).with_suffix(".lock")
         if not path.exists():
-            with directory_lock(self._folder), self._index.changing():
+            with directory_lock(self._folder), self._index.changing_records():
                 path.touch()
         return SessionLock(path, name)
 
@@ -189,7 +189,7 @@ class SessionIndex:
                 content["forked"] = True
             if 0 < expires < self._next_sweep():
                 self._schedule_sweep(expires)
-            with self._index.changing():
+            with self._index.changing_records():
                 self._index.add(cid, path)
                 write_private(path, json.dumps(content).encode(), replace=True)
             if before is not None and before.cid != cid:
@@ -237,7 +237,7 @@ class SessionIndex:
 
         Return True if the session was removed.
         """
-        with self._index.changing():
+        with self._index.changing_records():
             path.unlink(missing_ok=True)
         self._index.discard(cid, path)
         return self._remove_if_unnamed(cid)

@@ -24,7 +24,7 @@ __all__ = ["SessionStates"]
 
 
 class SessionStates:
-    """Creates the `State` capabilities of one account on a node.
+    """Creates the `State` capabilities through which one account accesses its snapshots on a node.
 
     Args:
         store: The account's saved sessions.
@@ -55,13 +55,13 @@ class SessionStates:
         return state
 
     async def saved(self, cid: bytes) -> State_Server:
-        """Return the state of a saved session. See `Sessions.find` for errors."""
+        """Return a `State` capability for the session with this CID. See `Sessions.find` for errors."""
         state = _State(self._store, self._store.find(BlobCid(cid)))
         await state.wait_for_snapshot()
         return state
 
     def state_of(self, saved: SavedSession) -> State_Server:
-        """Return the state of a saved session that has already been looked up."""
+        """Return a `State` capability for a saved session that has already been looked up."""
         return _State(self._store, self._store.find(saved))
 
 

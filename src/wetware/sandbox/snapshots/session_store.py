@@ -57,7 +57,7 @@ if TYPE_CHECKING:
 
 __all__ = ["LoadedSession", "SessionBlob", "SessionStore"]
 
-_NAME: Final = "session"
+_BLOB_NAME: Final = "session"
 MAX_VERIFIED_FILES: Final = 10_000
 """The maximum number of files whose verification result is cached."""
 MAX_GROWTH_OVER_LIMIT_BYTES: Final = 4 << 20
@@ -172,9 +172,10 @@ class SessionStore:
         return saved
 
     async def offer(self, saved: SavedSession, account: str, previous: str = "") -> BlobCid:
-        """Store an account's session temporarily, until an entry in the key-value store refers to it.
+        """Store an account's session provisionally.
 
-        See `kv/named_blobs.py`.
+        The session is kept only temporarily, unless an entry in the key-value store then refers to it (see
+        `kv/named_blobs.py`).
 
         Sessions that are stored this way share identical memory pages (`shared_pages.py`). If the session
         replaces the session with the CID `previous`, the account's quota limits only how much larger the new
@@ -268,7 +269,7 @@ class SessionStore:
             **{layout.pages_file(number): pack for number, pack in enumerate(packs)},
         }
         hashed = {path: self._hash(file) for path, file in files.items()}
-        return SessionBlob(LocalBlob.of_files(_NAME, hashed), tuple(files.values()))
+        return SessionBlob(LocalBlob.of_files(_BLOB_NAME, hashed), tuple(files.values()))
 
     def _changed_page_runs(self, image: MemoryImage, interpreter: MemoryImage) -> list[PageRun]:
         """Return the page ranges in which `image` differs from the interpreter's base image."""

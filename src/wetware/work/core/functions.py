@@ -1,4 +1,6 @@
-"""The records of durable functions, and how they change at the end of a turn. No I/O.
+"""The stored records of durable functions, and their updates after each turn. No I/O.
+
+A turn is one period of execution, which lasts until the function is suspended or returns.
 
     work/ACCOUNT/functions/function/KEY     the function: a task (`records.py`)
     work/ACCOUNT/functions/given/KEY        its source and arguments
@@ -82,7 +84,7 @@ RESULT_RETENTION_SECONDS: Final = 30 * 86400.0
 
 _NO_LEASE: Final = -1
 """The placeholder `holder` that keeps older nodes from running a function; see `Function.content`."""
-_EXTENSION_MARKER: Final = "a newer version of wetware "
+_HIDDEN_FIELDS_MARKER: Final = "a newer version of wetware "
 
 
 def wait_number(text: str) -> int:
@@ -164,7 +166,9 @@ class Function(Task):
     closed: Mapping[str, Any] = field(default_factory=dict)
 
     def content(self) -> bytes:
-        """Encode the record. If `runtime` is set, older nodes (format 4) can list it but never run it.
+        """Encode the record.
+
+        If `runtime` is set, nodes that know only record format 4 can list the function but never run it.
 
         Older clients fail a whole listing on an unknown field, and older nodes start any unclaimed function
         that is due or answered. The encoded record therefore appears to be claimed by a nonexistent lease and
@@ -182,7 +186,7 @@ class Function(Task):
             warnings=self.warnings,
             closed=self.closed,
         )
-        stays = [*self.stays, _EXTENSION_MARKER + Record.content(hidden).decode()]
+        stays = [*self.stays, _HIDDEN_FIELDS_MARKER + Record.content(hidden).decode()]
         visible = replace(self, holder=_NO_LEASE, due=math.inf, stays=stays, runtime=0, unique=False, waits=0)
         return Record.content(replace(visible, approvals=[], warnings=[], closed={}))
 
@@ -196,7 +200,7 @@ class Function(Task):
         """The highest sequence number among the waits that the function is known to have started."""
         return max([self.waits, *(wait_number(str(number)) for number in self.asks)])
 
-    def identity(self, name: str) -> str:
+    def answer_address_prefix(self, name: str) -> str:
         """Return the prefix of the addresses to which answers for this function are sent.
 
         The function's idempotency keys are also derived from this prefix.
@@ -204,21 +208,21 @@ class Function(Task):
         return f"{name}/{self.start_id}" if self.unique else name
 
     def upgraded(self) -> Function:
-        """Return the record, upgraded to the current runtime if the function has no saved state yet."""
+        """Return the record, set to the current `RUNTIME_VERSION` unless the function has saved state."""
         if self.turn or self.runtime:
             return self
         # If an older node has attempted the first turn, repeated calls must keep the keys that it gave them.
         return replace(self, runtime=RUNTIME_VERSION, unique=not self.begun)
 
     def is_answered(self, number: str, answers: Collection[str], early: Collection[str]) -> bool:
-        """Return True if the function is waiting for an answer that has already been stored.
+        """Return True if the function is waiting for answer `number`, and that answer is stored.
 
         `answers` and `early` contain the wait numbers of the stored answers.
         """
         return number in self.asks and (number in answers or (number in early and not self.asks[number][0]))
 
     def with_report(self, report: Report, now: float) -> Function:
-        """Return a copy of the record, updated with what the function has reported that it waits for."""
+        """Return a copy of the record, updated with the waits that the function lists in `report`."""
         asks = {
             number: [to, what, self.asks[number][2] if number in self.asks else now]
             for number, (to, what) in report.asks.items()
@@ -232,7 +236,10 @@ class Function(Task):
         )
 
     def _question_digests(self) -> dict[str, Any]:
-        """Return a hash of each question that a stored answer may refer to, keyed by wait number."""
+        """Return the hashes of the function's open and closed questions, keyed by wait number.
+
+        A stored answer may refer to any of these questions.
+        """
         return {**self.closed, **{number: _digest(to, what) for number, (to, what, _) in self.asks.items()}}
 
     def changed_questions(self, report: Report) -> list[str]:
@@ -270,7 +277,7 @@ class Function(Task):
         if function.holder == _NO_LEASE and function.stays:
             *stays, mark = function.stays
             hidden = super(Function, cls).read(
-                str(mark).removeprefix(_EXTENSION_MARKER).encode(errors="replace")
+                str(mark).removeprefix(_HIDDEN_FIELDS_MARKER).encode(errors="replace")
             )
             function = replace(
                 function,
@@ -388,7 +395,7 @@ def functions_prefix(account: str) -> str:
 
 def open_waits(place: RecordKey, function: Function) -> list[Wait]:
     """Return a `Wait` for each answer that the durable function is waiting for."""
-    prefix = function.identity(place.key)
+    prefix = function.answer_address_prefix(place.key)
     return [
         Wait(
             place, str(number), str(to), str(what), since, f"{prefix}/{number}", number in function.approvals

@@ -104,8 +104,8 @@ class WorkQuota:
                 allowed=usage.quota,
             )
 
-    def exceeded(self, account: str) -> Limit | None:
-        """Return the exit reason for failing an account's jobs because stored results have filled its quota.
+    def exceeded_results_limit(self, account: str) -> Limit | None:
+        """Return the exit reason with which an account's jobs fail if its results have filled its quota.
 
         Return None if the account still has space.
         """

@@ -128,9 +128,10 @@ def _types(kind: type) -> dict[str, tuple[type, ...]]:
 
 
 def needs_newer_node(spec: Mapping[str, Any], *more: str) -> bool:
-    """Return whether `spec` uses an argument that older nodes do not support or that is listed in `more`.
+    """Return whether `spec` has an argument that older nodes do not support.
 
     If so, the record sets its field `named`, which makes nodes of commit `3536b533` skip the record.
+    `more` names additional arguments to treat as unsupported.
     """
     return not spec.keys().isdisjoint(("secrets", "secret_headers", "patience", *more))
 
@@ -172,7 +173,7 @@ class Job(Task):
 
 @dataclass(frozen=True, slots=True)
 class AttemptHistory(Record):
-    """A job's attempt history and other details.
+    """A job's attempt history, together with its priority, files and trace context.
 
     These details are stored in a separate record, because older nodes reject unknown fields in the job's
     record.
@@ -217,7 +218,7 @@ class QueueConfig(Record):
 
     @property
     def kind(self) -> str:
-        """The store key for this record.
+        """The key, relative to its queue, under which this record is stored.
 
         A record that uses newer settings is stored under a different key, which older nodes do not read.
         """
@@ -226,7 +227,7 @@ class QueueConfig(Record):
 
 @dataclass(frozen=True, slots=True)
 class QueueClaim(Record):
-    """A per-queue record that serializes job claims, to enforce a concurrency or rate limit.
+    """A per-queue record that makes nodes claim jobs in turn, to enforce a concurrency or rate limit.
 
     A node writes this record each time it claims jobs from a queue that has such a limit.
 

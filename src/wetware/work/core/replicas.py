@@ -113,7 +113,7 @@ class Version(Record):
 
 @dataclass(frozen=True, slots=True)
 class Placement(Record):
-    """Records that a node has agreed to run `version` as the replacement for the replica in `slot`."""
+    """A record of a node's agreement to replace the replica in `slot` with one that runs `version`."""
 
     version: int = 0
     slot: int = 0
@@ -158,7 +158,7 @@ class Step(Enum):
     NOTHING = auto()
     REPLACE = auto()
     """Stop the replica, so that it restarts with the service's version."""
-    SETTLE = auto()
+    FINISH_UPDATE = auto()
     """Record that the update is complete, and delete the other versions."""
 
 
@@ -194,7 +194,7 @@ def is_updating(service: Service, copies: Mapping[int, Replica]) -> bool:
     return bool(service.before and copies) or outdated or surplus_slot(service, copies) is not None
 
 
-def _is_between_steps(service: Service, copies: Mapping[int, Replica]) -> bool:
+def _is_no_replacement_pending(service: Service, copies: Mapping[int, Replica]) -> bool:
     new = [copy for copy in copies.values() if copy.version == service.version]
     return all(copy.ready for copy in new) and not any(other_slot(slot) in copies for slot in copies)
 
@@ -202,7 +202,7 @@ def _is_between_steps(service: Service, copies: Mapping[int, Replica]) -> bool:
 def next_to_replace(service: Service, copies: Mapping[int, Replica]) -> int | None:
     """Return the record slot of the next replica to replace, preferring replicas that are not ready."""
     old = [(copy.ready, slot) for slot, copy in copies.items() if copy.version != service.version]
-    return min(old)[1] if old and _is_between_steps(service, copies) else None
+    return min(old)[1] if old and _is_no_replacement_pending(service, copies) else None
 
 
 def with_previous_version(service: Service, why: str) -> Service:
@@ -220,11 +220,11 @@ def next_step(service: Service, copies: Mapping[int, Replica], versions: int, nu
         versions: the number of stored versions.
         number: the slot of the replica that this node runs.
     """
-    if not _is_between_steps(service, copies):
+    if not _is_no_replacement_pending(service, copies):
         return Step.NOTHING
     if (slot := next_to_replace(service, copies)) is not None:
         return Step.REPLACE if slot == number else Step.NOTHING
-    return Step.SETTLE if number == min(copies) and (service.before or versions > 1) else Step.NOTHING
+    return Step.FINISH_UPDATE if number == min(copies) and (service.before or versions > 1) else Step.NOTHING
 
 
 def records_after_exit(

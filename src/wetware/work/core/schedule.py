@@ -45,7 +45,7 @@ __all__ = ["ClaimCandidate", "QueueClaimUpdate", "QueueLimits", "Schedule"]
 
 CANDIDATE_TASKS_PER_NODE: Final = 16
 """A node chooses at random among the first tasks of a queue: this many for each competing node."""
-BURST_SECONDS: Final = 0.1
+RATE_LIMIT_BURST_SECONDS: Final = 0.1
 """The burst allowance of a rate limit. Without bursts, a high rate would cost one claim per task."""
 
 MAX_SPREAD_DELAY_FACTOR: Final = 3
@@ -74,7 +74,7 @@ class QueueLimits(NamedTuple):
 
 
 class QueueClaimUpdate(NamedTuple):
-    """An update of a queue's `QueueClaim` record, written in the same transaction that claims a task.
+    """A new value for a queue's `QueueClaim` record, written in the transaction that claims a task.
 
     Attributes:
         version: the expected version of that record.
@@ -183,7 +183,7 @@ class Schedule:
         self._created[place] = version
 
     def has(self, target: RecordKey) -> bool:
-        """Return whether a task exists. If `target` has no key, return whether its queue has any tasks."""
+        """Return whether the task `target` exists, or, if `target` names a whole queue, any task in it."""
         return target in self._tasks if target.key else target.queue in self._sizes
 
     def pause(self, target: RecordKey) -> None:
@@ -336,16 +336,17 @@ class Schedule:
             if running + chosen >= bounds.at_once:
                 return False
         if bounds.rate:
-            free_at = self._next_allowed_start(queue, now, chosen) - BURST_SECONDS
+            free_at = self._next_allowed_start(queue, now, chosen) - RATE_LIMIT_BURST_SECONDS
             if free_at > now:
                 self._limit_lifts_at = min(self._limit_lifts_at, free_at)
                 return False
         return True
 
     def _load_imbalance(self, queue: str) -> int:
-        """Return by how many tasks this node would exceed the least loaded node if it claimed one more task.
+        """Return how many more of a queue's tasks this node would run than the least loaded node.
 
-        Returns 0 if this node runs no task of the queue yet.
+        The count assumes that this node claims one more task. It is 0 if this node runs no task of the queue
+        yet.
         """
         counts = {number: sum(place.queue == queue for place in held) for number, held in self._held.items()}
         mine = counts.pop(self.me, 0) + sum(place.queue == queue for place in self._chosen_tasks)
@@ -367,7 +368,10 @@ class Schedule:
         rate = self._bounds[queue].rate
         if not rate:
             return 0.0
-        turn, latest = self._turn_records.get(queue, _QueueClaimState()), now + BURST_SECONDS + 1 / rate
+        turn, latest = (
+            self._turn_records.get(queue, _QueueClaimState()),
+            now + RATE_LIMIT_BURST_SECONDS + 1 / rate,
+        )
         if turn.until > latest:  # it was written under a lower rate, which must no longer delay tasks
             turn = self._turn_records[queue] = turn._replace(until=latest)
         return max(now, turn.until) + count / rate
@@ -390,6 +394,6 @@ class Schedule:
 
     @property
     def next_deadline(self) -> float | None:
-        """When `next` should be called again if the store does not change; None if there is no such time."""
+        """When to call `next` again even if no record changes; None if no such call is needed."""
         first = min(self._timers[0][0] if self._timers else math.inf, self._limit_lifts_at)
         return None if first == math.inf else first

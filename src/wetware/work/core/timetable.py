@@ -43,7 +43,10 @@ _CRON_ALIASES: Final = {
 
 
 def standard_cron(line: str) -> str:
-    """Rewrite a cron expression for older nodes, which reject aliases and ranges that end in `sun`."""
+    """Rewrite a cron expression in a form that older nodes accept.
+
+    They reject aliases such as `@daily`, and weekday ranges that end in `sun`.
+    """
     return _CRON_ALIASES.get(line.strip().lower()) or re.sub(
         r"(?<!sun)(?<!0)-sun\b", "-7", line, flags=re.IGNORECASE
     )
@@ -77,7 +80,7 @@ class Timetable(Task):
         return next(time for time in self._cron_times(now) if time > now)
 
     def _latest_run_time(self, now: float) -> float:
-        """Return the latest scheduled time that lies between `due` and `now`."""
+        """Return the most recent scheduled run time between `self.due` and `now`."""
         if self.every:
             return self.due + math.floor((now - self.due) / self.every) * self.every
         earlier = self._cron_times(now + 1, reverse=True)
@@ -104,7 +107,10 @@ class Timetable(Task):
             yield from (minute.timestamp() + second for second in seconds)
 
     def carry_over_from(self, before: Timetable) -> Timetable:
-        """Return this schedule, keeping the next run time of `before` if both have the same timing."""
+        """Return this schedule as a replacement for the schedule `before`.
+
+        If both have the same interval, cron expression and time zone, the next run time is kept.
+        """
         if (self.every, self.cron, self.zone) != (before.every, before.cron, before.zone):
             return self
         return replace(self, due=before.due, begun=before.begun, last=before.last * self.skip_if_running)

@@ -67,7 +67,7 @@ class WaitingReason(Record):
     since: float = 0.0
 
     def covers(self, kind: str, key: str) -> bool:
-        """Return whether this record is about the task of that kind and key."""
+        """Return whether this reason for waiting applies to the task with the given kind and key."""
         return self.task in (kind, f"{kind}{key}")
 
     def __str__(self) -> str:

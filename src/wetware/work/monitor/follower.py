@@ -21,7 +21,7 @@ __all__ = ["IndexFollower"]
 RETRY_INTERVAL_SECONDS: Final = 0.5
 LOAD_TIMEOUT_SECONDS: Final = 8.0
 """How long a request waits for the first load. It is below the default scrape timeout of Prometheus."""
-RECORDS_PER_TURN: Final = 200
+RECORDS_PER_LOOP_ITERATION: Final = 200
 
 _log: Final = logging.getLogger("wetware.jobs")
 
@@ -80,7 +80,7 @@ class IndexFollower:
             async for item in records.items(prefix):
                 if item.version <= since:  # the watch delivers later changes, in order
                     index.apply(item.key, item.value, item.version, time.time())
-                if (count := count + 1) % RECORDS_PER_TURN == 0:
+                if (count := count + 1) % RECORDS_PER_LOOP_ITERATION == 0:
                     await asyncio.sleep(0)  # a large load must not delay heartbeats
         index.finish_loading(self._counters)
         self._index, self._loaded = index, True

@@ -62,9 +62,9 @@ JOB_STATES: Final = ("waiting", "running", *OUTCOMES)
 FUNCTION_STATES: Final = ("waiting", "running", "suspended", *OUTCOMES)
 DURATION_BUCKETS: Final = (0.01, 0.05, 0.1, 0.5, 1.0, 5.0, 15.0, 60.0, 300.0, 900.0, 3600.0)
 MAX_DETAIL_LENGTH: Final = 300
-MAX_COUNTED_RUNS: Final = 100
+MAX_COUNTED_MISSED_RUNS: Final = 100
 """The maximum number of missed runs counted for one gap: those of a cron line take time to compute."""
-_SCHEDULED_KEY: Final = re.compile(r"(.*) \d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ", re.DOTALL)
+_SCHEDULED_JOB_KEY_PATTERN: Final = re.compile(r"(.*) \d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ", re.DOTALL)
 _READ_ERRORS: Final = (WetwareError, ArithmeticError, AttributeError, LookupError, TypeError, ValueError)
 """Accounts can write anything into their records, and no record may stop the index."""
 
@@ -75,8 +75,11 @@ def last_line(text: str) -> str:
 
 
 def schedule_of(key: str) -> str:
-    """Return the schedule that has added the job with this key, or "" if the key does not end in a time."""
-    match = _SCHEDULED_KEY.fullmatch(key)
+    """Return the key of the schedule that added a job, or "" if the job is not from a schedule.
+
+    The key of a scheduled job is the schedule's key followed by a timestamp.
+    """
+    match = _SCHEDULED_JOB_KEY_PATTERN.fullmatch(key)
     return match[1] if match else ""
 
 
@@ -136,7 +139,7 @@ class Table:
         return [key for _, key in self._order.get(state, [])[start:stop]]
 
     def longest_waiting(self, now: float) -> tuple[float, str] | None:
-        """Return the time and key of the entry that has been due the longest, or None if none is due."""
+        """Return the due time and key of the longest-waiting entry, or None if no entry is due."""
         return self._waiting[0] if self._waiting and self._waiting[0][0] <= now else None
 
 
@@ -187,7 +190,7 @@ class Group:
         return "", 0.0, ""
 
     def approvals(self) -> Iterator[Wait]:
-        """Yield the unanswered requests that durable functions have addressed to people."""
+        """Yield the questions that durable functions have asked people, and that have no answer yet."""
         for name, waits in self.waits.items():
             yield from (
                 wait for wait in waits if (ANSWER_PREFIX, f"{name}/{wait.number}") not in self.records
@@ -195,7 +198,7 @@ class Group:
 
 
 class Counters:
-    """Counts the events since this node started watching the work records.
+    """Counts outcomes, restarts and missed runs since this node started watching the work records.
 
     Reloading the records does not reset the counts.
     """
@@ -261,7 +264,7 @@ class WorkIndex:
         ):
             (group.records.discard if value is None else group.records.add)((place.kind, place.key))
             with contextlib.suppress(*_READ_ERRORS):
-                self._apply_other(group, place, value, now)
+                self._apply_non_task_record(group, place, value, now)
         if not (group.records or group.jobs.entries or group.functions.entries or group.attempts):
             del groups[place.name]
             if not groups:
@@ -283,11 +286,11 @@ class WorkIndex:
             return
         try:
             if is_result:
-                entry = self._result(place, value, version)
+                entry = self._result_entry(place, value, version)
             elif place.kind == JOB_PREFIX:
-                entry = _job(Job.read(value), old, version, now)
+                entry = _job_entry(Job.read(value), old, version, now)
             else:
-                entry = _function(group, place, Function.read(value), version, now)
+                entry = _function_entry(group, place, Function.read(value), version, now)
         except _READ_ERRORS as error:
             detail = f"cannot read the record: {error}"[:MAX_DETAIL_LENGTH]
             entry = Entry("failed" if is_result else "waiting", version, time=now, detail=detail)
@@ -297,7 +300,7 @@ class WorkIndex:
         if group.schedules and (schedule := schedule_of(place.key)) in group.schedules:
             group.last_runs[schedule] = max(group.last_runs.get(schedule, ""), place.key)
 
-    def _result(self, place: RecordKey, value: bytes, version: int) -> Entry:
+    def _result_entry(self, place: RecordKey, value: bytes, version: int) -> Entry:
         ended = FunctionOutcome.read(value) if place.kind == RESULT_PREFIX else FunctionOutcome(value)
         result = read_result("", version, ended.result)
         state = "done" if result.ok else "cancelled" if isinstance(result.reason, Killed) else "failed"
@@ -311,7 +314,7 @@ class WorkIndex:
             detail = (result.exit_code and last_line(result.stderr)) or str(result.reason)[:MAX_DETAIL_LENGTH]
         return Entry(state, version, int(result.begun), _finite_or_zero(ended.at), detail)
 
-    def _apply_other(self, group: Group, place: RecordKey, value: bytes | None, now: float) -> None:
+    def _apply_non_task_record(self, group: Group, place: RecordKey, value: bytes | None, now: float) -> None:
         if place.kind == SERVICE_KEY:
             service = None if value is None else Service.read(value)
             # The numbers of all accounts are added up, so an absurd one would break everybody's metrics.
@@ -363,7 +366,7 @@ def _finite_or_zero(number: float) -> float:
     return float(number) if math.isfinite(number) else 0.0
 
 
-def _job(job: Job, old: Entry | None, version: int, now: float) -> Entry:
+def _job_entry(job: Job, old: Entry | None, version: int, now: float) -> Entry:
     if job.holder:
         return Entry("running", version, job.begun, holder=job.holder)
     # Records have no creation time, so a job counts as waiting from when this node first saw it.
@@ -371,7 +374,7 @@ def _job(job: Job, old: Entry | None, version: int, now: float) -> Entry:
     return Entry("waiting", version, job.begun, max(since, _finite_or_zero(job.due)))
 
 
-def _function(group: Group, place: RecordKey, function: Function, version: int, now: float) -> Entry:
+def _function_entry(group: Group, place: RecordKey, function: Function, version: int, now: float) -> Entry:
     waits = open_waits(place, function)
     if to_people := [wait for wait in waits if wait.to and math.isfinite(wait.since)]:
         group.waits[place.key] = to_people
@@ -395,6 +398,6 @@ def _missed_runs(before: Timetable, after: Timetable) -> int:
     else:
         passed, due = 0, before.due
         with contextlib.suppress(Exception):  # the cron library has its own errors for a damaged line
-            while due < after.due and passed < MAX_COUNTED_RUNS:
+            while due < after.due and passed < MAX_COUNTED_MISSED_RUNS:
                 passed, due = passed + 1, before.next_run_after(due)
-    return min(max(passed - max(after.begun - before.begun, 0), 0), MAX_COUNTED_RUNS)
+    return min(max(passed - max(after.begun - before.begun, 0), 0), MAX_COUNTED_MISSED_RUNS)

@@ -26,7 +26,7 @@ PROBLEM_KINDS: Final = (
 CRASH_LOOP_EXITS: Final = 3
 STABLE_AFTER_SECONDS: Final = 120.0
 """How long after its last exit a ready replica still counts as crash-looping: a backoff and a stable run."""
-STARTUP_SECONDS: Final = 60.0
+SERVICE_STARTUP_GRACE_SECONDS: Final = 60.0
 STALLED_AFTER_SECONDS: Final = 900.0
 OVERDUE_AFTER_SECONDS: Final = 60.0
 
@@ -106,7 +106,7 @@ def _service_problems(index: WorkIndex, group: Group, now: float) -> Iterator[Pr
         if where := group.placement.get(service.version):
             causes.append(f"it needs a node where {' and '.join(where)}")
         cause = next(filter(None, causes), "")
-        if cause or now > group.service_changed + STARTUP_SECONDS:
+        if cause or now > group.service_changed + SERVICE_STARTUP_GRACE_SECONDS:
             title = f"Service {group.name} has {ready} of {_plural(service.copies, 'replica')} ready"
             yield Problem("unavailable", title, cause or "the others are starting or wait for a node", target)
     if service.trouble:
@@ -155,16 +155,16 @@ def _function_problems(group: Group) -> Iterator[Problem]:
         by_person.setdefault(wait.to, []).append(wait)
     for person, waits in by_person.items():
         title = f"{_plural(len(waits), 'approval request')} for {person}"
-        doubtful = [wait for wait in waits if _warning(group, wait)]
+        doubtful = [wait for wait in waits if _addressee_warning(group, wait)]
         oldest = min(doubtful or waits, key=lambda wait: wait.since)
         if doubtful:
             title += ", who is unknown or may not answer"
-        detail = _warning(group, oldest) or oldest.what
+        detail = _addressee_warning(group, oldest) or oldest.what
         yield Problem("approval", title, detail, (*prefix, oldest.place.key), oldest.since, oldest.id)
 
 
-def _warning(group: Group, wait: Wait) -> str:
-    """Return a node's warning that the addressee of a request cannot answer, or "" if there is no warning."""
+def _addressee_warning(group: Group, wait: Wait) -> str:
+    """Return the warning that the person who was asked a question cannot answer it, or "" if none."""
     # A function can ask several people, and each warning quotes one of them (`function_turn.py`).
     warnings = group.warnings.get(wait.place.key, ())
     return next((each for each in warnings if f"account {wait.to[:100]!r}" in each), "")

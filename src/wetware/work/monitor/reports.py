@@ -114,7 +114,7 @@ def _time(seconds: object) -> float:
 
 
 def overview(index: WorkIndex, account: str | None, now: float) -> Row:
-    """Return the totals, and for each kind of problem, its count and its first few examples."""
+    """Return the totals, the number of problems of each kind, and the first few problems of each kind."""
     counts, rows = Counter[str](), []
     for problem in find_problems(index, account, now):
         counts[problem.kind] += 1

@@ -1,4 +1,7 @@
-"""Runs a durable function's interpreter with its account's rights. The node itself saves its session."""
+"""Runs a durable function's interpreter with the rights of the account that owns the function.
+
+The interpreter's session is saved by the node, not by the account.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Provides jobs, services and durable functions with their account's grants, records and secrets."""
+"""Looks up an account's grants, records and secrets for its jobs, services and durable functions."""
 
 from __future__ import annotations
 
@@ -57,10 +57,10 @@ class WorkAccounts:
         self._sessions = sessions
         self._service = service
         self._secrets = secrets
-        self.quota = WorkQuota(self._limit)
+        self.quota = WorkQuota(self._storage_limit)
         self.drain: Callable[[float], Awaitable[None]] | None = None
 
-    def _limit(self, account: str) -> int | None:
+    def _storage_limit(self, account: str) -> int | None:
         try:
             limits = self._policy.decide(PeerId.parse(account)).limits
         except WetwareError:  # this node runs no work of a denied account

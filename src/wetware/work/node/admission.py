@@ -34,7 +34,7 @@ _POLICY_LIMIT_NAMES: Final = ("memory", "children", "descriptors", "deadline", "
 
 
 def clamp_limits(asked: Limits, allowed: Limits) -> Limits:
-    """Return the limits of a run, with the defaults lowered to what the policy allows.
+    """Return the limits for a run, lowering any default limit that exceeds the policy's maximum.
 
     Raises:
         RefusedError: a limit that was set explicitly is above the allowed one.
@@ -54,7 +54,10 @@ def clamp_limits(asked: Limits, allowed: Limits) -> Limits:
 
 
 class _RecentSession(NamedTuple):
-    """A session that jobs share, and the arguments and limits of the queues that were admitted with it."""
+    """A cached session that an account's jobs share.
+
+    `admitted` caches the arguments and the limits of each queue that passed the policy check.
+    """
 
     session: AccountSession
     policy_revision: int
@@ -92,7 +95,7 @@ class Admission:
         return session
 
     def recent_session(self, account: str) -> AccountSession:
-        """Return a session for an account. The same session may be reused for other jobs."""
+        """Return a cached session for an account, which may be shared with the account's other jobs."""
         return self._recent_session(account).session
 
     def _recent_session(self, account: str) -> _RecentSession:
@@ -103,7 +106,7 @@ class Admission:
         return recent
 
     def check_queue(self, queue: str, spec: Mapping[str, Any]) -> Limits:
-        """Like `check`, but reuse the outcome while the queue's `spec`, the policy and the session last."""
+        """Like `check`, but cached until the queue's `spec`, the policy or the shared session changes."""
         account = queue.split("/")[1]
         admitted = self._recent_session(account).admitted
         if queue not in admitted or admitted[queue][0] is not spec:
@@ -131,13 +134,15 @@ class Admission:
             raise RefusedError(str(error)) from None
         if (spec.get("secrets") or spec.get("secret_headers")) and SECRETS_GRANT not in grant:
             raise RefusedError(
-                f"this node does not grant {SECRETS_GRANT!r} to this account: add it to the policy"
+                f"this node does not grant {SECRETS_GRANT!r} to this account: "
+                "add that grant to the node's policy"
             )
         if serve := spec.get("serve"):
             settings = Serve(**serve)
             if SERVE_GRANT not in grant:
                 raise RefusedError(
-                    f"this node does not grant {SERVE_GRANT!r} to this account: add it to the policy"
+                    f"this node does not grant {SERVE_GRANT!r} to this account: "
+                    "add that grant to the node's policy"
                 )
             if not self._accounts.may_serve(settings):
                 raise RefusedError(

@@ -57,7 +57,7 @@ def end_attempt(runs: AttemptHistory, error: str, now: float) -> AttemptHistory:
 
 
 def drop_last_attempt(runs: AttemptHistory) -> AttemptHistory:
-    """Drop the last attempt, whose program never started."""
+    """Remove the last attempt from the history, because its program never started."""
     return replace(runs, attempts=runs.attempts[:-1])
 
 

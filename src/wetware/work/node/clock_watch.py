@@ -22,8 +22,8 @@ MAX_PLAUSIBLE_JUMP_SECONDS: Final = 30 * 86400.0
 _log: Final = logging.getLogger("wetware.jobs")
 
 
-def _offset() -> float:
-    """Return the machine's boot time according to the wall clock.
+def _boot_time() -> float:
+    """Return the time at which the machine booted, as computed from the current wall clock.
 
     Suspending the machine does not change this value.
     """
@@ -34,11 +34,11 @@ class ClockWatch:
     """Detects jumps of the wall clock."""
 
     def __init__(self) -> None:
-        self._trusted = self._last_offset = _offset()
+        self._trusted = self._last_offset = _boot_time()
 
     def is_plausible(self) -> bool:
         """Return whether the clock can be trusted now, and log any jump since the last call."""
-        offset = _offset()
+        offset = _boot_time()
         jump, self._last_offset = offset - self._last_offset, offset
         plausible = abs(offset - self._trusted) <= MAX_PLAUSIBLE_JUMP_SECONDS
         if plausible:

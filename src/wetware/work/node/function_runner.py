@@ -145,7 +145,7 @@ class FunctionRunner(TaskRunner[Function]):
                 self._schedule(function)
 
     def answers(self, place: RecordKey, task: Function) -> tuple[set[str], set[str]]:
-        """Return the sequence numbers of a function's stored answers, as two sets: normal and early answers.
+        """Return the wait numbers of a function's stored answers, as a pair of sets: (regular, early).
 
         An early answer is one that arrived before the function started to wait for it.
         """

@@ -70,7 +70,7 @@ __all__ = ["FunctionTurn"]
 
 REPORT_INTERVAL_SECONDS: Final = 1.0
 """How often a function that cannot be suspended receives new answers and reports what blocks it."""
-NO_TIMEOUT_SECONDS: Final = 1e9
+PRACTICALLY_INFINITE_SECONDS: Final = 1e9
 """A timeout that never expires in practice. The account's and the function's limits still apply."""
 CANCEL_GRACE_SECONDS: Final = 10.0
 """How long a cancelled function may run its `finally` blocks."""
@@ -100,8 +100,10 @@ class Session(Interpreter):
             self._count = 1  # snippet 1 defined the function, and tracebacks find its source by that number
 
     async def import_built_ins(self, names: list[str]) -> None:
-        """Import the built-in helpers before the source runs, so that the source can override their names."""
-        await self.run(f"from wetware.guest.functions import {', '.join(names)}", timeout=NO_TIMEOUT_SECONDS)
+        """Import the built-in helpers before the function's source runs, so the source can redefine them."""
+        await self.run(
+            f"from wetware.guest.functions import {', '.join(names)}", timeout=PRACTICALLY_INFINITE_SECONDS
+        )
         self._count = 0
 
     async def save_provisionally(self, sessions: SessionStore, account: str, previous: str) -> BlobCid:
@@ -112,7 +114,7 @@ class Session(Interpreter):
         return await sessions.offer(await self._capture_state(), account, previous)
 
     def sleep_location(self) -> str:
-        """Return the line of the function's latest long `time.sleep`; empty if there was none."""
+        """Return the source location of the function's latest long `time.sleep` call, or "" if none."""
         found = [] if self._process is None else _SLEEP_MARKER.findall(self._streams.errors)
         return found[-1].decode(errors="replace") if found else ""
 
@@ -187,13 +189,13 @@ class FunctionTurn:
             memory = self._worker.admission.check(place.account, given).memory
             if memory < (asked := Limits.of(given.get("limits"))).memory:
                 given["limits"] = replace(asked, memory=memory)
-        identity = place._replace(key=task.identity(place.key))
+        identity = place._replace(key=task.answer_address_prefix(place.key))
         return node, await resolve_spec(node, given, partial(idempotency_key_of, identity, task.turn))
 
     async def _session(self) -> Session:
         node, spec = await self._prepare()
         spawner = AccountNode(node, self._runner.sessions, self._place.account)
-        return Session(spawner, NO_TIMEOUT_SECONDS, spec, self._state.cid or None)
+        return Session(spawner, PRACTICALLY_INFINITE_SECONDS, spec, self._state.cid or None)
 
     async def _probe_start(self) -> None:
         """Check that a postponed function could start on this node, without resuming it.
@@ -288,7 +290,7 @@ class FunctionTurn:
         }
         if names := [name for name in BUILT_IN_NAMES if name in given.source and name not in variables]:
             await python.import_built_ins(names)
-        name = self._task.identity(self._place.key)
+        name = self._task.answer_address_prefix(self._place.key)
         source = BEGIN_SNIPPET.format(source=given.source, name=name, function=given.name)
         return await self._run(python, source, {"__arguments": list(given.arguments)})
 
@@ -318,14 +320,16 @@ class FunctionTurn:
         return f"{self._place.queue}{rest}/{number}"
 
     async def _run(self, python: Session, source: str, values: dict[str, Any]) -> Result:
-        """Run a snippet, and report the source line if it blocks.
+        """Run a snippet in the function's interpreter. If it blocks, report the line at which it does.
 
         Raises `TimeoutError` if the function was cancelled and its grace period has expired.
         """
         loop, deadline = asyncio.get_running_loop(), self._cancel_deadline
         if loop.time() > deadline:
             raise TimeoutError
-        running = asyncio.ensure_future(python.run(source, values=values, timeout=NO_TIMEOUT_SECONDS))
+        running = asyncio.ensure_future(
+            python.run(source, values=values, timeout=PRACTICALLY_INFINITE_SECONDS)
+        )
         try:
             while not (await asyncio.wait([running], timeout=2 * REPORT_INTERVAL_SECONDS))[0]:
                 if self._is_cancelled():
@@ -422,7 +426,7 @@ class FunctionTurn:
             await self._worker.write({}, {}, used[first : first + batch])
 
     async def _store_report(self, report: Report) -> bool:
-        """Store why the function cannot be suspended, if the reason has changed.
+        """Store the reason why the function cannot be suspended, unless that reason is already stored.
 
         Returns whether this node still holds the claim on the function.
         """
@@ -449,7 +453,7 @@ class FunctionTurn:
         return True
 
     async def _handle_start_error(self, error: Exception) -> None:
-        """Release the function so that other nodes can run it, and record why this node cannot start it."""
+        """Give up the claim on the function so that another node can run it, and record the start error."""
         if self._is_cancelled():
             await self.end(Killed())
             return
@@ -457,7 +461,7 @@ class FunctionTurn:
         if classify(error) is StartError.INVALID and not self._task.turn:
             await self.end(Trapped(str(error)))
             return
-        self._runner.hold(self._place, error, self._probe_start)
+        self._runner.postpone(self._place, error, self._probe_start)
         task = replace(self._task, begun=self._task.begun - 1, holder=0, fence=0)
         put = {str(self._place): task.content(), self._attempts_key: drop_last_attempt(self._runs).content()}
         await self._worker.write_when_possible({str(self._place): self._version}, put)

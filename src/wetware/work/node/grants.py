@@ -1,6 +1,7 @@
-"""Turns the durable capabilities of work (`work/grant_spec.py`) into capabilities on the node that runs it.
+"""Turns stored descriptions of capabilities (`work/grant_spec.py`) into live capabilities.
 
-Each is made from the account's session on this node, so it never exceeds what the node's policy grants.
+This happens on the node that runs the job, service or durable function. Each capability is made from the
+account's session on that node, so it never exceeds what the node's policy grants.
 """
 
 from __future__ import annotations
@@ -29,13 +30,13 @@ T = TypeVar("T")
 
 
 class _SessionAccess:
-    """An `Access` through an account's session."""
+    """An `Access` that reaches an account's records and blobs through that account's session."""
 
     def __init__(self, node: RemoteNode) -> None:
         self._node = node
         self._work = node.work
 
-    async def work(self, question: Callable[[Store], Awaitable[T]], /) -> T:
+    async def with_records(self, question: Callable[[Store], Awaitable[T]], /) -> T:
         return await question(self._work)
 
     async def blobs(self, question: Callable[[Blobs], Awaitable[T]], /) -> T:

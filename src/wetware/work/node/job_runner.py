@@ -192,7 +192,7 @@ class JobRunner(TaskRunner[Job]):
         if use is None:  # it was removed meanwhile
             await self._release_unstarted(place, version, task, runs)
             return
-        if (full := self.worker.quota.exceeded(place.account)) is not None:
+        if (full := self.worker.quota.exceeded_results_limit(place.account)) is not None:
             await self._fail(place, version, task, end_attempt(runs, str(full), time.time()), full)
             return
         try:
@@ -210,7 +210,7 @@ class JobRunner(TaskRunner[Job]):
             else:
                 # A missing blob concerns this job alone; a lack of capacity concerns the next one, too.
                 target = place if task.large or task.files else place._replace(key="")
-                self.hold(target, error, partial(self._probe_start, place, task))
+                self.postpone(target, error, partial(self._probe_start, place, task))
                 await self._release_unstarted(place, version, task, runs)
             return
         if isinstance(result.reason, Shutdown | NodeLost):
@@ -350,7 +350,7 @@ def _item_of(task: Job) -> Any:
 
 
 async def _run_empty_program(node: AccountSession, use: QueueConfig) -> None:
-    """Start an empty program with the arguments of a queue."""
+    """Run an empty program with a queue's spawn arguments, to check that its jobs could start."""
     spec = await resolve_spec(node, use.spec)
     await (run(node, "None", **spec) if isinstance(use.source, str) else probe_capacity(node, spec))
 

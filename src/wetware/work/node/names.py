@@ -1,4 +1,4 @@
-"""Resolves the names in the stored arguments of work to resources of this node.
+"""Resolves the names in the stored arguments of a job, service or function to this node's resources.
 
 network=True                            the HTTP and TCP access that the node grants to the account
 dirs={"/data": "photos"}                a volume of the node
@@ -51,7 +51,7 @@ class Accounts(Protocol):
         """Return what the policy grants to an account."""
 
     def session(self, account: str) -> Session_Builder:
-        """Return the session that an account would get now."""
+        """Return a session with the capabilities that the current policy grants to an account."""
 
     async def secret(self, account: str, name: str) -> str:
         """Return the value of an account's secret."""
@@ -81,7 +81,10 @@ class AccountSession(RemoteNode):
         self.http_with = partial(accounts.http, account)
 
     async def spawn_run(self, program: Any, **spec: Any) -> Any:
-        """Start the process of a run, without RPC messages unless the policy has a leash on the executor."""
+        """Start the process of a run.
+
+        This bypasses RPC messages, unless the policy restricts the executor with a leash.
+        """
         from wetware.host.direct_start import can_start_directly, start_directly  # clients import this module
 
         executor = local(self.executor)
@@ -95,14 +98,17 @@ async def resolve_spec(
     spec: Mapping[str, Any],
     number: Callable[[str, str, bytes, int], str] = lambda *_: "",
 ) -> dict[str, Any]:
-    """Resolve the names in stored arguments, and return the spawn arguments for this node.
+    """Convert stored arguments to spawn arguments, replacing names with this node's resources.
 
     `number` is a function that returns a call's idempotency key, given the object's name and the call details
     that `NamedObject` passes. Raises `WetwareError` if the account lacks a named resource.
     """
     # An account can write any record. These arguments would give it the node's network without a grant.
     if forbidden := spec.keys() & NETWORK:
-        raise LocalError(f"durable work cannot take `{min(forbidden)}`: use `network=True` instead")
+        raise LocalError(
+            f"jobs, services and durable functions cannot take `{min(forbidden)}` as an argument: "
+            "use `network=True` instead"
+        )
     found = {**spec}
     timeout = found.pop("patience", DEFAULT_CALL_TIMEOUT_SECONDS)
     held: dict[str, Any] = {

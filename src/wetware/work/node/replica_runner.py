@@ -64,7 +64,7 @@ __all__ = ["ReplicaRunner"]
 MAX_REPLICAS_PER_NODE: Final = 1000
 """The maximum number of replicas on a node. The node's own limits bound their memory."""
 SPREAD_DELAY_SECONDS: Final = 0.8
-MIN_READY_SECONDS: Final = 2.0
+READY_AFTER_SECONDS: Final = 2.0
 """How long a program that serves no HTTP has to run before it counts as ready."""
 READY_TIMEOUT_SECONDS: Final = 60.0
 """How long a replica may take to become ready."""
@@ -137,7 +137,7 @@ class ReplicaRunner(TaskRunner[Replica]):
         return [each for each in version.where if not Condition.parse(str(each)).holds(self._me())]
 
     async def _refusal_reason(self, queue: str, version: Version) -> str:
-        """Return why this node cannot run a service version, or "" if the node has all required resources."""
+        """Return why this node cannot run a service version, or "" if it can."""
         try:
             if self._unmet_conditions(version):
                 return f"it needs a node where {' and '.join(version.where)}"
@@ -227,7 +227,7 @@ class ReplicaRunner(TaskRunner[Replica]):
             if classify(error) is StartError.INVALID or (service is not None and service.before):
                 await self._end(place, version, str(error), "", 0.0)
             else:
-                self.hold(place, error, partial(self._probe_start, place, task))
+                self.postpone(place, error, partial(self._probe_start, place, task))
                 await self._update_record(place, version, Replica.unassigned)
             return
         except Exception as error:  # noqa: BLE001 - an unusable record must fail alone, and visibly
@@ -288,7 +288,7 @@ class ReplicaRunner(TaskRunner[Replica]):
     async def _wait_until_ready(process: RemoteProcess) -> str:
         """Wait until a replica is ready, and return its address."""
         if process.site is None:
-            await asyncio.sleep(MIN_READY_SECONDS)
+            await asyncio.sleep(READY_AFTER_SECONDS)
             return ""
         async with asyncio.timeout(READY_TIMEOUT_SECONDS):
             await process.site.ready()
@@ -350,16 +350,16 @@ class ReplicaRunner(TaskRunner[Replica]):
             if wanted not in known.versions or not known.versions[wanted].max_surge:
                 await _drain(process)
                 await process.kill()  # first: the successor of a singleton must not overlap with it
-                await self._hand_over(place, run, wanted)
+                await self._release_for_replacement(place, run, wanted)
                 return True
             twin = str(place._replace(key=str(other_slot(place.number))))
             expect = {f"{place.queue}{SERVICE_KEY}": known.revision, str(place): version, twin: 0}
             await self.worker.write(expect, {twin: Replica(version=wanted).content()})
-        if step is Step.SETTLE:
+        if step is Step.FINISH_UPDATE:
             await self._finish_update(place.queue)
         return False
 
-    async def _hand_over(self, place: RecordKey, run: int, wanted: int) -> None:
+    async def _release_for_replacement(self, place: RecordKey, run: int, wanted: int) -> None:
         """Release the record of a stopped replica, so that its replacement can start.
 
         Each replica has two record slots. The record is moved to the first, because older nodes read only

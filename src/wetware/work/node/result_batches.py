@@ -1,4 +1,4 @@
-"""Delays the results of short jobs briefly, so that they share one write to the store's log.
+"""Briefly delays storing the results of short jobs, so that one Raft log write covers several results.
 
 Each write costs a disk sync, a round of Raft messages and a wakeup of every watcher, however small it is.
 Results that are released together, and the claim that refills their slots, are proposed in the same event
@@ -33,7 +33,7 @@ class ResultBatches:
         self._timer: asyncio.TimerHandle | None = None
 
     async def join(self, unwritten: int, *, backlog: bool) -> None:
-        """Wait until the calling job should write its result.
+        """Join the current batch, and return when it is time for the calling job to write its result.
 
         Args:
             unwritten: the number of this node's jobs that have not started to write a result, including this

@@ -88,7 +88,7 @@ class Rollout:
         self._unplaced_since: dict[tuple[int, int], float] = {}
 
     async def run(self, current: Callable[[], tuple[KnownService | None, asyncio.Event]]) -> None:
-        """Take part in the rolling update until it has finished or was rolled back.
+        """Perform this node's steps of the rolling update, until it finishes or is rolled back.
 
         Args:
             current: returns the service's records (None while they are being loaded) and an event that is set
@@ -142,7 +142,7 @@ class Rollout:
                 await self._worker.write(expect, {key: with_previous_version(service, why).content()})
 
     async def _unassigned_slot(self, service: Service, replicas: dict[int, Replica]) -> int | None:
-        """Return the record slot of an updated replica that is not assigned to a live node."""
+        """Return the slot of a replica that has the new version but is not assigned to a live node."""
         for slot, copy in replicas.items():
             waits = copy.version == service.version and not copy.ready
             if waits and (

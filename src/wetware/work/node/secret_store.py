@@ -1,4 +1,4 @@
-"""Stores the secrets of accounts encrypted, and provides them to work by name.
+"""Stores the secrets of accounts in encrypted form, and looks them up by name for running work.
 
     secret/ACCOUNT/NAME     the CID of the blob with the encrypted value, and that blob's key
 
@@ -195,7 +195,10 @@ class SecretStore:
         return count
 
     async def check_restored(self) -> list[str]:
-        """Return a warning if restored secrets need a missing cluster key. Re-encrypt the other secrets."""
+        """Check the secrets after a backup was restored, and trigger their re-encryption.
+
+        Return a warning if some of them need a cluster key that this node does not have.
+        """
         self._rotated.set()
         usable, missing = {b"", *(key.id for key in (self._ring.keys if self._ring else ()))}, 0
         async for item in Store(self._service.internal_handle(RECORD_PREFIX)).items():
@@ -220,7 +223,7 @@ class SecretStore:
         self._rotated.set()
 
     async def follow_rotations(self, has_store: Callable[[], bool]) -> None:
-        """Re-encrypt the secrets after each `use_ring`, until cancelled.
+        """Re-encrypt the secrets whenever `use_ring` sets new cluster keys. Runs until cancelled.
 
         Nothing is read until `has_store` returns True, because a read would create a store.
         """

@@ -1,10 +1,11 @@
 """The base class for the runners of jobs, replicas, functions and timers.
 
-A task that this node cannot start is *held*: the node leaves it to other nodes, and stores once why it waits.
+A task that this node cannot start is *postponed*: the node leaves it to other nodes, and stores the reason
+once.
 
 1. `check_queue` and `check_task` run before the claim. If they raise, the task's record is not touched.
 2. If a start fails after the claim, `run_task` asks `classify` whether the task fails. If not, it calls
-   `hold` and releases the claim. The task is claimed again only after a probe has succeeded, so waiting
+   `postpone` and releases the claim. The task is claimed again only after a probe has succeeded, so waiting
    causes no writes.
 3. `run_task` calls `started` once a start has succeeded.
 """
@@ -110,7 +111,7 @@ class TaskRunner(ABC, Generic[T]):
         return self._slots - len(self.running) - len(self.claiming)
 
     def spare_slots(self) -> Callable[[str], int]:
-        """Return a function that gives the number of extra tasks an account may start on a full node.
+        """Return a function that says how many tasks an account may start although no slot is free.
 
         Without extra tasks, one account's sleeping tasks could block all other accounts. Each account can
         always use an equal share of the concurrency limit. While the node has idle CPU, each account can use
@@ -147,14 +148,14 @@ class TaskRunner(ABC, Generic[T]):
         try:
             self.check_queue(target.queue)
         except WetwareError as error:
-            self.hold(target, error)
+            self.postpone(target, error)
             self._holds[target].until, self._holds[target].refused_queue = math.inf, True
             return False
         if target in self._holds and self._holds[target].refused_queue:
             self.end_postponement(target)
         return True
 
-    def hold(self, target: RecordKey, error: Exception, probe: Probe | None = None) -> None:
+    def postpone(self, target: RecordKey, error: Exception, probe: Probe | None = None) -> None:
         """Postpone a task on this node, and store the reason. Other nodes may still run the task.
 
         If `target` has no key, the whole queue is postponed. `probe` checks whether the task could start: it
@@ -212,13 +213,13 @@ class TaskRunner(ABC, Generic[T]):
             elif hold.until and (hold.until <= now or (freed and hold.busy)):
                 hold.until = 0.0
                 if hold.probe is None:
-                    self._release(target, hold)
+                    self._resume_postponed(target, hold)
                 elif hold.probing is None or hold.probing.done():
                     hold.probing = asyncio.create_task(
                         self._probe(target, hold, hold.probe), name=f"probe of {target}"
                     )
 
-    def _release(self, target: RecordKey, hold: _Postponement) -> None:
+    def _resume_postponed(self, target: RecordKey, hold: _Postponement) -> None:
         hold.until = 0.0
         self.schedule.resume(target, time.time())
         self.wakeup.set()
@@ -235,10 +236,10 @@ class TaskRunner(ABC, Generic[T]):
             if self._holds.get(target) is not hold:
                 return
             if classify(error) is not StartError.INVALID:
-                self.hold(target, error, probe)
+                self.postpone(target, error, probe)
                 return
         # After an error of the work itself, the real start follows and reports it.
-        self._release(target, hold)
+        self._resume_postponed(target, hold)
 
     # --- changes in the store
     def forget(self) -> None:
@@ -248,7 +249,7 @@ class TaskRunner(ABC, Generic[T]):
         self._small_records.clear()
 
     def on_synced(self) -> None:
-        """Handle the end of the initial load, or of the reload after `forget`."""
+        """Called once all records are loaded, either initially or again after `forget`."""
 
     def on_change(self, place: RecordKey, value: bytes | None, version: int) -> None:
         """Dispatch a changed record. A value of None means that it was deleted."""
@@ -295,7 +296,10 @@ class TaskRunner(ABC, Generic[T]):
 
     # --- running
     async def prepare_claim(self, place: RecordKey, task: T) -> Claim:
-        """Return the `Claim` to commit for a task. Subclasses override this if they must read the store."""
+        """Return the `Claim` to commit for a task.
+
+        Subclasses override this method if they need to read the store to build the claim.
+        """
         return Claim(*self.claim(place, task))
 
     def claim(self, place: RecordKey, task: T) -> tuple[dict[str, bytes], list[str]]:

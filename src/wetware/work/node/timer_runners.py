@@ -1,4 +1,7 @@
-"""Runs timer tasks, which add a scheduled job or delete an expired result as they are claimed."""
+"""Runs timer tasks, which add a scheduled job or delete an expired result.
+
+The transaction that claims a timer task also performs its action.
+"""
 
 from __future__ import annotations
 
@@ -76,7 +79,7 @@ class ExpiryRunner(_TimerRunner[Task]):
     record: ClassVar[type[Task]] = Task
 
     def check_queue(self, queue: str) -> None:
-        """Accept every queue: results expire even for a denied account."""
+        """Accept every queue, because results must expire even if the policy denies their account."""
 
     def claim(self, place: RecordKey, task: Task) -> tuple[dict[str, bytes], list[str]]:
         return {}, [

@@ -144,7 +144,7 @@ class Worker:
                         return
 
     def set_waiting_reason(self, target: RecordKey, waiting: WaitingReason | None) -> None:
-        """Record why this node is not starting a task or a queue's tasks. None deletes the record."""
+        """Record why this node is not starting a task or a whole queue. None clears the reason."""
         key = waiting_key(target, self.name)
         if waiting is None:
             self._waiting_records.pop(key, None)
@@ -318,7 +318,7 @@ class Worker:
             await asyncio.sleep(RETRY_DELAY_SECONDS)
         except LimitError as error:  # the store is full: giving up the lease would end the running tasks
             for queue in queues:
-                runner.hold(queue, error)
+                runner.postpone(queue, error)
         if claimed < len(choices):
             free = await self._filter_unclaimed_tasks(choices)
             for choice in choices:
@@ -347,7 +347,7 @@ class Worker:
             except (BrokenError, ClosedError):
                 raise
             except Exception as error:  # noqa: BLE001 - rule 6
-                runner.hold(choice.place, error)
+                runner.postpone(choice.place, error)
                 continue
             size += sum(len(value) + 4 * len(key) for key, value in claim.put.items())
             if not wanted or size <= MAX_TRANSACTION // 2:
@@ -390,7 +390,7 @@ class Worker:
     async def _records(
         self, runner: TaskRunner[Any], choices: list[ClaimCandidate]
     ) -> list[tuple[ClaimCandidate, bytes]]:
-        """Return the chosen tasks with their records, except those that are known to have changed."""
+        """Pair each chosen task with its record, omitting tasks whose record is known to have changed."""
         found = {choice: runner.cached_record(choice) for choice in choices}
         if large := [choice for choice, content in found.items() if content is None]:
             read = {(item.key, item.version): item.value for item in await self._items(large)}
