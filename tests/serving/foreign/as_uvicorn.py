@@ -112,7 +112,7 @@ class Protocol(asyncio.Protocol):
 
     def shutdown(self):
         self.draining = True
-        self._connection.drain()
+        self._connection.drain(idle=True)
 
     # --- the loop of uvicorn's tests
     def _begun(self, work):
