@@ -155,7 +155,7 @@ async def test_number_of_callers_waiting_for_a_capability_is_limited(node, talki
 
 async def test_asking_for_a_capability_fails_immediately_if_the_process_has_no_rpc_channel(node):
     process = await node.spawn(SLEEP)
-    with pytest.raises(LocalError, match="without a channel"):
+    with pytest.raises(LocalError, match="without an RPC channel"):
         await process.capability()
     raw = await node.spawn(SLEEP, channel="stream", raw=True)
     raw.channel.receive(lambda content: None, lambda: None)

@@ -319,7 +319,7 @@ async def test_link_requests_sent_to_the_wrong_one_of_the_two_nodes_are_rejected
     end = (await to_the_first.process(reference=references[decides])).end
     with pytest.raises(RemoteError, match="the called node, not the caller, coordinates the links"):
         await end.link(id=1, pid=2, witness=_Witness())
-    with pytest.raises(RemoteError, match="the calling node coordinates"):
+    with pytest.raises(RemoteError, match="the caller, not the called node, coordinates"):
         await to_the_other.decide(reference=references[follows], linked=True, id=1, pid=2, end=end)
     assert world.links() == [0, 0, 0]
 

@@ -187,7 +187,7 @@ async def test_invalid_node_options_are_rejected():
         ({"ns": "a\nb"}, "invalid namespace"),
         ({"listen": "nowhere"}, "without a cluster key"),
         ({"peers": ["1.2.3.4"]}, "invalid address"),
-        ({"runtime": False}, "needs a cluster key"),
+        ({"runtime": False}, "no run-time directory .* give it a cluster key"),
     ):
         with pytest.raises(LocalError, match=story):
             async with Cluster(IdleNode(), **options):

@@ -122,8 +122,8 @@ def test_inheriting_a_stream_that_the_host_program_has_closed_is_an_error():
     )
     lines = done.stderr.decode().splitlines()
     assert [line.split(";")[0].split(" to ")[0] for line in lines] == [
-        "this program has no stdin",
-        "this program has no stdout",
+        "the host program has no stdin",
+        "the host program has no stdout",
         "[]",
     ]
 

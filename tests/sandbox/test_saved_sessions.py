@@ -250,7 +250,7 @@ async def test_limits_are_saved_and_can_only_be_lowered(node):
         await begin(limits=Limits(memory="256MiB"))
     with pytest.raises(LimitError, match="MiB of memory, and the limit is 64 MiB"):
         await begin(limits=Limits(memory="64MiB"))
-    with pytest.raises(LocalError, match="cannot change packages"):
+    with pytest.raises(LocalError, match="cannot change the option `packages`"):
         await begin(packages=["jinja2"])
     async with node.interpreter(start=saved) as python:
         result = await python.run("y = bytearray(100 << 20)")

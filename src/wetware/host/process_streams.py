@@ -95,7 +95,7 @@ class ProcessStreams:
         except OSError as error:
             name = {1: "stdout", 2: "stderr"}[descriptor]
             raise LocalError(
-                f"the new process cannot inherit the host program's {name} ({error.strerror}); "
+                f"the host program has no {name} to pass on to the new process ({error.strerror}); "
                 "choose another output"
             ) from None
         return self._shared[descriptor]

@@ -261,7 +261,7 @@ class InheritedInput:
             mode = os.fstat(descriptor).st_mode
         except OSError:
             raise LocalError(
-                "this program has no stdin to inherit; use another stdin for the process"
+                "the host program has no stdin to pass on; use another stdin for the process"
             ) from None
         self._pollable = not stat.S_ISREG(mode)
         self.filetype = FILETYPE_CHARACTER_DEVICE if os.isatty(descriptor) else FILETYPE_UNKNOWN
