@@ -5,6 +5,8 @@ import random
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 
+from wetware.wasm.python import data_package
+
 pytestmark = PYTHON_GUESTS
 
 PRELUDE = """
@@ -80,3 +82,31 @@ pool.submit(disturb).result()"""
     async with node.interpreter(start=saved) as python:
         result = await python.run("pool.submit(disturb).result()\nos.getcwd(), random.random()")
         assert result.value == ["/", random.Random(7).random()], result.stderr
+
+
+@pytest.mark.nightly
+@pytest.mark.timeout(3600)
+@pytest.mark.skipif(
+    data_package.folder() is None, reason="wetware-data is not installed: python3 make.py data"
+)
+@pytest.mark.parametrize("imported", ["import numpy.random", ""], ids=["before the pool", "by a worker"])
+async def test_each_worker_has_its_own_numpy_generator(node, imported):
+    source = f"""{PRELUDE}{imported}
+def draws(generator):
+    return [[generator.normal(), int(generator.binomial(99, 0.4)), step()][:2] for _ in range(3)]
+def work(seed):
+    step()
+    import numpy as np
+    if seed is not None:
+        np.random.seed(seed)
+    return draws(np.random)
+with ProcessPoolExecutor(3) as pool:
+    unseeded = list(pool.map(work, [None] * 3))
+    import numpy as np
+    np.random.seed(3)
+    seeded = list(pool.map(work, range(3)))
+step = int
+seeded.append(draws(np.random))
+len({{each[0][0] for each in unseeded}}), seeded == [draws(np.random.RandomState(n)) for n in range(4)]"""
+    result = await node.run(source, packages=["numpy"])
+    assert result.value == [3, True], result.stderr
