@@ -163,7 +163,8 @@ async def test_duplicated_descriptors_share_offset_flags_and_lock(node, tmp_path
 async def test_resumed_session_keeps_shared_offsets_and_append_mode(node):
     opening = """import os
 first = os.open('a', os.O_RDWR | os.O_CREAT)
-second, end = os.dup(first), os.open('a', os.O_WRONLY | os.O_APPEND)
+second = [os.dup(first) for _ in range(1200)][-1]  # more than a process can have open files
+end = os.open('a', os.O_WRONLY | os.O_APPEND)
 os.write(first, b'a')"""
     writing = "os.write(second, b'b'), os.write(first, b'c'), os.write(end, b'd')\nopen('a').read()"
     async with node.interpreter() as python:

@@ -38,8 +38,6 @@ if TYPE_CHECKING:
 
 __all__ = ["record_open_resources", "restore_resources"]
 
-_MAX_DESCRIPTORS: Final = 1100
-"""An upper bound on a process's file descriptors (`wasm/wasi2/file_tree.py`)."""
 _UNLINKED_PREFIX: Final = "/tmp/.open-"  # noqa: S108 - the host's name for an unlinked file
 _BUFFERED_FILE_TYPES: Final = (io.BufferedReader, io.BufferedWriter, io.BufferedRandom)
 _SOCKET_CALLS: Final = (
@@ -77,7 +75,7 @@ def record_open_resources() -> Collection[str]:
     if not host.files() & ~host.FILES:
         return ()
     named = {each.fileno(): each for each in gc.get_objects() if type(each) is io.FileIO and not each.closed}
-    for descriptor in range(3, _MAX_DESCRIPTORS):
+    for descriptor in range(3, os_functions.descriptor_bound()):
         try:
             state = os.fstat(descriptor)
         except OSError as error:

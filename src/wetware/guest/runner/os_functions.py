@@ -15,20 +15,33 @@ from typing import Any, Final
 from wetware.guest import host
 from wetware.guest.runner.file_control import command, open_special
 
-__all__ = ["MODULE_PATCHES", "install", "restore_umask"]
+__all__ = ["MODULE_PATCHES", "descriptor_bound", "install", "restore_umask"]
 
+_MAX_OPEN_FILES: Final = 1100
+"""An upper bound on a process's open files (`wasm/wasi2/file_tree.py`)."""
 _BLOCK_BYTES: Final = 512
 _DEFAULT_UMASK: Final = 0o022
 _C_LOCALES: Final = frozenset({"c", "posix", "c.utf-8", "c.utf8"})
 _wasi_open, _wasi_mkdir, _wasi_access, _wasi_set_blocking = os.open, os.mkdir, os.access, os.set_blocking
 
 
+_highest_duplicate = 0
+
+
 def dup(fd: int, /) -> int:
     """Return a new descriptor for a file or a pipe. The two descriptors share their offset and flags."""
+    global _highest_duplicate  # noqa: PLW0603 - it is state of the process
     mode = os.fstat(fd := operator.index(fd)).st_mode
     if not stat.S_ISREG(mode) and not stat.S_ISFIFO(mode):
         raise OSError(errno.ENOTSUP, "a guest can duplicate only the descriptors of regular files and pipes")
-    return host.duplicate(fd)
+    new = host.duplicate(fd)
+    _highest_duplicate = max(_highest_duplicate, new)
+    return new
+
+
+def descriptor_bound() -> int:
+    """Return an upper bound on this process's descriptors. The host's limit does not count duplicates."""
+    return _MAX_OPEN_FILES + _highest_duplicate
 
 
 def _root_id() -> int:
