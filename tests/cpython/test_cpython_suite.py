@@ -1,5 +1,7 @@
 """CPython's own tests pass in the sandbox, apart from those that `expectations.toml` lists with a reason."""
 
+import warnings
+
 import pytest
 from builder.system import BuildError
 from cpython_package import (
@@ -22,7 +24,9 @@ pytestmark = [*PYTHON_GUESTS, pytest.mark.nightly]
 @pytest.fixture(scope="module")
 def library():
     try:
-        return library_folder()
+        # Some versions of pip, which does the download, warn about their own modules.
+        with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
+            return library_folder()
     except BuildError as error:
         pytest.skip(f"{error}; or set {VARIABLE} to a folder that contains CPython's package `test`")
 
