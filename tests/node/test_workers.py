@@ -130,7 +130,7 @@ class Listener:
     def ended(self, said):
         self.heard.set_result(("ended", said))
 
-    def lost(self):
+    def on_worker_disconnected(self):
         self.heard.set_result(("lost", None))
 
     def on_protocol_error(self, error):

@@ -106,7 +106,7 @@ class _Function:
         """
         if len(self._waits) >= MAX_OPEN_WAITS:
             raise LimitError(
-                f"too many pending requests for an answer (maximum {MAX_OPEN_WAITS}): "
+                f"too many questions are waiting for answers (maximum {MAX_OPEN_WAITS}): "
                 "wait for an answer before asking again",
                 limit="waits",
                 used=len(self._waits),
@@ -316,7 +316,10 @@ async def begin(
 
 
 async def go_on(answers: Mapping[str, Any], patience: float) -> dict[str, Any]:
-    """Resume the function with `answers`, keyed by wait number, and return the report for the host."""
+    """Resume the function with `answers`, and return a status report for the host.
+
+    Each answer is keyed by the number that `_Function.wait` returned for it.
+    """
     return await _mine().turn(answers, patience)
 
 
@@ -421,7 +424,7 @@ class Reply:
 
 
 def expect(what: object = "") -> Reply:
-    """Start waiting for an answer from another program.
+    """Create a `Reply` to which another program can send an answer.
 
     Pass `reply.address` to that program, and then `await reply`.
 

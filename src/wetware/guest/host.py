@@ -182,7 +182,9 @@ def serve(content: bytes, interest: int, seconds: float | None) -> tuple[int, by
 def call_object(
     number: int, name: str, method: str, arguments: str, interest: int, seconds: float | None
 ) -> str | None:
-    """Call a granted object, and wait for its reply until an event in `interest` or the timeout.
+    """Call a granted object, and wait for its reply.
+
+    The wait also ends when an event in `interest` occurs, or after `seconds`.
 
     Returns:
         The reply; "" if `next_reply` will return it; None if the call was not accepted.
@@ -215,7 +217,9 @@ def print_bytes(descriptor: int, content: bytes | bytearray | memoryview) -> int
 
 
 def finish_snippet(reply: str, marker: str) -> bool:
-    """Write ASCII text to standard output and to standard error, in one host call.
+    """Write `reply` to standard output and `marker` to standard error, in one host call.
+
+    Both must be ASCII text.
 
     Return False, with nothing written, if the process has used files or the writes might block.
     """
@@ -246,7 +250,7 @@ def code(path: str) -> bytes:
 
 
 def files() -> int:
-    """Return bit flags that say whether the process has accessed files, and whether any is open.
+    """Return bit flags that describe this process's use of files.
 
     `FILES` is set once the process has accessed any file. `FILES_OPEN` is set while a file is open.
     """
@@ -254,7 +258,10 @@ def files() -> int:
 
 
 def put_file(path: str, content: bytes) -> None:
-    """Create a file and its parents in the in-memory file tree, without marking it as changed."""
+    """Create a file and its parent folders in the in-memory file tree.
+
+    `changed_files` does not report the new file.
+    """
     _host.put_file(path, str(content, "latin-1"))
 
 
@@ -265,7 +272,7 @@ def changed_files() -> list[tuple[str, int]]:
 
 
 def print_files(size: int) -> None:
-    """Write the content of the files from the last `changed_files` to standard output, in order."""
+    """Write the contents of the files that `changed_files` last listed to standard output, in order."""
     start = 0
     while start < size:
         start += _check_errno(_host.print_files(start))
@@ -340,28 +347,34 @@ def thread_count() -> int:
 
 
 def describe_threads(names: str) -> None:
-    """Send the host the names of the running threads, for its error message if it refuses a snapshot."""
+    """Send the names of the running threads to the host, which lists them if it refuses a snapshot."""
     _threads.describe(names.encode(errors="replace").decode())
 
 
 def new_context() -> int:
-    """Create a context with a copy of the working directory. Raises `MemoryError`."""
+    """Create a thread context, and return its id. Raises `MemoryError`.
+
+    The threads in a context have their own working directory, which starts as a copy of the current one.
+    """
     if not (context := _threads.new_context()):
         raise MemoryError
     return context
 
 
 def enter_context(context: int) -> int:
-    """Move the calling thread into a context, or out of any for 0. Return its previous context."""
+    """Switch the calling thread to a context from `new_context`, and return its previous context.
+
+    The value 0 stands for no context.
+    """
     return _threads.enter_context(context)
 
 
 def make_private(context: int, address: int, size: int) -> None:
-    """Give a context its own copy of a range of memory. Raises `MemoryError`."""
+    """Give a thread context (see `new_context`) its own copy of a memory range. Raises `MemoryError`."""
     if not _threads.make_private(context, address, size):
         raise MemoryError
 
 
 def release_context(context: int) -> None:
-    """Give up a context, which is freed once no thread uses it."""
+    """Release a thread context (see `new_context`). It is freed once no thread uses it."""
     _threads.release_context(context)

@@ -118,7 +118,7 @@ def _decode_reply(reply: str) -> Any:
         return plain_data.decode(reply[1:].encode("latin-1"))
     if reply[0] == "x":
         raised, _, message = reply[1:].partition("\0")
-        raise _exception(raised, message)
+        raise _rebuild_exception(raised, message)
     raise call_error(int(reply[1]), reply[2:])
 
 
@@ -130,11 +130,11 @@ async def _call_over_connection(what: ObjectClient | GrantedObject, method: str,
     finally:
         _calls_on_connection.pop()
     if answer.raised:
-        raise _exception(answer.raised, answer.message)
+        raise _rebuild_exception(answer.raised, answer.message)
     return plain_data.decode(bytes(answer.result))
 
 
-def _exception(raised: str, message: str) -> Exception:
+def _rebuild_exception(raised: str, message: str) -> Exception:
     kind: Any = getattr(builtins, raised, None)
     known = isinstance(kind, type) and issubclass(kind, Exception)
     error: Exception = (kind if known else RuntimeError)(message)

@@ -95,7 +95,7 @@ class Interruption:
             self._retry_timer = loop.call_later(RETRY_SECONDS, self._cancel, loop)
 
     def exception_for(self, error: asyncio.CancelledError) -> BaseException:
-        """Return the exception with which a snippet ends after its task was cancelled."""
+        """Return the exception for a cancelled snippet: `KeyboardInterrupt` if interrupted, else `error`."""
         return (
             KeyboardInterrupt(_CANCEL_MESSAGE).with_traceback(error.__traceback__) if self.happened else error
         )
@@ -138,7 +138,7 @@ class Interruption:
         raise KeyboardInterrupt(_CANCEL_MESSAGE)
 
     def _interrupt_on_return(self, code: CodeType) -> None:
-        """Interrupt the function whose code object is `code`, as soon as its current call returns."""
+        """Interrupt the function whose code object is `code`, once the call that it is making returns."""
         monitoring: Any = sys.monitoring  # type: ignore[attr-defined]  # guests have Python 3.14
         events = monitoring.events
 

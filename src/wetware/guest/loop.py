@@ -283,7 +283,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
 
     @property
     def is_waiting_for_host(self) -> bool:
-        """Whether a call to the host is in flight, or a socket is being waited for."""
+        """Whether the loop is waiting for the reply to a call to the host, or for a socket."""
         return self._host.waits_for_sockets or self.is_waiting_for_replies or self.has_open_questions
 
     @property
@@ -307,7 +307,10 @@ class GuestLoop(asyncio.SelectorEventLoop):
         self._host.on_idle = called
 
     def _stepping_task(self) -> asyncio.Task[Any] | None:
-        """Return the current task if it may block the loop (invariant 4), otherwise None."""
+        """Return the current task if it may block the event loop, otherwise None.
+
+        See invariant 4 in the module docstring.
+        """
         if self._thread_id != get_ident():  # type: ignore[attr-defined]  # private to asyncio
             return None
         step: Any = self._step
@@ -317,7 +320,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
         return task if step is not None and getattr(step._callback, "__self__", None) is task else None  # noqa: SLF001 - private to asyncio
 
     def inline_wait(self) -> tuple[int, float | None]:
-        """Return the events and the timeout in seconds at which the current task must stop blocking.
+        """Return the events and the timeout (in seconds) that end a wait in which a task blocks the loop.
 
         The timeout is 0 if the loop has anything else to do, or to write.
         """
@@ -354,7 +357,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
 
     # --- after resuming from a snapshot
     def invalidate_descriptors(self, descriptors: Collection[int]) -> None:
-        """Report an error to the transports and waiting tasks of connections that a snapshot has lost."""
+        """Fail the transports and waiting tasks that use connections which did not survive a snapshot."""
         waited_for = self._host.invalidate_descriptors(descriptors)
         transports: Any = self._transports  # type: ignore[attr-defined]  # private to asyncio
         for descriptor in descriptors:

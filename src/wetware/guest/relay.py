@@ -51,7 +51,10 @@ class Relay:
             return self._open_loop()
 
     def run(self, work: Coroutine[Any, Any, Any]) -> Any:
-        """Run a coroutine and return its result. This blocks the calling thread, including its own loop."""
+        """Run a coroutine on the snippet's event loop, and return its result.
+
+        This blocks the calling thread, and any event loop that runs in that thread.
+        """
         loop, is_done, finished = self._loop(), threading.Event(), []
 
         def finish(task: asyncio.Task[Any]) -> None:

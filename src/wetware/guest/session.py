@@ -194,7 +194,7 @@ class Host:
 
     @contextlib.asynccontextmanager
     async def _block(self) -> AsyncIterator[Host]:
-        """Track one `connect` block.
+        """Count one `async with connect()` block as open while its body runs.
 
         When the last block exits, the capabilities that the program offers are withdrawn.
         """
@@ -261,7 +261,7 @@ def granted(name: str) -> GrantedObject:
     Args:
         name: The name under which it was granted.
     """
-    return GrantedObject(name, _find)
+    return GrantedObject(name, _find_granted_object)
 
 
 def uses_host() -> bool:
@@ -278,7 +278,7 @@ def forget_host(why: str) -> None:
     _host.clear()
 
 
-async def _find(name: str) -> ObjectClient:
+async def _find_granted_object(name: str) -> ObjectClient:
     return (await _log_in(LOGIN_TIMEOUT_SECONDS)).capability(name)
 
 

@@ -50,11 +50,11 @@ if TYPE_CHECKING:
 
 __all__ = ["SnippetRunner", "main", "print_traceback", "read_request"]
 
-_VALUE: Final = "__value__"
-_AWAIT: Final = ast.PyCF_ALLOW_TOP_LEVEL_AWAIT
+_VALUE_VARIABLE: Final = "__value__"
+_TOP_LEVEL_AWAIT_FLAG: Final = ast.PyCF_ALLOW_TOP_LEVEL_AWAIT
 _COROUTINE_FLAG: Final = inspect.CO_COROUTINE
 _asyncio_run: Final = asyncio.run
-_MAX_REPR: Final = 10_000
+_MAX_REPR_LENGTH: Final = 10_000
 _MAX_SHORT_VALUE_BYTES: Final = 16 << 10
 _MAX_WRITE_BYTES: Final = 128 << 10
 _BYTES_PER_ITEM: Final = 8
@@ -119,9 +119,9 @@ class SnippetRunner:
         """Run one snippet and return the fields of its reply. The snippet's exceptions propagate."""
         self.load_inputs(request)
         names = self.module.__dict__
-        names.pop(_VALUE, None)
+        names.pop(_VALUE_VARIABLE, None)
         value = self._evaluate(_compile(request["source"], request["name"]), names)
-        value = names.pop(_VALUE, value)
+        value = names.pop(_VALUE_VARIABLE, value)
         if value is None:
             self._short_value = "null"
             return {}
@@ -197,7 +197,7 @@ class SnippetRunner:
         return self._loop
 
     def create_task(self, work: Coroutine[Any, Any, Any], **options: Any) -> asyncio.Task[Any]:
-        """Create a task, even if the current snippet does not await anything.
+        """Create an asyncio task, even from a snippet that has no `await` and so no running event loop.
 
         The task makes progress whenever a later snippet awaits something.
         """
@@ -302,7 +302,10 @@ class SnippetRunner:
             _write_all(2, self._token.encode())
 
     def _reply_in_one_call(self) -> bool:
-        """Send the reply of a snippet that has only a short value. Return False if it has more."""
+        """Send the snippet's reply in one host call, if the reply consists of only a short value.
+
+        Return False if the reply was not sent.
+        """
         if not self._short_value:
             return False
         flush_output()
@@ -346,7 +349,7 @@ def _cancel_and_wait(loop: asyncio.AbstractEventLoop, tasks: set[asyncio.Task[An
 def _safe_repr(value: object) -> str:
     """Return a value's truncated `repr`, or a placeholder if `repr` fails, without failing the snippet."""
     try:
-        return repr(value)[:_MAX_REPR]
+        return repr(value)[:_MAX_REPR_LENGTH]
     except Exception as error:  # noqa: BLE001 - user code may raise anything
         return f"<{type(value).__name__}, whose repr has failed: {type(error).__name__}>"
 
@@ -355,7 +358,7 @@ def _compile(source: str, name: str) -> list[CodeType]:
     """Compile a snippet into code objects. The last one evaluates the snippet's final expression.
 
     If the snippet cannot be split, the single code object stores the expression's value in the variable named
-    by `_VALUE`.
+    by `_VALUE_VARIABLE`.
     """
     linecache.cache[name] = len(source), None, source.splitlines(keepends=True), name
     return _split(source, name) or [_compile_storing_value(source, name)]
@@ -370,10 +373,12 @@ def _split(source: str, name: str) -> list[CodeType]:
     if not last or last[0] in " \t\f#" or " = " in last or before.endswith("\\"):
         return []
     try:
-        code = compile("\n" * before.count("\n") + newline + last, name, "eval", _AWAIT, dont_inherit=True)
+        code = compile(
+            "\n" * before.count("\n") + newline + last, name, "eval", _TOP_LEVEL_AWAIT_FLAG, dont_inherit=True
+        )
         if not before:
             return [code]
-        first = compile(before + "\n", name, "exec", _AWAIT, dont_inherit=True)
+        first = compile(before + "\n", name, "exec", _TOP_LEVEL_AWAIT_FLAG, dont_inherit=True)
     except SyntaxError:  # the line continues an earlier one, or is not an expression
         return []
     # Do not split if the first part awaits: its tasks would be cancelled before the last line runs.
@@ -383,9 +388,9 @@ def _split(source: str, name: str) -> list[CodeType]:
 def _compile_storing_value(source: str, name: str) -> CodeType:
     tree = ast.parse(source, name)
     if tree.body and isinstance(last := tree.body[-1], ast.Expr):
-        target = ast.copy_location(ast.Name(_VALUE, ast.Store()), last)
+        target = ast.copy_location(ast.Name(_VALUE_VARIABLE, ast.Store()), last)
         tree.body[-1] = ast.copy_location(ast.Assign([target], last.value), last)
-    code: CodeType = compile(tree, name, "exec", _AWAIT, dont_inherit=True)
+    code: CodeType = compile(tree, name, "exec", _TOP_LEVEL_AWAIT_FLAG, dont_inherit=True)
     return code
 
 
@@ -425,7 +430,7 @@ def _write_all(descriptor: int, content: bytes) -> None:
 
 
 def begin() -> None:
-    """Perform the setup before the first request, which is the same for all processes."""
+    """Perform the setup that is the same for all processes. It runs before the first request."""
     runner = SnippetRunner()
     runner.install()
     display.install()
@@ -448,7 +453,7 @@ def go_on() -> bool:
 
 
 def main() -> None:
-    """Handle the first request. A persistent interpreter continues through `go_on`."""
+    """Handle the first request. In a persistent interpreter, `go_on` handles the later ones."""
     if not _runners:
         begin()
     runner = _runners[0]

@@ -44,7 +44,7 @@ _pauses: Final[list[None]] = []
 
 
 def install() -> None:
-    """Add native thread ids, which CPython omits on WASI. They equal the ordinary ids."""
+    """Provide native thread ids, which CPython omits on WASI. Each equals the thread's `ident`."""
     for module in (_thread, threading):
         vars(module)["get_native_id"] = _thread.get_ident
     thread: Any = threading.Thread
@@ -68,7 +68,7 @@ def join_all() -> None:
 
 
 def pause_others(*, last_turn: bool = False) -> None:
-    """Let other threads run only while this thread waits for a lock.
+    """Pause the other threads, except while the calling thread is waiting for a lock.
 
     With `last_turn`, the other threads first get one more chance to run, so that a thread that was just told
     to stop can end.

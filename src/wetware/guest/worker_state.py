@@ -68,7 +68,7 @@ class WorkerState:
 
     @contextlib.contextmanager
     def entered(self) -> Iterator[None]:
-        """Run a `with` block with this state."""
+        """Make this worker's state the calling thread's state for the duration of a `with` block."""
         previous = host.enter_context(self._context)
         _this_thread.state = self
         try:
@@ -103,7 +103,11 @@ def separate_numpy_generators(module: Any) -> None:
 
 
 class _GlobalRandom(random.Random):
-    """The class of the global generator once there are workers. `gauss_next` is outside the private range."""
+    """The class that the global generator of `random` takes on once there are pool workers.
+
+    It keeps `gauss_next` per worker, because that attribute lies outside the memory that each worker has a
+    private copy of.
+    """
 
     def _attributes(self) -> dict[str, Any]:
         return vars(getattr(_this_thread, "state", None) or self)

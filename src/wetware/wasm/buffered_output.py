@@ -98,7 +98,7 @@ class BufferedGuestOutput:
         self.disable_buffering()
 
     def disable_buffering(self) -> None:
-        """Stop buffering until the host accepts another write."""
+        """Make the guest stop buffering. `allow` enables buffering again, after the host accepts a write."""
         self._header[ALLOWED_BYTES_OFFSET // 4] = 0
 
     def flush(self) -> None:
@@ -109,7 +109,7 @@ class BufferedGuestOutput:
                 self._header[0] = self._flushed_bytes = 0
 
     def take(self) -> None:
-        """Write the buffered output, but leave the buffer unchanged.
+        """Write the buffered bytes to their stream, but do not empty the buffer.
 
         The guest may have been preempted in the middle of a write. When it resumes, it appends at the
         buffer's previous end, so the buffer must not be emptied.
@@ -131,7 +131,7 @@ class BufferedGuestOutput:
 
     # --- called by the watch ---
     def poll_output(self, *, last: bool = False) -> bool:
-        """Flush the buffer if it has not grown since the last call.
+        """Flush the buffer if the guest has added nothing to it since the last poll.
 
         Return True if the buffer was flushed or its size has changed. With `last`, the guest also stops
         buffering until the host accepts another write.

@@ -53,7 +53,10 @@ class ObjectCalls(Protocol):
         """Remove and return a call's reply. Return None if there is none yet; the fiber will be woken."""
 
     def first_answered(self, waker: Waker) -> int | None:
-        """Return the number of the oldest unread reply. If there is none, the fiber will be woken."""
+        """Return the call number of the oldest unread reply.
+
+        If there is none, return None; the fiber is woken when a reply arrives.
+        """
 
     def cancel(self, waker: Waker, number: int) -> None:
         """Cancel a call, or discard its reply. An unknown number is ignored."""
@@ -138,7 +141,7 @@ class Caller(Waker, Protocol):
         """Return whether a descriptor is a stream, rather than a file or directory."""
 
     def open_channel(self, descriptor: int) -> bool:
-        """If `descriptor` refers to the deferred channel, connect that channel and return True."""
+        """If `descriptor` is the channel to the host and is not connected yet, connect it and return True."""
 
     def mark_pending(self) -> None:
         """Mark the host call that was just recorded as pending."""

@@ -55,7 +55,7 @@ def _find_wasmtime_library() -> tuple[Path, str]:
 _path, VERSION = _find_wasmtime_library()
 if int(VERSION.split(".")[0]) != SUPPORTED_MAJOR:
     raise LocalError(
-        f"wasmtime {VERSION} is installed, this wetware needs {SUPPORTED_MAJOR}.x; reinstall wetware"
+        f"wasmtime {VERSION} is installed, but wetware needs {SUPPORTED_MAJOR}.x; reinstall wetware"
     )
 
 _library_releasing_gil = ctypes.CDLL(str(_path))

@@ -59,15 +59,15 @@ SLICE_NS: Final = 5_000_000
 
 # Offsets in the native block, which holds out-pointers and the continuation of a host call.
 _TRAP_OFFSET: Final = 0
-_ERROR: Final = 8
-_INSTANCE: Final = 16
+_ERROR_OFFSET: Final = 8
+_INSTANCE_OFFSET: Final = 16
 _EXTERN_OFFSET: Final = 32
-_FLAG: Final = 64
+_FLAG_OFFSET: Final = 64
 _CONTINUATION_OFFSET: Final = 72
-_MEMORY: Final = 96  # where host calls cache the memory export
-_VALUE: Final = 128
-_BLOCK: Final = 160
-_Block = ctypes.c_uint8 * _BLOCK
+_MEMORY_OFFSET: Final = 96  # where host calls cache the memory export
+_VALUE_OFFSET: Final = 128
+_BLOCK_BYTES: Final = 160
+_Block = ctypes.c_uint8 * _BLOCK_BYTES
 
 _ADDRESS_STRUCT: Final = struct.Struct("<Q")
 _ERRNO_RESULT: Final = [struct.pack("<B7xi", capi.KIND_I32, errno) for errno in range(80)]
@@ -270,21 +270,23 @@ class Fiber(FiberStreams):
 
     def mark_pending(self) -> None:
         """Mark the host call that was just recorded as pending."""
-        self._native[_FLAG] = 0
+        self._native[_FLAG_OFFSET] = 0
 
     def complete_call(self, errno: int) -> None:
         """Complete the pending host call with an errno. The next poll resumes the guest."""
         self.attempt = self.waiting_for = None
         if self.results:
             ctypes.memmove(self.results, _ERRNO_RESULT[errno], 12)
-        self._native[_FLAG] = 1
+        self._native[_FLAG_OFFSET] = 1
 
     def count_short_write(self) -> None:
         """Count a short write. After several short writes, the guest starts buffering its output."""
         self.short_writes += 1
         if self.short_writes == SHORT_WRITES_BEFORE_BUFFERING and self.program.gathers:
             self.for_host = True  # or the output buffer would count against the guest's limit
-            address = self.program.start_output_buffering(self, self.block + _INSTANCE, self.block + _VALUE)
+            address = self.program.start_output_buffering(
+                self, self.block + _INSTANCE_OFFSET, self.block + _VALUE_OFFSET
+            )
             self.for_host = False
             if address:
                 self.gathered = BufferedGuestOutput(self, address, self.output_watch)
@@ -297,7 +299,7 @@ class Fiber(FiberStreams):
         self.block = block = ctypes.addressof(native)
         self.continuation = block + _CONTINUATION_OFFSET
         _ADDRESS_STRUCT.pack_into(native, _CONTINUATION_OFFSET, PENDING)
-        _ADDRESS_STRUCT.pack_into(native, _CONTINUATION_OFFSET + 8, block + _FLAG)
+        _ADDRESS_STRUCT.pack_into(native, _CONTINUATION_OFFSET + 8, block + _FLAG_OFFSET)
         self.store = store = capi.store_new(program.engine.address, 0, 0)
         self.context = context = capi.store_context(store)
         # Without this, the engine would trap the guest at the epoch deadline instead of ending its slice.
@@ -307,7 +309,7 @@ class Fiber(FiberStreams):
 
     def out_pointers(self) -> tuple[int, int]:
         """Return the addresses at which wasmtime writes the new instance and the future's error."""
-        return self.block + _INSTANCE, self.block + _ERROR
+        return self.block + _INSTANCE_OFFSET, self.block + _ERROR_OFFSET
 
     def _create(self) -> None:
         program = self.program
@@ -321,7 +323,9 @@ class Fiber(FiberStreams):
         if self.wasi is not None:
             self.clock_base = time.monotonic_ns()
         program.prepare(self)
-        self.future = program.begin_instance(self, block + _INSTANCE, block + _TRAP_OFFSET, block + _ERROR)
+        self.future = program.begin_instance(
+            self, block + _INSTANCE_OFFSET, block + _TRAP_OFFSET, block + _ERROR_OFFSET
+        )
 
     def advance(self) -> int:
         """Run until the process ends (`ENDED`), its slice is over (`SPENT`) or it must wait (`BLOCKED`)."""
@@ -401,7 +405,7 @@ class Fiber(FiberStreams):
         block = self.block
         phase, self._phase = self._phase, self._phase + 1
         following = self.program.start_next_phase(
-            self, phase, block + _INSTANCE, block + _TRAP_OFFSET, block + _ERROR
+            self, phase, block + _INSTANCE_OFFSET, block + _TRAP_OFFSET, block + _ERROR_OFFSET
         )
         if following is None:
             self.reason = self.program.outcome(self)
@@ -415,12 +419,14 @@ class Fiber(FiberStreams):
         if self._export(None, name) != capi.EXTERN_FUNC:
             raise RuntimeError(f"the instance has no export named {name.decode()}")
         function = block + _EXTERN_OFFSET + 8
-        return capi.func_call_async(self.context, function, 0, 0, 0, 0, block + _TRAP_OFFSET, block + _ERROR)
+        return capi.func_call_async(
+            self.context, function, 0, 0, 0, 0, block + _TRAP_OFFSET, block + _ERROR_OFFSET
+        )
 
     def _export(self, instance: int | None, name: bytes) -> int:
-        """Look up an export, and store its handle in the native block. Return the export's kind, or -1."""
+        """Look up an export, and store its handle in `block`. Return its kind, or -1 if it does not exist."""
         block = self.block
-        at = instance or block + _INSTANCE
+        at = instance or block + _INSTANCE_OFFSET
         found = capi.instance_export_get(self.context, at, name, len(name), block + _EXTERN_OFFSET)
         return self._native[_EXTERN_OFFSET] if found else -1
 
@@ -486,10 +492,10 @@ class Fiber(FiberStreams):
         return None if self.owner is None else self._scheduler.charge_growth(self)
 
     def _exit_reason_from_limit(self, reason: Trapped | Exited) -> ExitReason:
-        """If the process failed because a limit denied its request, return that limit, else `reason`."""
+        """Return a `Limit` exit reason if a limit denied a request of the failed process, else `reason`."""
         for instance, export, which in self.program.refusals(self):
             if self._export(instance, export) == capi.EXTERN_GLOBAL:
-                capi.global_get(self.context, self.block + _EXTERN_OFFSET + 8, self.block + _VALUE)
-                if struct.unpack_from("<i", self._native, _VALUE + capi.VAL_PAYLOAD)[0]:
+                capi.global_get(self.context, self.block + _EXTERN_OFFSET + 8, self.block + _VALUE_OFFSET)
+                if struct.unpack_from("<i", self._native, _VALUE_OFFSET + capi.VAL_PAYLOAD)[0]:
                     return Limit(which, None, getattr(self.limits, which), str(reason))
         return reason

@@ -1,4 +1,7 @@
-"""The streams of a fiber by descriptor: standard input and output, the channel to the host, and requests."""
+"""The streams behind a fiber's file descriptors.
+
+These are standard input and output, the channel to the host, and the stream of HTTP requests.
+"""
 
 from __future__ import annotations
 
@@ -90,7 +93,10 @@ class FiberStreams:
             output.suspend()
 
     def take_response_count(self) -> int:
-        """Return how often the guest has emptied its input buffer or read a reply since the last call."""
+        """Return the number of responses that the guest has consumed since the last call of this method.
+
+        Emptying the input buffer counts as one response, and so does reading the reply to a direct call.
+        """
         if self._reader is None:
             return 0
         before = self._emptied

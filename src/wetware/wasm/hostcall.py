@@ -1,4 +1,4 @@
-"""Host functions: each is a callback that records the request and suspends the fiber until it is handled.
+"""Host functions: callbacks that record a guest's request, and suspend its fiber until it is handled.
 
 Invariants:
 
@@ -148,7 +148,7 @@ class HostFunction:
                 caller.arguments = unpack(string_at(arguments, size))
                 caller.results = results if returns else 0
                 context = caller_context(calling)
-                extern = caller.block + 96  # `_MEMORY` in `fiber.py`
+                extern = caller.block + 96  # `_MEMORY_OFFSET` in `fiber.py`
                 # The export is looked up once per store, but its address on every call: a grown memory may
                 # have moved, and the old address could point into other host memory.
                 if caller.size or (

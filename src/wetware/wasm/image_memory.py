@@ -295,7 +295,7 @@ class ImageMemories(Memories):
     memory_of = _memory_of
 
     def share(self, fiber: Any, size: int, address_space: int) -> _Memory | None:
-        """Return the process's memory if the request comes from the wasmtime store of one of its threads.
+        """Return the process's existing memory if one of its threads is requesting a memory.
 
         Otherwise return None. See `Memories.share`.
 

@@ -1,4 +1,6 @@
-"""The linkers that resolve a program's imports: a shared one, and private ones for access to directories.
+"""The wasmtime linkers that resolve a program's imports.
+
+Most processes share one linker. A process with granted directories has its own.
 
 Invariants:
 
@@ -93,7 +95,7 @@ class Linkage:
             return self._files_base
 
     def router_linker(self) -> int:
-        """Return a linker that has wasmtime's WASI functions, plus wetware's versions in the module `ww`."""
+        """Return a linker with wasmtime's WASI functions, and with wetware's under the import module `ww`."""
         with self._lock:
             if not self._router_base:
                 linker = self._linker()
@@ -226,7 +228,7 @@ class Routing:
         capi.check(capi.linker_define(linker, context, into, len(into), called, len(called), at))
 
     def on_directory_read(self, context: int, cookie: int) -> Listing:
-        """Return the directory entries that the trampolines' `list` function has just read."""
+        """Return the directory entries that the helper function `list` has just read into its memory."""
         memory = ctypes.addressof(self._listing_memory) + 8
         base, room = (
             capi.memory_data(context, memory),

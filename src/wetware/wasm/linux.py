@@ -1,4 +1,4 @@
-"""Linux system calls that Python lacks if it was built against an old C library, as conda's is."""
+"""Linux system calls that are missing from a Python built against an old C library, such as conda's."""
 
 from __future__ import annotations
 

@@ -153,11 +153,11 @@ class LoopThread:
         return program.first_ns <= self.thresholds.tiny or not self._other_callbacks()
 
     def _other_callbacks(self) -> int:
-        """Return the number of unrelated callbacks in the event loop's queue, if the queue is accessible."""
+        """Return the number of unrelated callbacks in the event loop's queue, or 0 if that is unknown."""
         return self._callbacks.count_other_callbacks(besides=self._gil_yield.handle)
 
     def record_slice(self, fiber: Fiber, spent: int, *, here: bool, first: bool, preempted: bool) -> int:
-        """Record the duration of a time slice, which decides whether later slices may run on this thread.
+        """Record how long a time slice took. That decides whether later slices may run on this thread.
 
         Args:
             fiber: The fiber that ran.
@@ -202,7 +202,10 @@ class LoopThread:
         return self._running
 
     def start_soon(self, fiber: Fiber) -> None:
-        """Queue a new fiber for `run_now`, or else for the next loop iteration. Call this on that thread."""
+        """Queue a new fiber. It runs in `run_now`, or else in the event loop's next iteration.
+
+        Call this on the event loop's thread.
+        """
         with self._lock:
             fiber.state = "ready"
             self._ready.append(fiber)
@@ -211,7 +214,10 @@ class LoopThread:
             self._start_timer = self._loop.call_later(0, self._run)
 
     def run_now(self, wake: Callable[[], object] | None = None) -> None:
-        """Call `wake`, and run the queued fibers within the current task (invariant 5)."""
+        """Call `wake`, then run the queued fibers without leaving the current asyncio task.
+
+        See invariant 5 in the module docstring.
+        """
         task = asyncio.current_task(self._loop)
         assert task is not None
         self._running = True  # so that `take` schedules nothing

@@ -271,7 +271,7 @@ class Memories:
             each.unmap()
 
     def reclaim(self) -> None:
-        """Reset the returned memories that are still waiting for a reset.
+        """Reset the memories of ended processes, if their reset was deferred.
 
         Only `ImageMemories` defers resets.
         """

@@ -194,7 +194,7 @@ class MemoryImage:
         return MemoryImage(self.file, overlay_runs(self._compacted_runs(), _store_in_new_file(changed)), size)
 
     def parts(self, files: Collection[OwnedFile] | None = None) -> list[MemoryRange]:
-        """Return the overlay pages: all of them, or those in the given files."""
+        """Return the page ranges that overlay the base file: all of them, or only those stored in `files`."""
         return [
             MemoryRange(run.begin, run.size, self.address + run.begin)
             for run in self.runs
@@ -226,7 +226,7 @@ class MemoryImage:
         self.put_changes(address)
 
     def put_changes(self, address: int, since: int = 0) -> None:
-        """Copy the overlay pages that are not memory-mapped into the memory at `address`.
+        """Copy into the memory at `address` those overlay pages that are copied rather than memory-mapped.
 
         Ranges that lie entirely before the offset `since` are skipped.
         """

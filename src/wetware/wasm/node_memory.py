@@ -94,7 +94,7 @@ class NodeMemory:
             self.committed -= count
 
     def reserve(self, budgets: Budgets, count: int) -> None:
-        """Reserve memory in the budgets of process subtrees.
+        """Reserve `count` bytes in each of `budgets`, the shared limits of the subtrees that a process is in.
 
         A negative `count` releases memory. Raises `LimitError` if a budget would be exceeded.
         """
@@ -102,15 +102,16 @@ class NodeMemory:
             over = charge_memory(budgets, count)
         if over is not None:
             raise LimitError(
-                f"this process needs {format_size(count)} to start, so an ancestor has {over}; "
-                "end some of its descendants, raise total_memory, or lower the new process's memory limit",
+                f"this process needs {format_size(count)} to start. With that amount, an ancestor process "
+                f"has {over}; end some descendants of that ancestor, raise total_memory, "
+                "or lower the new process's memory limit",
                 limit=over.which,
                 used=over.used,
                 allowed=over.allowed,
             )
 
     def charge(self, budgets: Budgets, nanoseconds: int) -> Limit | None:
-        """Charge CPU time to the budgets of process subtrees. Return the exceeded limit, if any."""
+        """Charge CPU time to each of `budgets`. Return the limit that is exceeded, if any."""
         with self._lock:
             return charge_cpu(budgets, nanoseconds)
 

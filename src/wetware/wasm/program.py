@@ -61,7 +61,10 @@ class ModuleSource(Protocol):
     """A source of the compiled code of Python modules."""
 
     def take(self, asker: Any, path: str) -> bytes | None:
-        """Return a module's code, b"" if the process must compile it, or None if `asker` must wait."""
+        """Return a module's compiled code.
+
+        Return b"" if the process must compile the module itself, or None if `asker` must wait for the code.
+        """
 
 
 @record(frozen=True, slots=True)
@@ -168,7 +171,10 @@ class Program:
 
     # --- ownership ---
     def keep(self, *, pinned: bool) -> None:
-        """Record that the loader has cached the program. `pinned` says whether its bytes are pinned."""
+        """Record that the loader has cached the program.
+
+        `pinned` says whether the program's bytes are protected from eviction in the bytecode cache.
+        """
         self._is_cached = True
         self._pinned = pinned
 
@@ -218,7 +224,7 @@ class Program:
 
     # --- methods for fibers ---
     def budget(self, memory: int) -> MemoryBudget:
-        """Return the caps that keep all memories and tables within `memory` bytes. Raises `LimitError`."""
+        """Divide a limit of `memory` bytes between the program's memories and tables. Raises `LimitError`."""
         known = self._budgets.get(memory)
         if known is None:
             if len(self._budgets) >= _MAX_CACHED_BUDGETS:
@@ -280,7 +286,7 @@ class Program:
         raise NotImplementedError
 
     def start_next_phase(self, fiber: Guest, phase: int, instance: int, trap: int, error: int) -> int | None:
-        """Start the next startup phase after `phase`, and return its future. Return None if none is left."""
+        """Start the startup phase that follows `phase`, and return its future, or None if there is none."""
         raise NotImplementedError
 
     def outcome(self, _fiber: Guest) -> ExitReason:
@@ -288,7 +294,7 @@ class Program:
         return Exited(0)
 
     def guest_instance_ready(self, fiber: Guest, phase: int) -> bool:
-        """Return whether the guest's own instance exists once `phase` phases have finished."""
+        """Return whether the guest's own instance exists after the first `phase` phases of its startup."""
         raise NotImplementedError
 
     def abnormal_exit_reason(self, fiber: Guest, reason: ExitReason) -> ExitReason:

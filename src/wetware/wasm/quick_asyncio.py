@@ -1,4 +1,7 @@
-"""Imports asyncio without TLS, for commands that need none: loading OpenSSL takes a tenth of `ww run`."""
+"""Imports asyncio without TLS support, for commands that do not need it.
+
+Loading OpenSSL takes a tenth of the time of a `ww run`.
+"""
 
 from __future__ import annotations
 

@@ -78,7 +78,7 @@ class QuickWrite(HostFunction):
                 descriptor, vector, vectors, written = unpack(string_at(arguments, size))
                 base, end = caller.base, caller.size  # known after the first call
                 if moves and end:  # after growth, the old address may be other host memory
-                    # 104: the handle in the extern at `_MEMORY` of `fiber.py`
+                    # 104: the handle in the extern at `_MEMORY_OFFSET` of `fiber.py`
                     context, memory = caller_context(calling), caller.block + 104
                     base, end = memory_data(context, memory), memory_size(context, memory)
                 if vectors == 1 and 0 < descriptor < abi.CHANNEL and vector + 8 <= end:

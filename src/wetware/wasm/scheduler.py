@@ -133,7 +133,7 @@ class Scheduler:
         return None
 
     def run_now(self, wake: Callable[[], object] | None = None) -> None:
-        """Like `LoopThread.run_now`, and also report the ends of fibers before returning."""
+        """Like `LoopThread.run_now`, but also report which fibers have ended before returning."""
         if self.loop_thread.is_running:  # the caller is a host function, and the queued fibers follow it
             if wake is not None:
                 wake()
@@ -147,7 +147,7 @@ class Scheduler:
                 self._report_all()
 
     def prestart(self, fiber: Fiber) -> None:
-        """Prestart a fiber at the lowest priority. After the fiber blocks, `start` can continue it."""
+        """Run a fiber ahead of its use, at the lowest priority. Once it blocks, `start` can continue it."""
         with self._lock:
             self._queue(fiber, self._preempted)
 

@@ -53,7 +53,7 @@ MEASURE_INTERVAL_NS: Final = 500_000
 """The minimum CPU time between two measurements. It is enough to touch only a few MiB."""
 MEASURE_INTERVAL_PER_STACK_NS: Final = 100_000
 
-_WINDOW_BYTES: Final = 256 << 10
+_SCAN_WINDOW_BYTES: Final = 256 << 10
 """The size of the range that one system call examines."""
 _MAP_GROWSDOWN: Final = 0x100
 """Marks a mapping as a stack. Otherwise its whole size would count against a worker's `RLIMIT_DATA`."""
@@ -64,7 +64,7 @@ _madvise: Final = _libc.madvise
 _madvise.argtypes = (_size, _size, ctypes.c_int)
 _mincore: Final = _libc.mincore
 _mincore.argtypes = (_size, _size, ctypes.c_char_p)
-_Residency = ctypes.c_char * (_WINDOW_BYTES // PAGE_BYTES)
+_Residency = ctypes.c_char * (_SCAN_WINDOW_BYTES // PAGE_BYTES)
 
 
 class _Stack:
@@ -76,9 +76,12 @@ class _Stack:
         self.top, self.size, self.depth = top, size, 0
 
     def measure(self) -> int:
-        """Update and return `depth`. Only the pages below the previous depth are examined."""
+        """Measure how much of the stack is resident, and return the updated `depth`.
+
+        Only the pages below the previous depth are examined.
+        """
         pages = _Residency()
-        while window := min(_WINDOW_BYTES, self.size - self.depth):
+        while window := min(_SCAN_WINDOW_BYTES, self.size - self.depth):
             if _mincore(self.top - self.depth - window, window, pages):
                 break
             untouched = pages.raw.find(1, 0, window // PAGE_BYTES)
@@ -196,7 +199,7 @@ class Stacks:
         return bottom + self._size
 
     def _count(self, top: int) -> None:
-        """Assign a stack to the process that this thread is polling."""
+        """Count a new stack towards the memory of the process that this thread is running."""
         fiber: Any = CURRENT_FIBERS.get(get_ident())
         stack, usage = _Stack(top, self._size), None
         if fiber is not None:

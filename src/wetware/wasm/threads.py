@@ -136,7 +136,7 @@ class Threads:
 
     # --- for host functions, in the loaded thread
     def spawn(self, identifier: int, table_elements: int, addresses: tuple[int, int, int]) -> bool:
-        """Start creating a thread, and store it as the current thread's `child`.
+        """Start creating a new thread, and store it in the current thread's `child` attribute.
 
         Return False if a limit refuses the new thread.
 
@@ -193,7 +193,7 @@ class Threads:
             count -= 1
 
     def yield_turn(self) -> None:
-        """Let all other runnable threads run first, once the current thread's host call has returned."""
+        """Make the current thread yield to all other runnable threads when its host call returns."""
         self._is_yielding = True
 
     def notify(self, identifier: int | None = None) -> None:
@@ -226,7 +226,7 @@ class Threads:
 
     # --- preemption
     def request_yield(self) -> None:
-        """Ask the running thread to release the GIL and call the host.
+        """Ask the running thread to release the GIL and make a host call, so that threads can be switched.
 
         A worker's watch thread calls this while the guest runs.
         """
@@ -309,7 +309,7 @@ class Threads:
             self._yield_addresses = None
         for thread in list(self._others):
             self._load(thread)
-            self._delete_loaded()
+            self._delete_current()
         self._load(self.main)
 
     # --- scheduling
@@ -411,7 +411,7 @@ class Threads:
         if thread.started:
             if failure is not None:
                 raise EndOfProcess(failure)
-            self._delete_loaded()
+            self._delete_current()
             return
         thread.started = failure is None
         assert thread.creator is not None
@@ -421,9 +421,9 @@ class Threads:
             fiber.future = fiber.program.begin_thread(fiber, thread.identifier, *fiber.out_pointers())
             self._ready.append(thread)
         else:
-            self._delete_loaded()
+            self._delete_current()
 
-    def _delete_loaded(self) -> None:
+    def _delete_current(self) -> None:
         """Delete the current thread, and make the main thread current instead."""
         fiber, thread = self._fiber, self.current
         if fiber.future:  # before the store, which the future borrows from

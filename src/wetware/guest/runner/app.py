@@ -189,7 +189,7 @@ _INTERRUPTED_EXIT_CODE = 130
 """The conventional exit code after a `KeyboardInterrupt`."""
 _PRECOMPILE_THRESHOLD_BYTES = 64 << 10
 """Programs with at least this much source use precompiled code. This size compiles in 0.1 s."""
-_ON_REQUEST = b"\0"
+_SOURCE_PLACEHOLDER = b"\0"
 """Stands for a source that stays in the host until it is needed (`guest.wit`)."""
 
 loop.install()
@@ -212,7 +212,7 @@ class _ProgramImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader
         self.main = main
         self.name = name
         self.main_code: CodeType | None = None
-        self.is_large = _ON_REQUEST in files.values() or (
+        self.is_large = _SOURCE_PLACEHOLDER in files.values() or (
             sum(len(files[path]) for path in files if path.endswith(".py")) >= _PRECOMPILE_THRESHOLD_BYTES
         )
 
@@ -229,10 +229,13 @@ class _ProgramImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader
 
     def _source(self, path: str) -> bytes:
         content = self.files[path]
-        return host.code(f"/{path}") if content == _ON_REQUEST else content
+        return host.code(f"/{path}") if content == _SOURCE_PLACEHOLDER else content
 
     def _display_path(self, path: str) -> str:
-        """Return a file's name in tracebacks: the program's name, plus the path if it has several files."""
+        """Return the name that tracebacks show for a file.
+
+        That is the program's name, followed by the file's path if the program has several files.
+        """
         return self.name if len(self.files) == 1 else f"{self.name}/{path}"
 
     def find_spec(
@@ -316,7 +319,10 @@ def _exit_code(end: SystemExit) -> int:
 
 
 def _exit_immediately(status: int) -> None:
-    """Replace `os._exit` with a host call, because WASI 0.2 can only report success or failure."""
+    """Exit with any status through a host call. This replaces `os._exit`.
+
+    WASI 0.2's own exit function can only report success or failure.
+    """
     from wit_world.imports import host  # type: ignore[import-not-found]  # generated at build time
 
     host.leave(status & 0xFFFF_FFFF)
@@ -468,7 +474,7 @@ def _warm_up() -> None:
 
 
 def _prepare_common_modules() -> None:
-    """Make the common modules ready, as a process would import them."""
+    """Pre-import the common standard modules in the way that a process would (`ready_modules.py`)."""
     del sys.modules["zlib"]  # only `SNAPSHOT_IMPORTER` uses this instance
     path, sys.path[:] = sys.path[:], []  # so that the modules come from the snapshot
     ready_modules.prepare(ready_modules.COMMON_MODULES)

@@ -12,7 +12,7 @@ from wetware.guest.runner.time_format import TimeFunction
 
 __all__ = ["install"]
 
-_NANOSECONDS: Final = 1e9
+_NANOSECONDS_PER_SECOND: Final = 1e9
 _PROCESS_CLOCK, _THREAD_CLOCK = 2, 3
 """The numbers of the CPU clocks on Linux. libc identifies its own clocks by addresses."""
 _CLOCKS: Final = {_PROCESS_CLOCK: host.process_cpu_ns, _THREAD_CLOCK: host.thread_cpu_ns}
@@ -27,7 +27,7 @@ def process_time_ns() -> int:
 
 def process_time() -> float:
     """Return the CPU time of this process in seconds."""
-    return host.process_cpu_ns() / _NANOSECONDS
+    return host.process_cpu_ns() / _NANOSECONDS_PER_SECOND
 
 
 def thread_time_ns() -> int:
@@ -37,7 +37,7 @@ def thread_time_ns() -> int:
 
 def thread_time() -> float:
     """Return the CPU time of this thread in seconds."""
-    return host.thread_cpu_ns() / _NANOSECONDS
+    return host.thread_cpu_ns() / _NANOSECONDS_PER_SECOND
 
 
 def clock_gettime_ns(clk_id: int, /) -> int:
@@ -47,12 +47,12 @@ def clock_gettime_ns(clk_id: int, /) -> int:
 
 def clock_gettime(clk_id: int, /) -> float:
     """Return the time of a clock in seconds."""
-    return clock_gettime_ns(clk_id) / _NANOSECONDS
+    return clock_gettime_ns(clk_id) / _NANOSECONDS_PER_SECOND
 
 
 def clock_getres(clk_id: int, /) -> float:
     """Return the resolution of a clock in seconds."""
-    return 1 / _NANOSECONDS if clk_id in _CLOCKS else _wasi_clock_getres(clk_id)
+    return 1 / _NANOSECONDS_PER_SECOND if clk_id in _CLOCKS else _wasi_clock_getres(clk_id)
 
 
 def get_clock_info(name: str, /) -> Any:
@@ -61,7 +61,10 @@ def get_clock_info(name: str, /) -> Any:
         return _wasi_get_clock_info(name)
     implementation = f"clock_gettime(CLOCK_{name.removesuffix('_time').upper()}_CPUTIME_ID)"
     return SimpleNamespace(
-        implementation=implementation, monotonic=True, adjustable=False, resolution=1 / _NANOSECONDS
+        implementation=implementation,
+        monotonic=True,
+        adjustable=False,
+        resolution=1 / _NANOSECONDS_PER_SECOND,
     )
 
 

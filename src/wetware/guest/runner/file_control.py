@@ -35,7 +35,7 @@ def command(file: Any, name: str, *numbers: int, dir_fd: int | None = None) -> s
 
 
 def open_special(name: str, flags: int = os.O_RDONLY, at: int | None = None) -> int:
-    """Run a command that creates a descriptor. Raises `OSError`."""
+    """Send the host a file command that creates a descriptor, such as a pipe's. Raises `OSError`."""
     try:
         return _open(f"{'/' if at is None else ''}{_COMMAND_PREFIX}{name}", flags, dir_fd=at)
     except OSError as error:
@@ -44,7 +44,10 @@ def open_special(name: str, flags: int = os.O_RDONLY, at: int | None = None) -> 
 
 
 def lock(descriptor: int, name: str, *numbers: int, wait: bool) -> None:
-    """Run a command that takes a lock. With `wait`, sleep while it is busy, which lets other threads run."""
+    """Send the host a file command that takes a lock.
+
+    With `wait`, sleep and retry while the lock is held elsewhere. Other threads run in the meantime.
+    """
     delay = _FIRST_RETRY_SECONDS
     while True:
         try:

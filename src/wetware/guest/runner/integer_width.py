@@ -1,4 +1,4 @@
-"""Warns when a program uses the package index's numpy, whose 32-bit integers overflow silently."""
+"""Warns when a program uses a numpy from the package index: its 32-bit integers overflow silently."""
 
 from __future__ import annotations
 

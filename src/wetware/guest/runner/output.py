@@ -21,11 +21,11 @@ __all__ = ["flush_output", "open_output"]
 
 _HEADER_BYTES: Final = 64
 _CAPACITY_BYTES: Final = 16384 - _HEADER_BYTES
-_MARK: Final = b"wetware's printed ", b"bytes\n"
+_BUFFER_MARKER: Final = b"wetware's printed ", b"bytes\n"
 """The marker by which the host finds the buffer. It is split in two so that there is no other copy."""
 
 _buffer: Final = memoryview(
-    bytearray(b"".join((bytes(16), *_MARK)).ljust(_HEADER_BYTES + _CAPACITY_BYTES, b"\0"))
+    bytearray(b"".join((bytes(16), *_BUFFER_MARKER)).ljust(_HEADER_BYTES + _CAPACITY_BYTES, b"\0"))
 )
 _header: Final = _buffer.cast("I")
 """The buffer's header: its byte count, a bit mask of the streams that may use it, and the current stream."""

@@ -24,7 +24,7 @@ _TRANSIENT_TYPES: Final = frozenset(
     (GeneratorType, CoroutineType, AsyncGeneratorType, FrameType, TracebackType)
 )
 _UNTRACKED_TYPES: Final = (tuple, str, CodeType)
-_MARK: Final = b"wetware's lasting ", b"objects\n"
+_LIST_MARKER: Final = b"wetware's lasting ", b"objects\n"
 """The marker at the start of the list. It is split in two so that the host finds no other copy."""
 
 _permanent_objects: Final[list[list[object]]] = []
@@ -60,16 +60,16 @@ def record_permanent_objects() -> None:
                 add(each)
     seen.clear()  # its cell is among the permanent objects
     _permanent_objects.append(found)
-    numbers = array("I", (len(found), len(instructions), _LOAD, _LOAD_IMMORTAL))
-    _encoded_lists.append(b"".join((*_MARK, numbers, array("I", map(id, found)), instructions)))
+    numbers = array("I", (len(found), len(instructions), _LOAD_MORTAL, _LOAD_IMMORTAL))
+    _encoded_lists.append(b"".join((*_LIST_MARKER, numbers, array("I", map(id, found)), instructions)))
 
 
 _opcodes: Final[Any] = opcode  # specialised opcodes have only private names
-_LOAD: Final[int] = _opcodes._specialized_opmap["LOAD_CONST_MORTAL"]  # noqa: SLF001 - as above
+_LOAD_MORTAL: Final[int] = _opcodes._specialized_opmap["LOAD_CONST_MORTAL"]  # noqa: SLF001 - as above
 _LOAD_IMMORTAL: Final[int] = _opcodes._specialized_opmap["LOAD_CONST_IMMORTAL"]  # noqa: SLF001 - as above
 
 
-def _widths() -> dict[int, int]:
+def _instruction_sizes() -> dict[int, int]:
     """Return the size in bytes of each instruction that has an inline cache, by opcode.
 
     All other instructions take 2 bytes.
@@ -83,14 +83,14 @@ def _widths() -> dict[int, int]:
 
 
 def _mortal_loads(code: CodeType) -> Iterator[int]:
-    """Yield the addresses of the instructions in `code` that load constants which are not immortal."""
+    """Yield the address of each `LOAD_CONST_MORTAL` instruction in `code`."""
     adaptive: bytes = code._co_code_adaptive  # type: ignore[attr-defined]  # noqa: SLF001 - as above
-    if _LOAD in adaptive:
+    if _LOAD_MORTAL in adaptive:
         start, at = id(code) + CodeType.__basicsize__, 0
         while at < len(adaptive):
-            if adaptive[at] == _LOAD:
+            if adaptive[at] == _LOAD_MORTAL:
                 yield start + at
-            at += _WIDTHS.get(adaptive[at], 2)
+            at += _INSTRUCTION_SIZES.get(adaptive[at], 2)
 
 
-_WIDTHS: Final = _widths()
+_INSTRUCTION_SIZES: Final = _instruction_sizes()

@@ -52,7 +52,7 @@ _Input = tuple[dict[Any, Any], Any, object]
 
 
 class _Ready(NamedTuple):
-    """Everything that importing one module involves.
+    """The record of one pre-imported module: what its import adds, and what the import depends on.
 
     Attributes:
         modules: The hidden modules that the import adds, in the order in which they finish executing.
@@ -79,7 +79,7 @@ _find_and_load: Final[Callable[[str, object], object]] = _bootstrap._find_and_lo
 
 # --- in a process
 def enable(finders: Sequence[object], files: Iterable[str]) -> None:
-    """Start using the ready modules.
+    """Let imports use the modules that `prepare` has imported in advance.
 
     Args:
         finders: The entries of `sys.meta_path` that an import of a standard module passes.
@@ -96,7 +96,10 @@ def _import_module(name: str, import_: object) -> object:
 
 
 def _reveal(ready: _Ready) -> bool:
-    """Add a ready module to `sys.modules`. Return False, and change nothing, if it must be executed."""
+    """Add a pre-imported module to `sys.modules`.
+
+    Return False, and change nothing, if that copy cannot be used and the module must be imported normally.
+    """
     loaded = sys.modules
     if (
         not _finders
@@ -220,7 +223,7 @@ def _copied_values(module: ModuleType, sources: Iterable[str], hidden: Iterable[
 
 
 def _closure(name: str, imports: dict[str, dict[str, None]]) -> set[str]:
-    """Return the names of all modules that importing a hidden module imports, or tries to import."""
+    """Return the names of all modules that a hidden module imports or tries to import, even indirectly."""
     found, pending = set(), [name]
     while pending:
         each = pending.pop()
@@ -232,7 +235,7 @@ def _closure(name: str, imports: dict[str, dict[str, None]]) -> set[str]:
 
 
 def prepare(names: Iterable[str]) -> None:
-    """Import modules, and hide them and the modules that they have added.
+    """Import modules in advance, then hide them and their newly imported dependencies from `sys.modules`.
 
     Raises:
         RuntimeError: One of the modules changes a global setting.

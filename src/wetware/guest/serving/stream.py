@@ -54,7 +54,7 @@ class Exchange(Protocol):
         """Handle a half-close. The client will send nothing more, and may have disconnected."""
 
     def on_window_update(self, count: int) -> None:
-        """Handle the acknowledgement that `count` bytes were sent to the client."""
+        """Handle the host's acknowledgement that it has sent `count` bytes to the client."""
 
 
 class RequestStream:

@@ -1,4 +1,4 @@
-"""Gives threads private copies of parts of the memory. This is part of `pthreads.py`'s module.
+"""Gives threads private copies of parts of the memory, as part of the WAT module in `pthreads.py`.
 
 The workers of a process pool are threads, but need their own working directory and random number generators
 (`guest/worker_state.py`). A *context* has a working directory, and a copy of each of some ranges of memory.
@@ -31,7 +31,7 @@ _NEXT, _ADDRESS, _SIZE, _COPY = range(0, 16, 4)
 
 
 def functions(active_offset: int) -> str:
-    """Return the WAT source of the functions.
+    """Return the WAT source of the functions that create, switch and release thread contexts.
 
     `active_offset` is the offset of the active context's address in the record that all threads share.
     """

@@ -1,4 +1,4 @@
-"""Gives the interpreter `dup`: a module that is merged into it, and wraps libc's `close`.
+"""Adds `dup` to the interpreter, by merging in a WebAssembly module that also wraps libc's `close`.
 
 libc keeps a file's offset and flags in a record. Each entry of its descriptor table points to such a record,
 and to a table of methods whose first method frees the record. A duplicate is a second entry for the same

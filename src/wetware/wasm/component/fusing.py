@@ -44,7 +44,7 @@ _SHIM_TABLE_NAME: Final = "$imports"
 _GOT_FUNCTION_MODULE: Final = "GOT.func"
 """The module name under which libraries import the table slots of functions."""
 _CORE_GLOBAL_SORT: Final = 0x03
-_INSTANCE: Final = 0x12
+_CORE_INSTANCE_SORT: Final = 0x12
 _CANON_LIFT_KIND: Final = 0
 _FIRST_INDEXED_OPTION: Final = 3
 _BUNDLE, _MERGED_INSTANCE = -2, -1
@@ -253,7 +253,7 @@ class _ComponentMerger:
         """Add the definitions that an unmerged instance depends on to `wanted`."""
         of = self.all.core_instances[instance]
         for sort, index in of.items.values():
-            if of.module is not None or sort == _INSTANCE:
+            if of.module is not None or sort == _CORE_INSTANCE_SORT:
                 self._collect_dependencies(index, wanted)
                 continue
             wanted.add((sort, index))
@@ -320,7 +320,7 @@ class _ComponentMerger:
             raise UnmergeableError("a core definition is not exported by any instance")
         if found.instance in self.merged:
             if self.merged_instance < 0:
-                raise UnmergeableError("an export of the merged module is used before it is instantiated")
+                raise UnmergeableError("the merged module is instantiated after a use of one of its exports")
             instance, name = self.merged_instance, f"{sort}:{index}"
         else:
             instance, name = self._instance(found.instance), found.name

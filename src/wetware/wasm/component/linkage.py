@@ -109,7 +109,7 @@ class ComponentLinkage:
         self._lock = threading.Lock()
 
     def handles(self, fiber: Guest) -> Handles:
-        """Create the resource table of a new process, with its files.
+        """Create the resource table of a new process, and open the process's granted directories.
 
         Raises `LocalError` if a directory cannot be opened.
         """

@@ -131,7 +131,7 @@ def _canonical_definition(cursor: Cursor, drop: bytes) -> bytes:
 
 
 def _check_parameters(spaces: IndexSpaces) -> None:
-    """Check that the host knows exactly which parameters of the imported functions are handles.
+    """Check that the host's table of handle parameters matches the component's imported functions.
 
     Raises `BrokenError` if the component's types differ from `handle_parameters`.
     """

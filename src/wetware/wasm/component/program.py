@@ -35,8 +35,8 @@ if TYPE_CHECKING:
 
 __all__ = ["Call", "ComponentProgram", "InstanceProgram"]
 
-_HOST: Final = "ww:guest/host"
-_SOCKETS: Final = "wasi:sockets/tcp"
+_HOST_INTERFACE: Final = "ww:guest/host"
+_TCP_INTERFACE: Final = "wasi:sockets/tcp"
 
 
 class Call:
@@ -121,7 +121,10 @@ class InstanceProgram(Program):
         self._address = address
 
     def begin_call(self, fiber: Guest, instance: int, error: int) -> int:
-        """Start the call, and return its future. `fiber.keep` keeps the call's memory alive."""
+        """Start calling the program's export, and return the call's future.
+
+        The call is stored in `fiber.keep`, so that its memory is not freed while it runs.
+        """
         raise NotImplementedError
 
     def precompile_helpers(self, fiber: Guest) -> None:
@@ -184,8 +187,8 @@ class ComponentProgram(InstanceProgram):
             *(linkage, linkage.linker(component.address, native=native), component.address),
             native=native,
         )
-        self.can_talk = any(base_name(name) == _HOST for name in info.imports)
-        self.has_sockets = any(base_name(name) == _SOCKETS for name in info.imports)
+        self.can_talk = any(base_name(name) == _HOST_INTERFACE for name in info.imports)
+        self.has_sockets = any(base_name(name) == _TCP_INTERFACE for name in info.imports)
         self.info = info
         self._path = [*[name.encode() for name in info.exports if base_name(name) == RUN][:1], b"run"]
 

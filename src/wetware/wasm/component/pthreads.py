@@ -1,4 +1,4 @@
-"""Gives the interpreter POSIX threads: a module that is merged into it, and replaces libc's stubs.
+"""Adds POSIX threads to the interpreter, by merging in a WebAssembly module that replaces libc's stubs.
 
 Each thread is a separate instance of the interpreter over the same memory (`wasm/threads.py`). So wasm
 globals, such as the stack pointer, are per thread. C's thread-local variables are not: libc and CPython were
@@ -46,7 +46,7 @@ MAX_STACK_BYTES: Final = 8 << 20
 
 _GIL_BYTES: Final = 160
 """The size of `struct _gil_runtime_state`: four words, two condition variables and two mutexes."""
-_MAX_KEYS: Final = 128
+_MAX_PTHREAD_KEYS: Final = 128
 _EAGAIN, _EDEADLK, _ETIMEDOUT = 6, 16, 73
 
 _FUNCTION, _ARGUMENT, _RESULT, _ENDED, _DETACHED, _STACK, _STACK_SIZE, _SHARED, _CONTEXT, _KEYS = range(
@@ -156,7 +156,7 @@ def _thread_switching_wat(state_offset: int) -> str:
 def _thread_lifecycle_wat(gil: GilLayout) -> str:
     """Return the WAT functions that create, run, identify and join threads."""
     key = (
-        f"(i32.add (global.get $self) (i32.shl (i32.and (local.get 0) (i32.const {_MAX_KEYS - 1}))"
+        f"(i32.add (global.get $self) (i32.shl (i32.and (local.get 0) (i32.const {_MAX_PTHREAD_KEYS - 1}))"
         " (i32.const 2)))"
     )
     return f"""
@@ -176,7 +176,7 @@ def _thread_lifecycle_wat(gil: GilLayout) -> str:
         (global.set $shared
           (call $calloc (i32.const 1) (i32.const {_DESCRIPTORS + deferred_close.TABLE_BYTES})))))
       (if (i32.eqz (global.get $shared)) (then (return (i32.const {_EAGAIN}))))
-      (local.set $thread (call $calloc (i32.const 1) (i32.const {_KEYS + 4 * _MAX_KEYS})))
+      (local.set $thread (call $calloc (i32.const 1) (i32.const {_KEYS + 4 * _MAX_PTHREAD_KEYS})))
       (if (i32.eqz (local.get $thread)) (then (return (i32.const {_EAGAIN}))))
       (local.set $size (i32.const {DEFAULT_STACK_BYTES}))
       (if (local.get $attributes) (then
@@ -255,7 +255,7 @@ def _thread_lifecycle_wat(gil: GilLayout) -> str:
       (i32.const 0))"""
 
 
-def _synchronization(gil: GilLayout) -> str:
+def _synchronization_wat(gil: GilLayout) -> str:
     """Return the WAT functions that implement mutexes and condition variables."""
     return f"""
     (func $is_in_gil (param i32) (result i32)
@@ -466,7 +466,7 @@ def add_threads(parts: list[Part], exports: dict[str, Item], gil: GilLayout) -> 
         ),
         _thread_switching_wat(_state_offset(python.data)),
         _thread_lifecycle_wat(gil),
-        _synchronization(gil),
+        _synchronization_wat(gil),
         deferred_close.functions(_DESCRIPTORS),
         contexts.functions(_ACTIVE_CONTEXT),
         *(_host_wrapper(number, function) for number, function in host.items()),

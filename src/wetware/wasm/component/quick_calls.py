@@ -1,4 +1,4 @@
-"""Rewrites a component's host calls that carry bytes or records into forms that the engine passes faster.
+"""Rewrites a component's host calls so that the engine passes their bytes and records faster.
 
 The engine's C API turns each byte of a `list<u8>` into a 32-byte value, and a record into several
 allocations. A string, or a tuple of numbers, is passed in one piece. So the component calls such functions
@@ -110,12 +110,12 @@ class _FastVariant:
     record: tuple[str, ...] = ()
 
     @property
-    def is_buffered(self) -> bool:
+    def passes_text(self) -> bool:
         """Whether bytes are passed as text."""
         return not isinstance(self.gives, int)
 
     def declare(self, types: _Types, original_type: int) -> bool:
-        """Add the fast function to the type of its instance.
+        """Declare the fast function in the type of the imported instance that has the original function.
 
         Return False if the original function has an unexpected type.
         """
@@ -123,7 +123,7 @@ class _FastVariant:
         kind, parameters, result = instance.types[original_type]
         if kind != "function" or len(parameters) != 1 + len(self.takes):
             return False
-        taken = [("self", _reference(parameters[0][1]))]
+        taken = [("self", _encode_type_reference(parameters[0][1]))]
         for (_, found), (label, wanted) in zip(parameters[1:], self.takes, strict=True):
             actual = instance.of(found)
             if wanted == "bytes":
@@ -153,7 +153,7 @@ class _FastVariant:
         if kind != "result":
             return None
         if self.gives == "same":
-            return _reference(result)
+            return _encode_type_reference(result)
         if isinstance(self.gives, int):
             match instance.of(parts[0]):
                 case ("record", fields) if tuple(name for name, _ in fields) == self.record:
@@ -169,7 +169,9 @@ class _FastVariant:
             text = types.define(b"\x6f\2" + _STRING_TYPE_CODE + _TYPE_CODES["bool"])
         else:
             return None
-        return types.define(b"\x6a\1" + text + (b"\0" if error is None else b"\1" + _reference(error)))
+        return types.define(
+            b"\x6a\1" + text + (b"\0" if error is None else b"\1" + _encode_type_reference(error))
+        )
 
 
 def _is_bytes_and_eof_pair(instance: InstanceType, content: Any) -> bool:
@@ -227,7 +229,7 @@ FAST_VARIANTS: Final = {
 
 @dataclass(frozen=True, slots=True)
 class _Call:
-    """A call to rewrite: the shim table slot that holds the core function `old`, and its fast variant."""
+    """A host call to rewrite: the core function `old`, its slot in the shim table, and its fast variant."""
 
     table: int
     slot: int
@@ -364,7 +366,7 @@ class _ComponentRewriter:
         for number, call in enumerate(calls):
             aliases.append(b"\1\0" + leb(call.instance) + name_bytes(call.form.name))
             options = b"\2\3" + leb(memory) + b"\4" + leb(realloc)
-            if not call.form.is_buffered:
+            if not call.form.passes_text:
                 options = b"\1\3" + leb(call.lowered.memory or 0)
             lowered.append(b"\1\0" + leb(len(spaces.functions) + number) + options)
         modules: list[bytes] = []
@@ -404,7 +406,7 @@ def _wrapper_module_text(calls: dict[int, _Call]) -> str:
             kinds = "(param i32 i32 i32 i32) (result i32)"
             imports.append(f'(import "" "realloc{n}" (func $realloc{n} {kinds}))')
         name = f"$new{n}"
-        if form.is_buffered:
+        if form.passes_text:
             name = f"$quick{n}"
             body = _write_function_body(n, form) if form.gives == "same" else _read_function_body(n, form)
             bodies.append(f"(func {name} (param {form.signature}) {body})")
@@ -418,7 +420,7 @@ def _wrapper_module_text(calls: dict[int, _Call]) -> str:
 
 
 def _read_function_body(n: int, form: _FastVariant) -> str:
-    """Return a function body that reads text into the buffer, and decodes it into new memory."""
+    """Return the WAT body of a read wrapper, which receives text and decodes it into allocated bytes."""
     last = len(form.signature.split()) - 1
     rest = " ".join(f"(local.get {index})" for index in range(1, last))
     answer = f"(local.get {last})"
@@ -437,7 +439,10 @@ def _read_function_body(n: int, form: _FastVariant) -> str:
 
 
 def _write_function_body(n: int, form: _FastVariant) -> str:
-    """Return a function body that writes bytes as text, or calls the original for large writes."""
+    """Return the WAT body of a write wrapper, which passes the bytes to the host as text.
+
+    For a large write, the wrapper calls the original function instead.
+    """
     last = len(form.signature.split()) - 1
     rest = " ".join(f"(local.get {index})" for index in range(3, last))
     arguments = " ".join(f"(local.get {index})" for index in range(last + 1))
@@ -449,7 +454,7 @@ def _write_function_body(n: int, form: _FastVariant) -> str:
         (memory.copy $guest $buffer (local.get {last}) (i32.const 0) (i32.const {form.size}))"""
 
 
-def _reference(kind: ValueType) -> bytes:
+def _encode_type_reference(kind: ValueType) -> bytes:
     return _TYPE_CODES[kind] if isinstance(kind, str) else signed_leb(kind or 0)
 
 

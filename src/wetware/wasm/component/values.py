@@ -162,7 +162,7 @@ def decode(address: int, caller: Caller, context: int) -> Any:
 
 
 class Parameters(NamedTuple):
-    """The kinds of a host function's parameters, so that they can be decoded in one step."""
+    """The kinds of all parameters of a host function, from which one decoder for all arguments is built."""
 
     kinds: tuple[str, ...]
 

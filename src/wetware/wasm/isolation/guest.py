@@ -386,7 +386,7 @@ class IsolatedGuest:
         self.end(self._reported_reason)
         self._finish()
 
-    def lost(self) -> None:
+    def on_worker_disconnected(self) -> None:
         """Record that the worker closed its socket without reporting an exit reason."""
         self._closed_silently = True
         self._finish_after_disconnect()

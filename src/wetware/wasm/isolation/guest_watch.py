@@ -143,7 +143,7 @@ class SignalInterrupter(SliceTimer):
             super().end()
 
     def poll_output(self, *, last: bool = False) -> bool:
-        """Signal a computing guest, and flush its output. Return True if the guest is computing."""
+        """Deliver any pending interrupt, and flush the guest's output. Return True if it is computing."""
         with self.lock:
             interrupt = self._fiber.interrupt
             if self._is_computing and interrupt is not None and (self._stdin_ready or self._poller.poll(0)):

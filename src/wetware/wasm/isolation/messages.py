@@ -207,5 +207,5 @@ def reason_of(fields: Any) -> ExitReason:
                     float(number)  # also rejects an integer too large to format
             return Limit(str(fields["which"])[:64], used, allowed, str(fields["then"])[:_MAX_TEXT_LENGTH])
     except (KeyError, TypeError, ValueError, OverflowError, LocalError) as error:
-        raise MessageError(f"invalid exit reason ({error!r})") from None
+        raise MessageError(f"the worker sent an invalid exit reason ({error!r})") from None
     raise MessageError(f"the exit reason has the unknown kind {kind!r}")

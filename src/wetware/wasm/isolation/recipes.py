@@ -68,7 +68,7 @@ class Engines:
         return ComponentLinkage(other, for_files)
 
     def components(self, *, command: bool = False) -> tuple[Engine, ComponentLinkage]:
-        """Return the engine and linkage for components. `command` selects a command node's configuration."""
+        """Return the engine and linkage for components. `command` selects the `COMMAND` configuration."""
         if command not in self._components:
             import wetware.wasm.isolation.worker_snapshot
             import wetware.wasm.python.program

@@ -54,7 +54,7 @@ class Listener(Protocol):
     def ended(self, reported: Any) -> None:
         """Handle the final message, which has the guest's exit reason."""
 
-    def lost(self) -> None:
+    def on_worker_disconnected(self) -> None:
         """Handle the case that the worker's socket has closed without a final message."""
 
     def on_protocol_error(self, error: Exception) -> None:
@@ -105,7 +105,7 @@ class StreamServer:
         self._woken = False
 
     def begin(self, content: bytes) -> None:
-        """Send the remaining bytes of the task message, and start serving the worker's streams."""
+        """Send `content`, the unsent rest of the worker's task message, and start serving its streams."""
         self._unsent = content
         self._flush()
         self._read(on=True)
@@ -131,7 +131,7 @@ class StreamServer:
 
     # --- a stream's `Waker` ---
     def wake(self) -> None:
-        """Retry the messages that are blocked, because a stream may have data or space. Thread-safe."""
+        """Retry the blocked messages now that a stream may have data or space. Thread-safe."""
         if not self._woken:
             self._woken = True
             with contextlib.suppress(RuntimeError):  # the loop is closed
@@ -165,7 +165,7 @@ class StreamServer:
             self._handle_messages()
         else:
             self.close()
-            self._listener.lost()
+            self._listener.on_worker_disconnected()
 
     def request_snapshot(self, file: IO[bytes]) -> None:
         """Ask the worker to write a snapshot to a file when the guest is next idle."""

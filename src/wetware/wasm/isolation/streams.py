@@ -224,12 +224,12 @@ class NodeOutput:
         self.broken = 0
         self.filetype = filetype
 
-    def _check(self) -> None:
+    def _raise_if_broken(self) -> None:
         if self.broken:
             raise OSError(self.broken, os.strerror(self.broken))
 
     def write(self, waker: Waker, content: bytes) -> int | None:
-        self._check()
+        self._raise_if_broken()
         piece = content[: messages.MAX_CHUNK_BYTES]
         if not self._link.send(messages.WRITE_OUTPUT, self._descriptor + piece, waker):
             return None
@@ -239,14 +239,14 @@ class NodeOutput:
     def add(self, content: bytes) -> None:
         """Write all bytes, blocking until the node has accepted them. Raises `OSError`."""
         while content:
-            self._check()
+            self._raise_if_broken()
             piece, content = content[: messages.MAX_CHUNK_BYTES], content[messages.MAX_CHUNK_BYTES :]
             while not self._link.send(messages.WRITE_OUTPUT, self._descriptor + piece):
                 self._link.drain()
             self._partial = not piece.endswith(b"\n")
 
     def writable(self, waker: Waker) -> bool:
-        self._check()
+        self._raise_if_broken()
         if self._link.flush():
             return True
         self._link.waiting = waker

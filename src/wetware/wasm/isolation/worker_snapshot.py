@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
 __all__ = ["SnapshotWriter", "WorkerSnapshot", "new_file"]
 
-_MAX_EXTRA_BYTES: Final = layout.MAX_DESCRIPTION_BYTES + layout.MAX_CONTENT_BYTES
+_MAX_NON_PAGE_BYTES: Final = layout.MAX_DESCRIPTION_BYTES + layout.MAX_CONTENT_BYTES
 """The maximum size of a snapshot, excluding its memory pages."""
 
 
@@ -56,7 +56,7 @@ class SnapshotWriter:
 
 
 def _write(fiber: Guest, file: int) -> tuple[int, int, int]:
-    """Write a guest's snapshot, and return the sizes of its pages, its description and its files."""
+    """Write a guest's snapshot. Return the sizes of its three parts: memory pages, description and files."""
     check_no_threads(fiber)
     program: Any = fiber.program
     size, runs = program.engine.memories.write_changes(fiber, file)
@@ -84,7 +84,7 @@ def new_file(limits: Limits) -> OwnedFile:
     """Create the snapshot file for a guest with these limits. Raises `OSError`."""
     file = memfd_create("ww-rested", sealable=True)
     held = OwnedFile(file)
-    os.ftruncate(file, min(limits.memory, layout.MAX_MEMORY_BYTES) + _MAX_EXTRA_BYTES)
+    os.ftruncate(file, min(limits.memory, layout.MAX_MEMORY_BYTES) + _MAX_NON_PAGE_BYTES)
     seal_size(file)
     return held
 
@@ -104,7 +104,7 @@ class WorkerSnapshot:
         self._program = program
         self._file = file
         self._sizes = [U64.unpack_from(report, at * U64.size)[0] for at in range(3)]
-        if sum(self._sizes) > os.fstat(file.descriptor).st_size or sum(self._sizes[1:]) > _MAX_EXTRA_BYTES:
+        if sum(self._sizes) > os.fstat(file.descriptor).st_size or sum(self._sizes[1:]) > _MAX_NON_PAGE_BYTES:
             raise MessageError("the reported snapshot size exceeds the size of its file")
 
     def state(self) -> State:

@@ -36,7 +36,7 @@ _MAX_NAME_BYTES: Final = 120
 _MEMORY, _TABLE = f"env.{MEMORY_BASE}", f"env.{TABLE_BASE}"
 
 
-class _Slots:
+class _FunctionPointerFinder:
     """Finds the function pointers in a library's data that CPython uses to call the library."""
 
     def __init__(self, library: SharedLibrary, pointers: dict[int, Pointer]) -> None:
@@ -74,7 +74,7 @@ class _Slots:
         )
 
     def _is_terminated(self, at: int) -> bool:
-        """Return whether an array of getters and setters is zero-terminated."""
+        """Return whether the `PyGetSetDef` array at this address ends with an all-zero entry."""
         while self._is_getset(at):
             at += _GETSET_SIZE
         return all(map(self._is_null, range(at, at + _GETSET_SIZE, 4)))
@@ -109,7 +109,7 @@ def _find_mismatches(library: SharedLibrary) -> list[tuple[int, int, int]]:
     """
     pointers = read_pointers(library)
     found = []
-    for slot, parameters in _Slots(library, pointers).find() if pointers else ():
+    for slot, parameters in _FunctionPointerFinder(library, pointers).find() if pointers else ():
         at = pointers[slot].distance
         if not 0 <= at < len(library.elements):
             continue

@@ -79,7 +79,7 @@ def _prepared_file_name(content: bytes) -> str:
 
 
 def _prepare(name: str, content: bytes, folders: Sequence[Path] = ()) -> SharedLibrary:
-    """Parse and rewrite a library, unless one of `folders` has the result."""
+    """Parse and rewrite a library, or load an already rewritten copy from one of `folders`."""
     file_name = _prepared_file_name(content)
     for folder in folders:
         with contextlib.suppress(OSError, ValueError):  # these files only save time
@@ -158,7 +158,7 @@ def link(
 
 
 class _ComponentAppender:
-    """A component to which core modules are added, each with one instance."""
+    """Appends core modules to a component, and instantiates each of them once."""
 
     def __init__(self, data: Buffer) -> None:
         self._spaces = IndexSpaces(data)

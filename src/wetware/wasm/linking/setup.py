@@ -1,4 +1,6 @@
-"""Two small modules around linked libraries: one provides their addresses, one registers them with `dlopen`.
+"""Builds two helper modules for linked libraries.
+
+One provides the libraries' addresses, and the other registers the libraries with `dlopen`.
 
 A library is initialized when the first of its modules is opened: its relocations are applied, and its
 constructors run. The flag that records this is in linear memory, so that snapshots include it.
@@ -84,7 +86,7 @@ class _OpenerModuleBuilder:
         return f"(call ${label})"
 
     def library(self, number: int, library: SharedLibrary) -> list[tuple[str, int]]:
-        """Add a library. Return the name and table slot of each of its module initialization functions."""
+        """Add a library. Return the name and table slot of the init function of each Python module in it."""
         names = [each.name for each in self.layout.libraries]
         flag = f"(i32.const {self.flags + number})"
         steps = [f"(call $ready{names.index(each)})" for each in sorted(self.layout.dependencies(library))]

@@ -129,11 +129,11 @@ class SharedLibrary:
 
     @classmethod
     def load(cls, name: str, dumped: bytes) -> SharedLibrary:
-        """Restore a library from a trusted result of `dump`. Raises `ValueError` if that is incomplete."""
+        """Restore a library from the trusted output of `dump`. Raises `ValueError` if it is truncated."""
         try:
             library = cls(name, **marshal.loads(dumped))  # noqa: S302 - trusted, unlike the input of `read`
         except (EOFError, TypeError) as error:
-            raise ValueError(f"the prepared form of {name} is corrupt") from error
+            raise ValueError(f"the stored, rewritten copy of {name} is corrupt") from error
         library.imports = [LibraryImport(*each) for each in library.imports]
         return library
 
@@ -247,7 +247,7 @@ class SharedLibrary:
         self.exports[name] = cursor.byte(), cursor.unsigned()
 
     def _read_offset(self, cursor: Cursor, base: str) -> int:
-        """Read a constant offset from the imported global `base`."""
+        """Read the expression `base + constant`, where `base` is an imported global. Return the constant."""
         code, index = cursor.byte(), cursor.unsigned()
         given = [each.name for each in self.imports if each.kind == GLOBAL]
         found = 0
@@ -365,5 +365,5 @@ def parameters_and_results(function_type: bytes) -> tuple[bytes, bytes]:
 
 
 def read_index(description: bytes) -> int:
-    """Read the type index at the start of a function's description."""
+    """Read the type index at the start of an encoded function import or declaration."""
     return Cursor(description, 0, len(description)).unsigned()

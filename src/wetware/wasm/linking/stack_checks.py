@@ -100,5 +100,8 @@ class _Rewriter:
 
 
 def _is_epilogue(body: bytes, write: int) -> bool:
-    """Return whether a write of the stack pointer follows `i32.add`. A prologue ends with `local.tee`."""
+    """Return whether the write to the stack pointer at offset `write` is a function's epilogue.
+
+    In an epilogue, the write follows `i32.add`. In a prologue, it follows `local.tee`.
+    """
     return body[write - 1] == _I32_ADD and body[write - 2] not in (_LOCAL_GET, _LOCAL_TEE)

@@ -1,4 +1,4 @@
-"""Rewrites a library's start function, which runs in every process, to skip one-time initialization.
+"""Removes the one-time initialization from a library's start function, which runs in every process.
 
 The start function computes the library's addresses, which each instance keeps in globals. It also zeroes the
 uninitialized variables. Those are already zero in the initial image, and in a later snapshot they must keep

@@ -80,7 +80,7 @@ def _is_unit(module: SharedLibrary) -> bool:
 
 
 def _used_exports(spaces: IndexSpaces, declared: list[SharedLibrary]) -> dict[int, set[str]]:
-    """Return the exports of each core module that the component or another core module uses."""
+    """Return, for each core module, those exports that are used by the component or by another module."""
     used: dict[int, set[str]] = defaultdict(set)
 
     def note(instance: int, name: str) -> None:

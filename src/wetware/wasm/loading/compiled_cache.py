@@ -180,7 +180,7 @@ class CompiledCache:
         return Path(name)
 
     def adopt(self, key: str, scratch: Path) -> Path | None:
-        """Like `store`, but rename a file from `scratch` into place instead of copying it.
+        """Like `store`, but move a file that `scratch()` created into the cache instead of copying it.
 
         If this returns None, the file remains usable and still belongs to the caller.
         """

@@ -181,7 +181,7 @@ class Compiler:
         ).close()
 
     async def cached_native_code(self, cid: Cid, code: Component | Module, engine: Engine) -> IO[bytes]:
-        """Return an open file with the native code that one of the node's engines is running."""
+        """Return an open file with the native code of `code`, taken from the cache or else serialized now."""
         if self.cache is not None:
             key = self._key(cid, core=isinstance(code, Module), engine=engine)
             kept: IO[bytes] | None = await _in_thread(self.cache.load, key, _open_binary)

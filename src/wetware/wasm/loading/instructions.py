@@ -226,7 +226,9 @@ class GrowthFinder:
     def _spend_steps(self, steps: int) -> None:
         self._steps -= steps
         if self._steps < 0:
-            raise UnknownInstructionError("the code has too many instructions that are expensive to decode")
+            raise UnknownInstructionError(
+                "the code is too complex to scan within the limit on decoding steps"
+            )
 
     def _skip_special(self, cursor: Cursor) -> GrowInstruction | None:
         """Skip one instruction that the regular expression does not cover."""
@@ -245,7 +247,7 @@ class GrowthFinder:
                 for _ in range(count):
                     _skip_operands(_patterns().type_operand, cursor)
             case 0x1F:
-                self._try_table(cursor)
+                self._skip_try_table(cursor)
             case 0xFB | 0xFC | 0xFD | 0xFE:
                 code = cursor.unsigned()
                 if (opcode, code) == (0xFC, 15):  # table.grow
@@ -267,7 +269,7 @@ class GrowthFinder:
         for _ in range(count):
             cursor.unsigned()
 
-    def _try_table(self, cursor: Cursor) -> None:
+    def _skip_try_table(self, cursor: Cursor) -> None:
         _skip_operands(_patterns().type_operand, cursor)
         count = cursor.unsigned()
         self._spend_steps(count)

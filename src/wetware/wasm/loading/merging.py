@@ -1,4 +1,4 @@
-"""Merges core modules that are each instantiated once, together, into a single module.
+"""Merges a group of core modules into a single module. Each must be instantiated exactly once.
 
 For modules that import from each other, the engine must resolve every import, and put every address-taken
 function into the shared table, in each process. For a single module it initializes table entries lazily.
@@ -288,9 +288,9 @@ class _ModuleMerger:
             functions += len(part.functions)
             globals_ += len(part.globals)
         for number, part in enumerate(parts):
-            self._find_changed(number, part)
+            self._find_modified_globals(number, part)
         if shared is not None:
-            exports = exports | self._share(shared)
+            exports = exports | self._record_link_addresses(shared)
         code = [body for number, part in enumerate(parts) for body in self._bodies(number, part)]
         kinds = [self._type_index(n, kind) for n, part in enumerate(parts) for kind in part.functions]
         sections = {
@@ -348,8 +348,10 @@ class _ModuleMerger:
             index = 0
         return export_entry(name, kind, index)
 
-    def _share(self, shared: LinkAddresses) -> dict[str, Item]:
-        """Fill in `shared`, and return the additional exports that later linking needs.
+    def _record_link_addresses(self, shared: LinkAddresses) -> dict[str, Item]:
+        """Record the addresses of data and functions in `shared`, for linking more modules later.
+
+        Return the additional items that the merged module must export for that purpose.
 
         If several modules export the same name, the last one wins.
         """
@@ -357,18 +359,18 @@ class _ModuleMerger:
         for number, part in enumerate(self.parts):
             base = 0
             with suppress(LookupError, UnmergeableError):  # the module with the memory has no base
-                base = self._number(part.given("env", "__memory_base"))
+                base = self._global_value(part.given("env", "__memory_base"))
             for name, (kind, _) in part.exports.items():
                 if kind != GLOBAL or name == STACK_POINTER_GLOBAL:
                     found[name] = Item(number, name)
                 elif ":" not in name:  # names with a colon belong to the linker
                     with suppress(UnmergeableError):  # no address
-                        shared.addresses[name] = base + self._number(Item(number, name))
+                        shared.addresses[name] = base + self._global_value(Item(number, name))
         for name, item in shared.pointers.items():
-            shared.places[name] = self._number(item)
+            shared.places[name] = self._global_value(item)
         return found
 
-    def _number(self, item: Item) -> int:
+    def _global_value(self, item: Item) -> int:
         """Return the value of a global that one of the input modules exports."""
         place = self._resolve(item.part, GLOBAL, self.parts[item.part].exports[str(item.name)][1])
         return self._value(place.part, self.parts[place.part].globals[place.number][1])
@@ -391,7 +393,7 @@ class _ModuleMerger:
         return b"\0" + leb(len(inside)) + inside
 
     # --- code
-    def _find_changed(self, number: int, part: Part) -> None:
+    def _find_modified_globals(self, number: int, part: Part) -> None:
         """Record the globals that an input module's code modifies."""
         run, other = skip_pattern(frozenset((_GLOBAL_SET,))), GrowthFinder()
         for start, end in part.bodies:

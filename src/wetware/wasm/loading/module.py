@@ -242,7 +242,7 @@ def read_module(
     if kind is ModuleKind.COMPONENT:
         return ModuleInfo(kind, len(data))
     if kind is not ModuleKind.CORE:
-        raise _not_a_module(bytes(data[:SNIFF_BYTES]), len(data), kind)
+        raise _not_a_module_error(bytes(data[:SNIFF_BYTES]), len(data), kind)
     info = ModuleInfo(kind, len(data))
     _read_sections(Cursor(data, 8, len(data)), info)
     to_read = sum(s.end - s.content for s in info.sections if s.id in _SECTION_READERS)
@@ -277,7 +277,7 @@ def _begins_like_text(head: bytes) -> bool:
     return False
 
 
-def _not_a_module(head: bytes, size: int, kind: ModuleKind) -> LocalError:
+def _not_a_module_error(head: bytes, size: int, kind: ModuleKind) -> LocalError:
     if kind is ModuleKind.TEXT:
         return NotWasmError("this is WebAssembly text; translate it to the binary format first")
     if not size:

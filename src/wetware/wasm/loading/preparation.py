@@ -56,7 +56,7 @@ def prepare(bytecode: bytes, info: ModuleInfo | None = None, *, epochs: bool = T
 
 
 def defers_start(info: ModuleInfo) -> bool:
-    """Return whether a module's start function is deferred to `ww:start`."""
+    """Return whether a module's start function is turned into the export `ww:start`, to be called later."""
     return (
         info.kind is ModuleKind.CORE
         and info.start is not None

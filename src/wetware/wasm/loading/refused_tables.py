@@ -102,7 +102,7 @@ def _rewrite_module(data: Buffer, info: ModuleInfo) -> bytes | None:
 def _bodies(
     data: Buffer, start: int, end: int, found: list[_Body], functions: dict[int, int]
 ) -> Iterator[Buffer]:
-    """Yield the code section's functions, with their growth instructions replaced by calls."""
+    """Yield the code section's functions, with each `table.grow` replaced by a call to its wrapper."""
     for body, body_end, growths in found:
         yield data[start:body]
         cursor = Cursor(data, body, body_end)
@@ -119,7 +119,7 @@ def _bodies(
 
 
 def _type(info: ModuleInfo, table: int) -> bytes:
-    """Return the type of a table's wrapper function, which matches that of `table.grow`."""
+    """Return the type of the function that wraps `table.grow` for a table. It has the same signature."""
     number = bytes([_I64 if info.tables[table].is_64 else _I32])
     return b"\x60\2" + info.tables[table].element_binary + number + b"\1" + number
 

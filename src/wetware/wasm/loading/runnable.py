@@ -63,7 +63,7 @@ class NotACommandError(LocalError):
 
 @record(frozen=True, slots=True)
 class ProgramRequirements:
-    """The requirements of a program.
+    """What a program needs from its host, according to its imports and exports.
 
     Attributes:
         wasi: The names of the WASI preview 1 functions that the program imports, sorted.

@@ -84,13 +84,13 @@ def collect(path: str | os.PathLike[str]) -> dict[str, bytes]:
     try:
         if root.is_dir() and not (root / MAIN).is_file():
             raise BundleError(_missing_main_message(root))
-        found = _folder(root) if root.is_dir() else {MAIN: root}
+        found = _files_in_folder(root) if root.is_dir() else {MAIN: root}
         files: dict[str, bytes] = {}
         total = 0
         for name, file in found.items():
             files[name] = _normalized_content(name, file.read_bytes())
             total += len(files[name])
-            _check(len(found), total)
+            _check_size_limits(len(found), total)
     except OSError as error:
         raise BundleError(f"{error.filename or path} cannot be read: {error.strerror}") from None
     return files
@@ -119,7 +119,7 @@ def pack(files: Mapping[str, bytes]) -> bytes:
     """
     import zipfile
 
-    _check(len(files), sum(map(len, files.values())))
+    _check_size_limits(len(files), sum(map(len, files.values())))
     out = io.BytesIO()
     with zipfile.ZipFile(out, "w", zipfile.ZIP_STORED) as archive:
         for name in sorted(files):
@@ -129,7 +129,7 @@ def pack(files: Mapping[str, bytes]) -> bytes:
     return out.getvalue()
 
 
-def _folder(root: Path) -> dict[str, Path]:
+def _files_in_folder(root: Path) -> dict[str, Path]:
     found: dict[str, Path] = {}
     for directory, below, names in os.walk(root):
         left_out = _EXCLUDED_DIRS | _EXCLUDED_TOP_LEVEL_DIRS if Path(directory) == root else _EXCLUDED_DIRS
@@ -141,11 +141,11 @@ def _folder(root: Path) -> dict[str, Path]:
             if not stat.S_ISREG(path.stat().st_mode):
                 continue
             found[path.relative_to(root).as_posix()] = path
-            _check(len(found), 0)
+            _check_size_limits(len(found), 0)
     return found
 
 
-def _check(files: int, size: int, max_bytes: int = MAX_BUNDLE_BYTES) -> None:
+def _check_size_limits(files: int, size: int, max_bytes: int = MAX_BUNDLE_BYTES) -> None:
     for what, used, allowed in (("files", files, MAX_FILES), ("bytes", size, max_bytes)):
         if used > allowed:
             raise LimitError(
@@ -170,18 +170,18 @@ def unbundle(source: bytes) -> dict[str, bytes]:
     try:
         with zipfile.ZipFile(io.BytesIO(source)) as archive:
             entries = [entry for entry in archive.infolist() if not entry.is_dir()]
-            _check(len(entries), sum(entry.file_size for entry in entries), max_bytes)
+            _check_size_limits(len(entries), sum(entry.file_size for entry in entries), max_bytes)
             files: dict[str, bytes] = {}
             for entry in entries:
                 check_name(entry.filename)
                 with archive.open(entry) as file:
-                    # A file that is longer than declared yields one extra byte, which `_check` counts.
+                    # A file longer than declared yields one extra byte, which `_check_size_limits` counts.
                     files[entry.filename] = file.read(entry.file_size + 1)
     except WetwareError:
         raise
     except Exception as error:  # noqa: BLE001 - each way of compressing has errors of its own
         raise BundleError(f"the archive cannot be read: {error}; make it again") from None
-    _check(len(files), sum(map(len, files.values())), max_bytes)
+    _check_size_limits(len(files), sum(map(len, files.values())), max_bytes)
     if MAIN not in files:
         raise BundleError(f"the archive has no {MAIN}, so it has no entry point")
     return files

@@ -113,7 +113,9 @@ def make_stack_growable(module: CoreModule) -> None:
     try:
         _rewrite(module)
     except (LookupError, ValueError) as error:
-        raise BrokenError(f"componentize-py has built a Python with an unknown C stack: {error}") from None
+        raise BrokenError(
+            f"componentize-py has built a Python with an unknown stack layout: {error}"
+        ) from None
 
 
 def _rewrite(module: CoreModule) -> None:
@@ -121,7 +123,7 @@ def _rewrite(module: CoreModule) -> None:
     evaluate, initialize = exported[_EVAL_FRAME_EXPORT], exported[_INITIALIZE_LIMITS_EXPORT]
     initializer = bodies[initialize - module.first]
     if any(_I32_CONST + signed_leb(at) not in initializer for at in (_TOP, _SOFT_LIMIT, _HARD_LIMIT)):
-        raise ValueError("the thread state has a different layout")
+        raise ValueError("CPython's thread state does not have the expected layout")
     indices = {
         "pointer": exported[STACK_POINTER_GLOBAL],
         "floor": module.add_global(_mutable_global(0)),

@@ -72,7 +72,7 @@ class CoreModule:
         self._added[_EXPORT_SECTION].append(entry)
 
     def wrap(self, function: int, text: str, indices: dict[str, int]) -> None:
-        """Replace a function with a wrapper in the text format.
+        """Replace a function with a wrapper, whose body is given as WAT text.
 
         The text's fields in braces are keys of `indices`, or `original` for the replaced function.
         """

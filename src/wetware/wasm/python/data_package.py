@@ -60,7 +60,7 @@ def folders(kind: str) -> list[Path]:
 
 
 def folder() -> Path | None:
-    """Return one directory of the package that wetware's extras install, or None if there is no extra."""
+    """Return a directory of the `wetware_data` package, or None if no wetware extra has installed one."""
     return next((place.parent for place in folders(WHEELS)), None)
 
 

@@ -95,7 +95,7 @@ def read_dependencies(path: Path) -> DeclaredDependencies:
     ignored: tuple[str, ...] = ()
     try:
         if not path.is_dir():
-            requirements = script_requirements(_text(path))
+            requirements = script_requirements(_read_text(path))
         elif (source := path / _REQUIREMENTS_FILE).is_file():
             # pip reads the file itself: the lines are only checked here
             said = _lines(source, set())
@@ -103,7 +103,7 @@ def read_dependencies(path: Path) -> DeclaredDependencies:
                 _check_is_package(line, source, folder)
             return DeclaredDependencies(source if said else None, folder, (), wheels)
         elif (source := path / _PROJECT_FILE).is_file():
-            requirements, ignored = _project_dependencies(parse_toml(_text(source)))
+            requirements, ignored = _project_dependencies(parse_toml(_read_text(source)))
         else:
             requirements = ()
         if path.is_dir() and not requirements:
@@ -121,7 +121,7 @@ def read_dependencies(path: Path) -> DeclaredDependencies:
     return DeclaredDependencies(source if requirements else None, folder, requirements, wheels, ignored)
 
 
-def _text(path: Path) -> str:
+def _read_text(path: Path) -> str:
     return decode_text(path.read_bytes(), "it", python=True)
 
 
@@ -131,7 +131,7 @@ def _lines(path: Path, seen: set[Path]) -> list[str]:
         return []
     seen.add(path)
     found = []
-    for line in _text(path).replace("\\\n", " ").splitlines():
+    for line in _read_text(path).replace("\\\n", " ").splitlines():
         text = re.sub(r"(^|\s)#.*$", "", line).strip()
         included = _INCLUDE_OPTION_PATTERN.match(text)
         if included is not None:
@@ -162,8 +162,8 @@ def _check_is_package(requirement: str, source: Path, folder: Path) -> None:
 
 def _project_dependencies(tree: dict[str, Any]) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """Return a project's dependencies, and messages about its ignored groups and extras."""
-    project, poetry = _table(tree, "project"), _table(_table(tree, "tool"), "poetry")
-    found = _strings(project)
+    project, poetry = _toml_table(tree, "project"), _toml_table(_toml_table(tree, "tool"), "poetry")
+    found = _dependency_list(project)
     if "dependencies" not in project and "dependencies" in poetry:
         found = requirements_of(poetry["dependencies"])
     ignored = []
@@ -171,22 +171,22 @@ def _project_dependencies(tree: dict[str, Any]) -> tuple[tuple[str, ...], tuple[
         ignored.append(
             f"the dependencies of {_PROJECT_FILE} are dynamic, so they are ignored: list them explicitly"
         )
-    groups = [*_table(tree, "dependency-groups"), *_table(poetry, "group")]
+    groups = [*_toml_table(tree, "dependency-groups"), *_toml_table(poetry, "group")]
     groups += ["dev"] if "dev-dependencies" in poetry else []
-    for what, names in (("groups", groups), ("extras", [*_table(project, "optional-dependencies")])):
+    for what, names in (("groups", groups), ("extras", [*_toml_table(project, "optional-dependencies")])):
         if names:
             ignored.append(f"the {what} of {_PROJECT_FILE} are ignored: {', '.join(names)}")
     return found, tuple(ignored)
 
 
-def _table(tree: dict[str, Any], name: str) -> dict[str, Any]:
+def _toml_table(tree: dict[str, Any], name: str) -> dict[str, Any]:
     found = tree.get(name, {})
     if not isinstance(found, dict):
         raise TypeError(f"{name} is not a table")
     return found
 
 
-def _strings(table: object) -> tuple[str, ...]:
+def _dependency_list(table: object) -> tuple[str, ...]:
     found = table.get("dependencies", []) if isinstance(table, dict) else None
     if not isinstance(found, list) or not all(isinstance(each, str) for each in found):
         raise ValueError("its dependencies are not a list of strings")
@@ -203,4 +203,4 @@ def script_requirements(text: str) -> tuple[str, ...]:
     if len(_SCRIPT_BLOCK_START.findall(text)) > 1:
         raise ValueError("it has more than one '# /// script' block")
     lines = (line.removeprefix("# ").removeprefix("#") for line in found["content"].splitlines())
-    return _strings(parse_toml("\n".join(lines)))
+    return _dependency_list(parse_toml("\n".join(lines)))

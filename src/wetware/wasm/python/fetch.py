@@ -186,7 +186,7 @@ def _fetch(
 
 
 class _MessageFilter:
-    """A message filter that drops duplicates, and lines about the temporary directory `own`."""
+    """Forwards progress messages, except duplicates and those that mention the temporary directory `own`."""
 
     def __init__(self, say: Callable[[str], object], own: str) -> None:
         self._say = say

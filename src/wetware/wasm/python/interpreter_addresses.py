@@ -1,4 +1,4 @@
-"""Interpreter addresses: the places in a Python guest's memory that the host accesses between instructions.
+"""The addresses in a Python guest's memory that the host accesses between the guest's instructions.
 
 - The flags by which CPython notices a signal. CPython checks `eval_breaker` at each call and backward jump,
   and runs the signal's handler if it is set. So a loop runs at full speed until a signal arrives.

@@ -174,7 +174,7 @@ def write_linked(path: Path, base: Path, libraries: Mapping[str, bytes]) -> Comp
     )
 
 
-def _range(low: object, high: object) -> tuple[int, int | None]:
+def _parse_limits(low: object, high: object) -> tuple[int, int | None]:
     return int(str(low)), None if high is None else int(str(high))
 
 
@@ -182,8 +182,8 @@ def read_parts(path: Path) -> InterpreterParts | None:
     """Read the parts of an interpreter. Return None if any is missing."""
     try:
         note = json.loads(path.with_suffix(".json").read_bytes())
-        memories = [MemoryType(*_range(low, high)) for low, high in note["memories"]]
-        tables = [TableType("funcref", *_range(low, high)) for low, high in note["tables"]]
+        memories = [MemoryType(*_parse_limits(low, high)) for low, high in note["memories"]]
+        tables = [TableType("funcref", *_parse_limits(low, high)) for low, high in note["tables"]]
         modules = {str(name): Cid.parse(cid) for name, cid in note["modules"].items()}
         image = MemoryImage(path.with_suffix(".image"))
         if image.size != memories[0].minimum_bytes:  # the image is corrupt

@@ -70,7 +70,7 @@ class Interpreters:
         return self._checked[0].progress
 
     async def with_modules(self, libraries: Mapping[str, bytes]) -> Runner:
-        """Return the interpreter with these native modules. See `own_interpreter.obtain` for errors."""
+        """Return the interpreter with these native modules. See `linked_interpreter.obtain` for errors."""
         if libraries:
             return await linked_interpreter.obtain(*self._checked, libraries)
         if self._standard_interpreter is None:
@@ -154,7 +154,7 @@ class Interpreters:
 
 
 def _start_trusted_task(making: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
-    """Start a task with the node's own compile limits, even if a guest or peer made the request."""
+    """Start a task that compiles under the limits for trusted code, even if a guest or peer requested it."""
     context = copy_context()
     context.run(from_elsewhere.set, False)
     return asyncio.get_running_loop().create_task(making, context=context)

@@ -264,7 +264,7 @@ class ModuleCode:
 
 
 class _CacheEntry:
-    """A cache entry: the length of its index, the index, and the code of each module."""
+    """A cache file with compiled modules. It holds the length of its index, the index, and then the code."""
 
     def __init__(self, path: Path) -> None:
         with path.open("rb") as file:
@@ -294,7 +294,7 @@ def _entry(kept: _CacheEntry | None, made: Mapping[str, bytes]) -> bytes:
 
 
 def encode_packaged(code: Mapping[bytes, bytes]) -> bytes:
-    """Encode a file for the folder `data_package.BYTECODE`, given the code of modules by their source."""
+    """Encode a file for the folder `data_package.BYTECODE`. `code` maps each source to its bytecode."""
     return _entry(None, {_source_key(source.decode("latin-1").encode()): code[source] for source in code})
 
 
@@ -303,7 +303,7 @@ def _source_key(encoded: bytes) -> str:
 
 
 def _packaged_code(encoded: bytes) -> bytes | None:
-    """Return the precompiled code that an installed wetware extra has for a module's source, or None.
+    """Return a module's precompiled code from an installed wetware extra, or None if no extra has it.
 
     `encoded` is the source as it is passed to the engine (bytes as text, in UTF-8).
     """

@@ -41,7 +41,10 @@ def write(directory: Path) -> list[Path]:
 
 
 def compile_into(directory: Path, components: Iterable[bytes], modules: Iterable[bytes]) -> list[Path]:
-    """Compile for nearly any CPU of this architecture, and return the files, which are named by CID."""
+    """Compile to native code that runs on nearly any CPU of this architecture, and return the files.
+
+    Each file is named after the CID of its source.
+    """
     files = []
     engine = Engine(portable=True)
 

@@ -65,20 +65,20 @@ MAX_LOADED_SOURCE_BYTES: Final = 128 << 10
 """The maximum size of the sources that are passed to `load`, apart from the main module."""
 
 _IMPORTS: Final = b".imports"
-_ON_REQUEST: Final = b"\0"
+_SOURCE_PLACEHOLDER: Final = b"\0"
 """Stands for a source that the guest must request, by its path with a leading slash (`guest.wit`)."""
 _files = list_of(tuple_of(encoded_text, encoded_text))
 _arguments = list_of(text)
 _environment = list_of(tuple_of(text, text))
-_LOAD: Final = [b"load"]
-_RUN: Final = [b"run"]
+_LOAD_EXPORT: Final = [b"load"]
+_RUN_EXPORT: Final = [b"run"]
 _RESUME_EXPORT: Final = [b"go-on"]
-_RUN_THREAD: Final = [b"run-thread"]
+_RUN_THREAD_EXPORT: Final = [b"run-thread"]
 
 
 @dataclass(frozen=True, slots=True)
 class _StartState:
-    """How a process starts: its name, its memory image, and the number of calls to skip."""
+    """How a process starts: its name, its memory image, and the number of startup calls that it can skip."""
 
     name: str
     image: MemoryImage
@@ -98,7 +98,9 @@ def _is_snippet_runner(main: bytes) -> bool:
 
 
 def _files_to_load(files: Sequence[tuple[bytes, bytes]]) -> list[tuple[bytes, bytes]]:
-    """Return all files, but include the content only of the main module and the smallest source files.
+    """Return the files to pass to the guest at startup.
+
+    All are listed, but only the main module and the smallest source files come with their content.
 
     The guest reads data files through its file system.
     """
@@ -108,7 +110,7 @@ def _files_to_load(files: Sequence[tuple[bytes, bytes]]) -> list[tuple[bytes, by
             passed[name] = content
         elif name.endswith(b".py"):
             space -= len(content)
-            passed[name] = content if space >= 0 else _ON_REQUEST
+            passed[name] = content if space >= 0 else _SOURCE_PLACEHOLDER
     return [(name, passed.get(name, b"")) for name, _ in files]
 
 
@@ -236,9 +238,9 @@ class PythonProgram(InstanceProgram):
         return super().begin_instance(fiber, instance, 0, error)
 
     def begin_thread(self, fiber: Guest, identifier: int, instance: int, error: int) -> int:
-        """Start running a thread, and return the future."""
+        """Start calling a new thread's entry point, and return the call's future."""
         fiber.keep = call = Call([u32(identifier, fiber, fiber.context)], returns=False)
-        return call.begin(fiber.context, instance, _RUN_THREAD, error)
+        return call.begin(fiber.context, instance, _RUN_THREAD_EXPORT, error)
 
     def prepare(self, fiber: Guest) -> None:
         super().prepare(fiber)
@@ -284,7 +286,7 @@ class PythonProgram(InstanceProgram):
             ],
             returns=False,
         )
-        return call.begin(context, instance, _LOAD, error)
+        return call.begin(context, instance, _LOAD_EXPORT, error)
 
     def start_next_phase(self, fiber: Guest, phase: int, instance: int, _trap: int, error: int) -> int | None:
         if phase == 0 and not fiber.keep.skips:
@@ -354,7 +356,7 @@ class PythonProgram(InstanceProgram):
                 ),
             ]
         )
-        return call.begin(context, instance, _RUN, error)
+        return call.begin(context, instance, _RUN_EXPORT, error)
 
     def abnormal_exit_reason(self, fiber: Guest, reason: ExitReason) -> ExitReason:
         """Return the final exit reason of a process.

@@ -92,7 +92,7 @@ def check_no_threads(fiber: Guest) -> None:
 
 
 def files_of(fiber: Guest) -> tuple[Sequence[SavedFile], int]:
-    """Return a process's in-memory files, and its clock in nanoseconds."""
+    """Return a process's in-memory files, and the current time of its monotonic clock in nanoseconds."""
     tree, program = fiber.handles.tree, fiber.program
     if tree is not None:
         files: Sequence[SavedFile] = tree.saved()

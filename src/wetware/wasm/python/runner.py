@@ -162,7 +162,7 @@ def is_cached() -> bool:
 
 
 def how_to_install_builder() -> str:
-    """Return the command that installs the builder, or "" if it is installed."""
+    """Return the command that installs componentize-py, or "" if a supported version is installed."""
     try:
         installed = metadata.version(_BUILDER_PACKAGE)
     except metadata.PackageNotFoundError:
@@ -345,7 +345,10 @@ async def _build_lock(kept: Path | None) -> AsyncIterator[None]:
 
 @contextlib.asynccontextmanager
 async def cached_units(cid: Cid) -> AsyncIterator[CompilationUnits | None]:
-    """Hold the build lock, and yield an interpreter's compilation units, or None if it is not cached."""
+    """Yield a cached interpreter's compilation units, or None if it is not cached.
+
+    The build lock is held until the `with` block ends.
+    """
     folders = PACKAGED, cache_root() / "runners", cache_root() / "linked"
     async with _build_lock(cache_root() / "runners" / f"{cid}-workers"):
         found = next((path for folder in folders if (path := folder / f"{cid}.wasm").is_file()), None)
@@ -443,7 +446,7 @@ async def _run_builder(directory: Path, output: Path) -> None:
         raise BrokenError(f"{_BUILDER_PACKAGE} could not be started: {error.strerror or error}") from None
     finally:
         for process in unwanted:
-            await _end(process)
+            await _kill_and_wait(process)
     watching = asyncio.create_task(_watch_size(child, directory))
     try:
         async with asyncio.timeout(BUILD_TIMEOUT_SECONDS):
@@ -458,7 +461,7 @@ async def _run_builder(directory: Path, output: Path) -> None:
         ) from None
     finally:
         watching.cancel()
-        await _end(child)
+        await _kill_and_wait(child)
     if watching.done() and not watching.cancelled():
         raise watching.result()
     if child.returncode:
@@ -489,7 +492,7 @@ def _directory_size(directory: Path) -> int:
     return size
 
 
-async def _end(child: asyncio.subprocess.Process) -> None:
+async def _kill_and_wait(child: asyncio.subprocess.Process) -> None:
     with contextlib.suppress(ProcessLookupError):
         child.kill()
     await uninterrupted(child.communicate())  # also waits until the pipe is closed

@@ -61,7 +61,7 @@ PAGES: Final = "pages/"
 
 PAGE: Final = 4096
 MAX_MEMORY_BYTES: Final = 1 << 32
-_WASM_PAGE: Final = 1 << 16
+_WASM_PAGE_BYTES: Final = 1 << 16
 MAX_DESCRIPTION_BYTES: Final = 32 << 20
 MAX_CONTENT_BYTES: Final = 2 * MAX_FILE_BYTES
 """The maximum total size of a session's files, in bytes."""
@@ -120,7 +120,7 @@ def encode(description: Description) -> bytes:
             "name": description.name,
             "memory": description.memory,
             "pages": [list(run) for run in description.pages],
-            "files": [_file(each) for each in description.files],
+            "files": [_encode_file(each) for each in description.files],
             **({"modes": modes} if modes else {}),
             "clock": description.clock,
             "cpu_ns": description.cpu_ns,
@@ -137,7 +137,7 @@ def content_of(files: Iterable[SavedFile]) -> bytes:
     return b"".join(each.content for each in files if isinstance(each.content, bytes))
 
 
-def _file(saved: SavedFile) -> list[object]:
+def _encode_file(saved: SavedFile) -> list[object]:
     content = len(saved.content) if isinstance(saved.content, bytes) else saved.content
     return [saved.path, saved.inode, saved.modified, content]
 
@@ -159,45 +159,45 @@ def decode(content: bytes, files: bytes, base: int, sizes: Mapping[str, int]) ->
         raise InvalidSessionError("this is not a saved session: its description is too long")
     try:
         found = json.loads(content)
-        version, speaks = _number(found["version"]), _number(found["speaks"])
+        version, speaks = _checked_number(found["version"]), _checked_number(found["speaks"])
         if version > VERSION or speaks > PROTOCOL_VERSION:
             raise LocalError("a later version of wetware saved this session: resume it with that version")
-        memory = _number(found["memory"], MAX_MEMORY_BYTES)
-        if memory < base or memory % _WASM_PAGE:
+        memory = _checked_number(found["memory"], MAX_MEMORY_BYTES)
+        if memory < base or memory % _WASM_PAGE_BYTES:
             raise ValueError("the memory size is invalid")
         return Description(
-            name=_text(found["name"]),
+            name=_checked_text(found["name"]),
             memory=memory,
-            pages=_pages(found["pages"], memory, sizes),
-            files=_files(found["files"], found.get("modes", {}), files),
-            clock=_number(found["clock"]),
-            cpu_ns=_number(found["cpu_ns"]),
-            limits=_limits(found["limits"]),
+            pages=_decode_pages(found["pages"], memory, sizes),
+            files=_decode_files(found["files"], found.get("modes", {}), files),
+            clock=_checked_number(found["clock"]),
+            cpu_ns=_checked_number(found["cpu_ns"]),
+            limits=_decode_limits(found["limits"]),
             protocol=speaks,
         )
     except (ValueError, TypeError, KeyError, AttributeError, RecursionError) as error:
         raise InvalidSessionError(f"this is not a saved session, or it is corrupt ({error})") from None
 
 
-def _number(found: Any, maximum: int = _MAX_NUMBER) -> int:
+def _checked_number(found: Any, maximum: int = _MAX_NUMBER) -> int:
     if type(found) is not int or not 0 <= found <= maximum:
         raise ValueError("a number is invalid or out of range")
     return found
 
 
-def _text(found: Any) -> str:
-    if not isinstance(found, str) or len(found) > _WASM_PAGE or "\0" in found:
+def _checked_text(found: Any) -> str:
+    if not isinstance(found, str) or len(found) > _WASM_PAGE_BYTES or "\0" in found:
         raise ValueError("a string is invalid or too long")
     found.encode()  # raises `ValueError` for lone surrogates
     return found
 
 
-def _pages(found: Any, memory: int, sizes: Mapping[str, int]) -> list[PlacedPages]:
+def _decode_pages(found: Any, memory: int, sizes: Mapping[str, int]) -> list[PlacedPages]:
     if len(found) > MAX_RUNS:
         raise ValueError("too many pages")
     pages, end = [], 0
     for run in found:
-        begin, count, file, first = map(_number, run)
+        begin, count, file, first = map(_checked_number, run)
         if (
             begin < end
             or not count
@@ -210,20 +210,22 @@ def _pages(found: Any, memory: int, sizes: Mapping[str, int]) -> list[PlacedPage
     return pages
 
 
-def _files(found: Any, modes: Any, content: bytes) -> list[SavedFile]:
+def _decode_files(found: Any, modes: Any, content: bytes) -> list[SavedFile]:
     if len(found) > MAX_SAVED_FILES:
         raise ValueError("too many files")
     files, at = [], 0
     for path, inode, modified, what in found:
-        names = _text(path).split("/")
+        names = _checked_text(path).split("/")
         if any(name in ("", ".", "..") or len(name.encode()) > 255 for name in names):
             raise ValueError("a file path is invalid")
-        inside: bytes | str | None = None if what is None else _text(what) if isinstance(what, str) else b""
+        inside: bytes | str | None = (
+            None if what is None else _checked_text(what) if isinstance(what, str) else b""
+        )
         if isinstance(inside, bytes):
-            size = _number(what, len(content) - at)
+            size = _checked_number(what, len(content) - at)
             inside, at = content[at : at + size], at + size
-        mode = _number(modes[path], _MAX_MODE) if path in modes else None
-        files.append(SavedFile(path, _number(inode), _number(modified), inside, mode))
+        mode = _checked_number(modes[path], _MAX_MODE) if path in modes else None
+        files.append(SavedFile(path, _checked_number(inode), _checked_number(modified), inside, mode))
     if at != len(content) or at > MAX_CONTENT_BYTES:
         raise ValueError("the total size of the files is wrong or too large")
     _check_paths(files)
@@ -243,7 +245,7 @@ def _check_paths(files: Iterable[SavedFile]) -> None:
                 raise ValueError("a file's parent is not a directory")
 
 
-def _limits(found: Any) -> Limits:
+def _decode_limits(found: Any) -> Limits:
     known = {field.name for field in fields(Limits)}
     given = {name: value for name, value in found.items() if name in known}
     # Limits that are None are omitted. They have no default, so they are restored as None.

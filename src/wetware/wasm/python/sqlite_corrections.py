@@ -23,7 +23,9 @@ if TYPE_CHECKING:
 
 __all__ = ["correct_sqlite_functions", "use_posix_locks"]
 
-_VFS: Final = re.compile(rb"\x03\0\0\0.\0\0\0\0\x02\0\0.{4}(?P<name>.{4})(?P<methods>.{4})", re.DOTALL)
+_VFS_PATTERN: Final = re.compile(
+    rb"\x03\0\0\0.\0\0\0\0\x02\0\0.{4}(?P<name>.{4})(?P<methods>.{4})", re.DOTALL
+)
 """The first fields of a VFS: version 3, the size of a file, a path length of 512, the next VFS, and so on."""
 _STATIC_DATA_BYTES: Final = 16 << 20
 _MIN_BUSY_SLEEP_NS: Final = 900_000
@@ -31,7 +33,7 @@ _MIN_BUSY_SLEEP_NS: Final = 900_000
 
 # The host ends a sleep early only to interrupt a snippet. SQLite would then go through all remaining sleeps
 # of its timeout, which can take longer than the host waits before it ends the interpreter.
-_BUSY_HANDLER: Final = f"""
+_BUSY_HANDLER_WAT: Final = f"""
     (param $database i32) (param $count i32) (result i32) (local $began i64)
     (local.set $began (call {{clock}}))
     (i32.and (call {{original}} (local.get $database) (local.get $count))
@@ -54,17 +56,17 @@ _MAX_GUESSES: Final = 3
 """As in SQLite. The number decides the result for a local time that does not exist."""
 
 
-def _eight(text: bytes) -> str:
+def _i64_text(text: bytes) -> str:
     """Return the WAT `i64.const` instruction whose value consists of up to eight characters."""
     return f"(i64.const {int.from_bytes(text, 'little')})"
 
 
-_LOWER_CASE: Final = _eight(b" " * 8)
-_ARGUMENT: Final = "(i32.add (local.get $copy) (i32.shl (local.get $at) (i32.const 2)))"
+_LOWER_CASE: Final = _i64_text(b" " * 8)
+_ARGUMENT_WAT: Final = "(i32.add (local.get $copy) (i32.shl (local.get $at) (i32.const 2)))"
 
 # Sets `$offset` to the zone's offset at the Unix time in `$seconds`. Outside the range of a 32-bit `time_t`,
 # SQLite uses the same day of a year from 2000 to 2003.
-_LOOK_UP_OFFSET: Final = f"""
+_LOOK_UP_OFFSET_WAT: Final = f"""
     (if (i64.gt_u (local.get $seconds) (i64.const {_LAST_32_BIT_SECONDS})) (then
       (local.set $seconds (i64.add (i64.const {_YEAR_2000_SECONDS}) (i64.rem_u
         (i64.add (local.get $seconds) (i64.const {2000 * _LEAP_CYCLE_SECONDS - _YEAR_2000_SECONDS}))
@@ -74,7 +76,7 @@ _LOOK_UP_OFFSET: Final = f"""
     (local.set $offset (i32.load offset=44 (local.get $scratch)))"""
 
 # Turns the zeroed memory at `$value` into the text "+NNNNNN seconds" for `$offset`.
-_WRITE_MODIFIER: Final = f"""
+_WRITE_MODIFIER_WAT: Final = f"""
     (local.set $text (i32.add (local.get $value) (i32.const {_MODIFIER_OFFSET})))
     (i32.store offset={_TEXT_OFFSET} (local.get $value) (local.get $text))
     (i32.store offset={_LENGTH_OFFSET} (local.get $value) (i32.const 15))
@@ -84,7 +86,7 @@ _WRITE_MODIFIER: Final = f"""
     (if (i32.lt_s (local.get $offset) (i32.const 0)) (then
       (i32.store8 (local.get $text) (i32.const {ord("-")}))
       (local.set $offset (i32.sub (i32.const 0) (local.get $offset)))))
-    (i64.store offset=7 (local.get $text) {_eight(b" seconds")})
+    (i64.store offset=7 (local.get $text) {_i64_text(b" seconds")})
     (local.set $left (i32.const 6))
     (loop $digits
       (i32.store8 (i32.add (local.get $text) (local.get $left))
@@ -93,21 +95,21 @@ _WRITE_MODIFIER: Final = f"""
       (br_if $digits (local.tee $left (i32.sub (local.get $left) (i32.const 1)))))"""
 
 # Sets `$wanted` to `_LOCAL` or `_UTC` if `$value` is one of the two modifiers, and otherwise to 0.
-_RECOGNIZE_MODIFIER: Final = f"""
+_RECOGNIZE_MODIFIER_WAT: Final = f"""
     (local.set $wanted (i32.const 0))
     (if (local.tee $text (call {{sqlite3_value_text}} (local.get $value))) (then
       (local.set $left (call {{strlen}} (local.get $text)))
       (if (i32.eq (local.get $left) (i32.const 9)) (then
-        (if (i32.and (i64.eq (i64.or (i64.load (local.get $text)) {_LOWER_CASE}) {_eight(b"localtim")})
-              (i64.eq (i64.or (i64.load offset=1 (local.get $text)) {_LOWER_CASE}) {_eight(b"ocaltime")}))
+        (if (i32.and (i64.eq (i64.or (i64.load (local.get $text)) {_LOWER_CASE}) {_i64_text(b"localtim")})
+              (i64.eq (i64.or (i64.load offset=1 (local.get $text)) {_LOWER_CASE}) {_i64_text(b"ocaltime")}))
           (then (local.set $wanted (i32.const {_LOCAL}))))))
       (if (i32.eq (local.get $left) (i32.const 3)) (then
-        (if (i64.eq (i64.or (i64.load32_u (local.get $text)) {_eight(b"   ")}) {_eight(b"utc")})
+        (if (i64.eq (i64.or (i64.load32_u (local.get $text)) {_i64_text(b"   ")}) {_i64_text(b"utc")})
           (then (local.set $wanted (i32.const {_UTC}))))))))"""
 
 # Every date function parses its arguments with `isDate`, which returns 1 for NULL. After such a failure, this
 # replaces each of the two modifiers with its offset at the date that the preceding arguments give.
-_PARSE_DATE: Final = f"""
+_PARSE_DATE_WAT: Final = f"""
     (param $context i32) (param $count i32) (param $arguments i32) (param $date i32) (result i32)
     (local $scratch i32) (local $copy i32) (local $at i32) (local $value i32) (local $text i32)
     (local $left i32) (local $wanted i32) (local $zone i32) (local $offset i32) (local $failed i32)
@@ -125,8 +127,8 @@ _PARSE_DATE: Final = f"""
     (local.set $at (i32.const 1))
     (block $done
       (loop $modifiers
-        (local.set $value (i32.load {_ARGUMENT}))
-        {_RECOGNIZE_MODIFIER}
+        (local.set $value (i32.load {_ARGUMENT_WAT}))
+        {_RECOGNIZE_MODIFIER_WAT}
         (if (local.get $wanted) (then
           ;; This reports an error in an index or a constraint, where the result must not depend on `TZ`.
           (br_if $done (i32.eqz (call {{sqlite3NotPureFunc}} (local.get $context))))
@@ -143,14 +145,14 @@ _PARSE_DATE: Final = f"""
               (i32.eq (local.get $wanted) (i32.const {_UTC}))))
             (loop $guess
               (local.set $seconds (i64.sub (local.get $moment) (i64.extend_i32_s (local.get $offset))))
-              {_LOOK_UP_OFFSET}
+              {_LOOK_UP_OFFSET_WAT}
               (br_if $guess (local.tee $left (i32.sub (local.get $left) (i32.const 1)))))))
           (if (i32.eq (local.tee $zone (local.get $wanted)) (i32.const {_UTC})) (then
             (local.set $offset (i32.sub (i32.const 0) (local.get $offset)))))
           (local.set $value
             (i32.add (local.get $scratch) (i32.mul (local.get $at) (i32.const {_SCRATCH_BYTES}))))
-          {_WRITE_MODIFIER}
-          (i32.store {_ARGUMENT} (local.get $value))))
+          {_WRITE_MODIFIER_WAT}
+          (i32.store {_ARGUMENT_WAT} (local.get $value))))
         (br_if $modifiers
           (i32.lt_u (local.tee $at (i32.add (local.get $at) (i32.const 1))) (local.get $count))))
       (local.set $failed
@@ -163,8 +165,8 @@ def correct_sqlite_functions(module: CoreModule) -> None:
     """Wrap SQLite's busy handler and its date parser. Raises `BrokenError`."""
     indices = module.function_indices()
     try:
-        module.wrap(indices["sqliteDefaultBusyCallback"], _BUSY_HANDLER, indices)
-        module.wrap(indices["isDate"], _PARSE_DATE, indices)
+        module.wrap(indices["sqliteDefaultBusyCallback"], _BUSY_HANDLER_WAT, indices)
+        module.wrap(indices["isDate"], _PARSE_DATE_WAT, indices)
     except KeyError as error:
         raise BrokenError(f"componentize-py has built a Python without the function {error}") from None
 
@@ -172,7 +174,7 @@ def correct_sqlite_functions(module: CoreModule) -> None:
 def use_posix_locks(image: bytearray) -> None:
     """Change SQLite's default VFS in the interpreter's memory image. Raises `BrokenError`."""
     found = {}
-    for match in _VFS.finditer(image, 0, _STATIC_DATA_BYTES):
+    for match in _VFS_PATTERN.finditer(image, 0, _STATIC_DATA_BYTES):
         (name,) = struct.unpack("<I", match["name"])
         found[bytes(image[name : name + 32]).partition(b"\0")[0]] = slice(*match.span("methods"))
     if not found.keys() >= {b"unix", b"unix-dotfile"}:

@@ -361,7 +361,7 @@ class Channel:
         return self.writer.on_data is not None
 
     def offer(self, claim: Callable[[], None]) -> None:
-        """Call `claim` on the loop when the guest writes while there is no receiver.
+        """Arrange for `claim` to be called on the event loop if the guest writes before a receiver is set.
 
         The callback may call `receive`.
         """

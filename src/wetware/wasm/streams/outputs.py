@@ -137,13 +137,13 @@ class Capture:
         if self._readers:
             readers, self._readers = self._readers, []
             if asyncio._get_running_loop() is self._loop:  # noqa: SLF001 - documented
-                _set_all(readers)
+                _complete_futures(readers)
                 return
             with contextlib.suppress(RuntimeError):  # the loop is closed
-                self._loop.call_soon_threadsafe(_set_all, readers)
+                self._loop.call_soon_threadsafe(_complete_futures, readers)
 
     def notify_on_data(self, waiter: asyncio.Future[None]) -> None:
-        """Complete a future at the next write or EOF, or now if there are unread bytes."""
+        """Complete `waiter` at the next write or at EOF. If there are unread bytes, complete it now."""
         with self._lock:
             self._readers = [*(each for each in self._readers if not each.done()), waiter]
             if self._buffer:
@@ -237,7 +237,7 @@ class PipeOutput(Capture):
         return len(taken)
 
     def _drop_oldest(self) -> None:
-        """Do nothing: a pipe loses no data, even if a guest's buffered output exceeds its capacity."""
+        """Do nothing: a pipe never drops data, even if flushing a guest's buffer overfills the pipe."""
 
     def writable(self, waker: Waker) -> bool:
         with self._lock:
@@ -279,7 +279,7 @@ class BorrowedOutput:
         pass
 
 
-def _set_all(futures: list[asyncio.Future[None]]) -> None:
+def _complete_futures(futures: list[asyncio.Future[None]]) -> None:
     for future in futures:
         if not future.done():
             future.set_result(None)
@@ -313,7 +313,7 @@ class FileOutput:
             except FileExistsError:  # also raised for a dangling symbolic link
                 self._descriptor = os.open(self._path, flags | os.O_CREAT, 0o666)
         except OSError as error:
-            raise self._unwritable(error) from error
+            raise self._unwritable_error(error) from error
         if not stat.S_ISREG(os.fstat(self._descriptor).st_mode):
             self.close()
             raise LocalError(f"{self._path} is not a regular file, so it cannot receive a process's output")
@@ -323,14 +323,14 @@ class FileOutput:
         try:
             os.ftruncate(self._descriptor, 0)
         except OSError as error:
-            raise self._unwritable(error) from error
+            raise self._unwritable_error(error) from error
         self._created = False
 
     def fileno(self) -> int:
         """Return the descriptor of the open file."""
         return self._descriptor
 
-    def _unwritable(self, error: OSError) -> LocalError:
+    def _unwritable_error(self, error: OSError) -> LocalError:
         return LocalError(f"{self._path} cannot be written to: {error.strerror}")
 
     def write(self, _waker: Waker, content: bytes) -> int | None:

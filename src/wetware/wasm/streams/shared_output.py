@@ -104,7 +104,7 @@ class SharedOutput:
                     self._loop.call_soon_threadsafe(self._loop.add_writer, self._descriptor, self._drain)
 
     def forget(self, owner: object, waiting: Waker | None) -> None:
-        """Forget a writing process that has ended. The next writer starts a new line."""
+        """Forget a process that has ended. If it left a line unfinished, the next writer starts a new one."""
         with self._lock:
             if self._open_line is owner:
                 self._open_line = self

@@ -319,7 +319,7 @@ def sock_shutdown(caller: Caller, fd: int, how: int) -> int | None:
 
 
 def _connection_errno(caller: Caller, fd: int) -> int | None:
-    """Return the errno for a descriptor that is not a connection, or None if it is one."""
+    """Return None if a descriptor is a connected socket. Otherwise return the errno to report."""
     stream = caller.inputs.get(fd) or caller.outputs.get(fd)
     if stream is None:
         return abi.EBADF

@@ -30,7 +30,7 @@ DIRENT_HEADER: Final = struct.Struct("<QQIBxxx")
 
 
 def entries(raw: bytes, at: int = 0) -> Iterator[tuple[int, int, int, int]]:
-    """Yield the next cookie, the type, and the name's start and end for each complete directory entry."""
+    """Yield (next cookie, file type, name start, name end) for each complete directory entry in `raw`."""
     while at + DIRENT_HEADER.size <= len(raw):
         following, _, length, kind = DIRENT_HEADER.unpack_from(raw, at)
         begin = at + DIRENT_HEADER.size

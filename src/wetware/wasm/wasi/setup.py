@@ -34,8 +34,8 @@ class Directory:
             raise LocalError(f"{path} is not a directory, and only directories can be granted")
         seen = guest if guest is not None else str(host)
         resolved = path.resolve()
-        _text(str(resolved), "path of a granted directory")
-        _text(seen, "path of a granted directory")
+        _check_wasi_text(str(resolved), "path of a granted directory")
+        _check_wasi_text(seen, "path of a granted directory")
         object.__setattr__(self, "host", resolved)
         object.__setattr__(self, "guest", seen)
         object.__setattr__(self, "writable", writable)
@@ -59,8 +59,8 @@ def granted(dirs: Sequence[Directory] | Mapping[str, Any] | None) -> Sequence[Di
             found.append(Directory(given, path))
         else:
             raise LocalError(
-                f"{given!r} is not a directory for {path}: for a local process, pass a Dir, or a Path for "
-                "read-only access"
+                f"cannot grant {given!r} as the directory {path}: for a local process, pass a Dir, or a "
+                "Path for read-only access"
             )
     return found
 
@@ -73,9 +73,9 @@ class WasiSetup:
     def __init__(
         self, argv: Sequence[str], env: Mapping[str, str] | None = None, directories: Sequence[Directory] = ()
     ) -> None:
-        self._argv = [_text(argument, "argument") for argument in argv]
+        self._argv = [_check_wasi_text(argument, "argument") for argument in argv]
         self._env = [
-            (_text(name, "environment variable"), _text(value, "environment variable"))
+            (_check_wasi_text(name, "environment variable"), _check_wasi_text(value, "environment variable"))
             for name, value in (env or {}).items()
         ]
         for name in env or ():
@@ -135,7 +135,7 @@ class WasiSetup:
         capi.check(capi.context_set_wasi(context, config))
 
 
-def _text(value: str, what: str) -> bytes:
+def _check_wasi_text(value: str, what: str) -> bytes:
     if "\0" in value:
         raise LocalError(f"the {what} {value!r} contains a NUL character, which WASI cannot pass")
     try:

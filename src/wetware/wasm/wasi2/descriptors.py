@@ -34,7 +34,7 @@ TYPE_NAMES: Final = {
 
 
 def tree_of(caller: Caller) -> FileTree | None:
-    """Return the process's in-memory tree, creating it on first use. Return None if it has no tree."""
+    """Return the process's in-memory file tree, creating it on first use, or None if it cannot have one."""
     handles = caller.handles
     if handles.tree is None:
         handles.tree = caller.program.file_tree(caller)

@@ -1,4 +1,4 @@
-"""The calls of Python guests that WASI lacks: permission bits, locks, pipes and local time.
+"""Operations that Python guests need but WASI lacks: permission bits, locks, pipes and local time.
 
 Only libc can map a descriptor or a path to a WASI resource. So a guest passes a command as a path to
 `readlink`, whose result is the reply, or to `open` for the commands that create a descriptor:
@@ -39,7 +39,7 @@ MODE_TAG: Final = 0x6D6F6465
 _HEX_NUMBER_PATTERN: Final = re.compile("[0-9a-f]{1,16}")
 _MAX_OFFSET: Final = (1 << 63) - 1
 _SUCCESS_REPLY: Final = "ok"
-_REQUIRED_FLAG: Final = {READ_LOCK: "read", WRITE_LOCK: "write"}
+_REQUIRED_ACCESS_BY_LOCK: Final = {READ_LOCK: "read", WRITE_LOCK: "write"}
 
 
 def is_command(caller: Caller, path: str) -> bool:
@@ -75,7 +75,7 @@ def run(caller: Caller, at: Descriptor, request: str) -> str:
             wanted = _number(kind, UNLOCKED), _number(start, _MAX_OFFSET), _number(length, _MAX_OFFSET)
             if name == "test":
                 return str(files.conflicting_lock(number, *wanted))
-            if wanted[0] != UNLOCKED and _REQUIRED_FLAG[wanted[0]] not in at.flags:
+            if wanted[0] != UNLOCKED and _REQUIRED_ACCESS_BY_LOCK[wanted[0]] not in at.flags:
                 raise FileError(abi.EBADF)
             files.lock_range(number, *wanted)
         case ["blocking", value]:
@@ -107,7 +107,7 @@ def _describe(at: Descriptor) -> str:
 
 
 def open_special(caller: Caller, at: Descriptor, request: str) -> Descriptor:
-    """Run a command that creates a descriptor. Raises `FileError`."""
+    """Run a file control command that creates a descriptor, such as a pipe's. Raises `FileError`."""
     tree: FileTree = caller.handles.tree
     match request.removeprefix(COMMAND_PREFIX):
         case "pipe":

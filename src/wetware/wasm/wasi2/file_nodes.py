@@ -118,7 +118,7 @@ class Node:
         return len(self.unpacked()) if self.kind in (abi.FILETYPE_REGULAR, abi.FILETYPE_SYMBOLIC_LINK) else 0
 
     def unpacked(self) -> Any:
-        """Return the node's content, decoding a program's file on first access."""
+        """Return the node's content. A file from a program's bundle stays encoded until its first access."""
         if self.packed is not None:
             self.content = self.packed.decode().encode("latin-1")
             self.packed = None

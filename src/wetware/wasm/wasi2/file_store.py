@@ -388,7 +388,7 @@ class FileStore:
         return ctypes.string_at(self._base + _TEXT, length)
 
     def write_text(self, descriptor: int, text: bytes, offset: int) -> int:
-        """Like `write`, for bytes encoded as text of at most twice `MAX_TRANSFER_BYTES` characters."""
+        """Like `write`, for bytes encoded as text. `text` may be at most `2 * MAX_TRANSFER_BYTES` long."""
         ctypes.memmove(self._base + _TEXT, text, len(text))
         self._call("write_text", descriptor, len(text), offset)
         return self._number_result()

@@ -302,7 +302,7 @@ class FileTree:
         return self._register(OpenFile(node, above, reads=read, writes=write, created=created))
 
     def open_pipe(self, read_end: int | None = None) -> int:
-        """Create a pipe and open its read end. Given a read end, open the write end instead."""
+        """Create a pipe and return its read end. Given `read_end`, open that pipe's write end instead."""
         self._check_free_descriptor()
         if read_end is not None:
             if (node := self._open[read_end].node).kind != FILETYPE_FIFO:
@@ -422,7 +422,7 @@ class FileTree:
 
     # --- modes and locks
     def set_mode(self, descriptor: int, mode: int, path: str | None = None) -> None:
-        """Change the permission bits of an open file, or of a file at a path relative to it."""
+        """Change the permission bits of an open file, or of the file at `path` below an open folder."""
         node = self._open[descriptor].node if path is None else self._existing_node(descriptor, path, 1)
         _check_writable(node)
         node.mode, node.changed = mode, time.time_ns()
@@ -450,7 +450,7 @@ class FileTree:
 
     # --- folders
     def entries(self, descriptor: int, _cookie: int) -> tuple[bytes, bool]:
-        """Return a folder's entries (`listing.py`) except mount points. The listing is always complete."""
+        """Return a folder's entries (`listing.py`) without mount points, and True: the list is complete."""
         folder = self._open[descriptor].node
         if not folder.is_folder:
             raise FileError(abi.ENOTDIR)

@@ -82,7 +82,7 @@ _ATIM, _ATIM_NOW, _MTIM, _MTIM_NOW = 1, 2, 4, 8
 def _retry_in_tree(
     attempt: Callable[..., Any], caller: Caller, arguments: tuple[Any, ...], error: FileError
 ) -> Any:
-    """Retry a call in the in-memory tree, after it found no file at that path in a granted directory.
+    """Retry a call in the in-memory file tree, after the call found no such file in a granted directory.
 
     Raises `FileError` if the tree has no such file either, or if the first call failed for another reason.
     """
@@ -182,7 +182,7 @@ def _append_via_stream(_caller: Caller, descriptor: Descriptor) -> OutputStream:
 
 
 def _advise(_caller: Caller, *_arguments: Any) -> None:
-    """Ignore the advice, as the specification allows."""
+    """Ignore a hint about how a file will be accessed, as the WASI specification allows."""
 
 
 def _sync_data(_caller: Caller, descriptor: Descriptor) -> None:

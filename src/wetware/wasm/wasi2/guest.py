@@ -23,7 +23,7 @@ from wetware.wasm.wasi.functions import EndOfProcess, errno_of, put
 from wetware.wasm.wasi2.file_tree import FileTree
 from wetware.wasm.wasi2.file_types import FileError
 from wetware.wasm.wasi2.filesystem import Descriptor, identity, tree_of
-from wetware.wasm.wasi2.io import MAX_READ, trap
+from wetware.wasm.wasi2.io import MAX_READ_BYTES, trap
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
@@ -49,7 +49,7 @@ def _read_channel(caller: Caller, limit: int) -> str | None:
     source = caller.inputs.get(CHANNEL)
     if source is None:
         return ""
-    content = source.read(caller, min(limit, MAX_READ))
+    content = source.read(caller, min(limit, MAX_READ_BYTES))
     return None if content is None else content.decode("latin-1")
 
 
@@ -97,7 +97,7 @@ def ready_events(caller: Caller, interest: int) -> int:
         ready |= REPLIES
     if interest & SOCKETS and caller.network is not None and caller.network.take_activity(caller):
         ready |= SOCKETS
-    if interest & SOCKETS and (tree := caller.handles.tree) is not None and tree.pipes.stirred(caller):
+    if interest & SOCKETS and (tree := caller.handles.tree) is not None and tree.pipes.take_activity(caller):
         ready |= SOCKETS
     if ready & SOCKETS and caller.threads is not None:
         caller.threads.notify()  # the activity is reported once, but may be for another event loop
@@ -142,7 +142,7 @@ def _finish_exchange(caller: Caller, _content: str, interest: int, timeout: int)
         ready = ready_events(caller, interest)
         content = None
     else:
-        content = source.read(caller, MAX_READ)
+        content = source.read(caller, MAX_READ_BYTES)
         rest = interest ^ READABLE
         ready = ready_events(caller, rest) if rest else 0
         if content is not None:
@@ -178,7 +178,7 @@ def _finish_snippet(caller: Caller, reply: bytes, marker: bytes) -> int:
     size = len(reply) + len(marker)
     if (
         not (isinstance(output, Capture) and isinstance(errors, Capture))
-        or size > MAX_READ
+        or size > MAX_READ_BYTES
         or (limit is not None and caller.output_used + size > limit)
         or _file_usage_flags(caller) & (FILES | FILES_OPEN)
         or not (output.writable(caller) and errors.writable(caller))
@@ -193,7 +193,7 @@ def _finish_snippet(caller: Caller, reply: bytes, marker: bytes) -> int:
 def _read_stdin(caller: Caller, limit: int) -> Any:
     source = caller.inputs.get(0)
     try:
-        content = b"" if source is None else source.read(caller, min(limit, MAX_READ))
+        content = b"" if source is None else source.read(caller, min(limit, MAX_READ_BYTES))
     except OSError:  # a file that has become unreadable
         return ""
     return BLOCKED if content is None else content.decode("latin-1")
@@ -204,7 +204,9 @@ def _request(caller: Caller) -> Any:
     if source is not None and source.available(caller) is None:
         return BLOCKED
     return (
-        source.read_framed(MAX_READ).decode("latin-1") if isinstance(source, BytesInput | PipeInput) else ""
+        source.read_framed(MAX_READ_BYTES).decode("latin-1")
+        if isinstance(source, BytesInput | PipeInput)
+        else ""
     )
 
 
@@ -303,11 +305,11 @@ def _thread_cpu_ns(caller: Caller) -> int:
 
 
 def _disown(_caller: Caller) -> None:
-    """Do nothing. This fallback is reached only if the libc wrappers are not linked in."""
+    """Do nothing: a wrapper in the guest's libc handles this call, unless the wrappers are not linked in."""
 
 
 def _forget_directories(_caller: Caller) -> None:
-    """Do nothing. This fallback is reached only if the call was not redirected to libc."""
+    """Do nothing: the guest's libc handles this call, unless the call was not redirected there."""
 
 
 HOST: Final[dict[str, ComponentFunction | QuickFunction]] = {

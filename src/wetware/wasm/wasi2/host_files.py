@@ -88,7 +88,7 @@ def _file_number_of(found: os.stat_result) -> int:
     return file_number(found.st_dev, found.st_ino)
 
 
-def _set_range(file: _File, kind: int, start: int, length: int) -> None:
+def _set_range_lock(file: _File, kind: int, start: int, length: int) -> None:
     fcntl.fcntl(file.descriptor, _F_OFD_SETLK, _FLOCK_LAYOUT.pack(kind, os.SEEK_SET, start, length, 0))
 
 
@@ -144,7 +144,7 @@ class HostFiles:
         with contextlib.suppress(OSError):
             if not keep_locks and (holder := self._range_holders.pop(file.number, None)):
                 holder.ranges.clear()
-                _set_range(holder, UNLOCKED, 0, 0)
+                _set_range_lock(holder, UNLOCKED, 0, 0)
             if file.flocked:
                 fcntl.flock(file.descriptor, fcntl.LOCK_UN)
         with contextlib.suppress(OSError):
@@ -175,7 +175,10 @@ class HostFiles:
 
     # --- modes
     def mode_at(self, directory: int, path: str, number: int, *, follow: bool) -> int | None:
-        """Return the permission bits of the file at a path, or None if its `file_number` is not `number`."""
+        """Return the permission bits of the file at a path.
+
+        Return None if it is not the expected file, that is, if its `file_number` differs from `number`.
+        """
         base = self._find(directory)
         if base is None:
             return None
@@ -226,7 +229,7 @@ class HostFiles:
             if kind == WRITE_LOCK and file.writes and not holder.writes:
                 _move_read_locks(holder, file)
                 holder = self._range_holders[file.number] = file
-            _set_range(holder, kind, start, length)
+            _set_range_lock(holder, kind, start, length)
         if kind == UNLOCKED:  # forget the ranges that it covers
             holder.ranges = {
                 (at, size): each
@@ -259,9 +262,9 @@ def _move_read_locks(old: _File, new: _File) -> None:
     """
     try:
         for (start, length), kind in old.ranges.items():
-            _set_range(new, kind, start, length)
+            _set_range_lock(new, kind, start, length)
     except OSError:
-        _set_range(new, UNLOCKED, 0, 0)
+        _set_range_lock(new, UNLOCKED, 0, 0)
         raise
-    _set_range(old, UNLOCKED, 0, 0)
+    _set_range_lock(old, UNLOCKED, 0, 0)
     new.ranges, old.ranges = old.ranges, {}

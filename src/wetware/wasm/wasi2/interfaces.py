@@ -38,7 +38,7 @@ __all__ = [
 
 THREADS_INTERFACE: Final = "ww:guest/threads"
 
-_NOTHING: Final[Mapping[str, ComponentFunction | QuickFunction]] = {}
+_NO_FUNCTIONS: Final[Mapping[str, ComponentFunction | QuickFunction]] = {}
 
 NATIVE: Final[Mapping[str, ComponentFunction | QuickFunction]] = {}
 """The marker for an interface that wasmtime provides."""
@@ -57,18 +57,18 @@ INTERFACES: Final[Mapping[str, Mapping[str, ComponentFunction | QuickFunction]]]
     "wasi:cli/stdin": cli.STDIN,
     "wasi:cli/stdout": cli.STDOUT,
     "wasi:cli/stderr": cli.STDERR,
-    "wasi:cli/terminal-input": _NOTHING,
-    "wasi:cli/terminal-output": _NOTHING,
+    "wasi:cli/terminal-input": _NO_FUNCTIONS,
+    "wasi:cli/terminal-output": _NO_FUNCTIONS,
     "wasi:cli/terminal-stdin": cli.TERMINALS,
     "wasi:cli/terminal-stdout": cli.TERMINALS,
     "wasi:cli/terminal-stderr": cli.TERMINALS,
     "wasi:filesystem/types": filesystem.TYPES,
     "wasi:filesystem/preopens": filesystem.PREOPENS,
-    "wasi:sockets/network": _NOTHING,
+    "wasi:sockets/network": _NO_FUNCTIONS,
     "wasi:sockets/instance-network": sockets.INSTANCE_NETWORK,
     "wasi:sockets/tcp": sockets.TCP,
     "wasi:sockets/tcp-create-socket": sockets.CREATE_TCP,
-    "wasi:sockets/udp": _NOTHING,
+    "wasi:sockets/udp": _NO_FUNCTIONS,
     "wasi:sockets/udp-create-socket": sockets.CREATE_UDP,
     "wasi:sockets/ip-name-lookup": sockets.LOOKUP,
     "ww:guest/host": {**guest.HOST, **object_calls.OBJECT_CALLS, "serve": requests.SERVE},
@@ -113,29 +113,29 @@ HANDLE_PARAMETERS: Final[Mapping[tuple[str, str], HandleParameters]] = {
 }
 """The parameters that are handles, besides the `self` of methods, by interface and function."""
 
-_METHOD: Final = "[method]"
-_VERSIONED: Final = re.compile(r"(wasi:[a-z0-9-]+/[a-z0-9-]+)@0\.2(?:\.[0-9]+)?")
+_METHOD_PREFIX: Final = "[method]"
+_VERSIONED_NAME_PATTERN: Final = re.compile(r"(wasi:[a-z0-9-]+/[a-z0-9-]+)@0\.2(?:\.[0-9]+)?")
 
 
 def base_name(name: str) -> str:
     """Strip a supported version from an import or export name, to get its key in `INTERFACES`."""
-    match = _VERSIONED.fullmatch(name)
+    match = _VERSIONED_NAME_PATTERN.fullmatch(name)
     return match[1] if match else name
 
 
 def handle_parameters(interface: str, function: str) -> HandleParameters:
     """Return the position and resource type of each handle that a function in `INTERFACES` takes."""
     others = HANDLE_PARAMETERS.get((interface, function), ())
-    if not function.startswith(_METHOD):
+    if not function.startswith(_METHOD_PREFIX):
         return others
-    return (0, RESOURCES[function.removeprefix(_METHOD).partition(".")[0]]), *others
+    return (0, RESOURCES[function.removeprefix(_METHOD_PREFIX).partition(".")[0]]), *others
 
 
 def numbered_name(function: str) -> str:
-    """Return the name under which a component with numbered handles imports a function."""
-    return function.replace(_METHOD, "method-").replace(".", "-")
+    """Return a function's import name in a component whose resource handles are plain numbers."""
+    return function.replace(_METHOD_PREFIX, "method-").replace(".", "-")
 
 
 def uses_native(imports: Iterable[str]) -> bool:
-    """Return whether any of these interfaces is `NATIVE`."""
+    """Return whether any of these interfaces is one that wasmtime implements itself (`NATIVE`)."""
     return any(INTERFACES.get(base_name(name)) is NATIVE for name in imports)

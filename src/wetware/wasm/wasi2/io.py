@@ -49,7 +49,7 @@ if TYPE_CHECKING:
 
 __all__ = ["ERRORS", "POLL", "STREAMS", "Deadline", "InputStream", "OutputStream", "Pollable", "trap"]
 
-MAX_READ: Final = 256 * 1024
+MAX_READ_BYTES: Final = 256 * 1024
 """The maximum number of bytes per read. The guest reads again for the rest."""
 WRITE_PERMIT_BYTES: Final = 64 * 1024
 """The maximum number of bytes that an output stream permits at once."""
@@ -136,18 +136,18 @@ def _poll(caller: Caller, pollables: list[Pollable]) -> Any:
     return BLOCKED
 
 
-def _interrupt_block(pollable: Pollable) -> None:
+def _on_block_interrupted(pollable: Pollable) -> None:
     getattr(pollable, "on_interrupted", bool)()
 
 
-def _interrupt_poll(pollables: list[Pollable]) -> list[int]:
+def _on_poll_interrupted(pollables: list[Pollable]) -> list[int]:
     return [next((index for index, each in enumerate(pollables) if type(each) is Deadline), 0)]
 
 
 POLL: Final = {
     "[method]pollable.ready": ComponentFunction(_ready, boolean),
-    "[method]pollable.block": ComponentFunction(_block, cut=_interrupt_block),
-    "poll": ComponentFunction(_poll, list_of(u32), cut=_interrupt_poll),
+    "[method]pollable.block": ComponentFunction(_block, cut=_on_block_interrupted),
+    "poll": ComponentFunction(_poll, list_of(u32), cut=_on_poll_interrupted),
 }
 
 
@@ -324,7 +324,7 @@ def _blocking_read(caller: Caller, stream: InputStream, length: int) -> Any:
     if not length:
         return True, b""
     try:
-        content = stream.read(caller, min(length, MAX_READ))
+        content = stream.read(caller, min(length, MAX_READ_BYTES))
     except OSError as error:
         return _failure_result(error)
     if content is None:
@@ -414,7 +414,7 @@ def _write_and_flush(caller: Caller, stream: OutputStream, content: bytes) -> An
     return _blocking_flush(caller, stream) if got[0] else got
 
 
-def _zeroes_and_flush(caller: Caller, stream: OutputStream, length: int) -> Any:
+def _write_zeroes_and_flush(caller: Caller, stream: OutputStream, length: int) -> Any:
     got = _write_zeroes(caller, stream, length)
     return _blocking_flush(caller, stream) if got[0] else got
 
@@ -484,7 +484,7 @@ STREAMS: Final = {
     "[method]output-stream.subscribe": ComponentFunction(_writable, owned_resource(POLLABLE)),
     "[method]output-stream.write-zeroes": ComponentFunction(_write_zeroes, _done_or_error),
     "[method]output-stream.blocking-write-zeroes-and-flush": ComponentFunction(
-        _zeroes_and_flush, _done_or_error, again=_blocking_flush
+        _write_zeroes_and_flush, _done_or_error, again=_blocking_flush
     ),
     "[method]output-stream.splice": ComponentFunction(_splice, _count_or_error),
     "[method]output-stream.blocking-splice": ComponentFunction(_blocking_splice, _count_or_error),

@@ -1,4 +1,4 @@
-"""The pipes of `os.pipe`: nodes without a name in a process's file tree (`file_tree.py`).
+"""Implements `os.pipe`. Each pipe is an unnamed node in the process's file tree (`file_tree.py`).
 
 Invariants:
 
@@ -39,16 +39,16 @@ class Pipes:
         reserve: See `FileTree`.
     """
 
-    __slots__ = ("_ends", "_stirred", "_waker", "reserve")
+    __slots__ = ("_ends", "_has_activity", "_waker", "reserve")
 
     def __init__(self, reserve: Callable[[int], bool]) -> None:
         self.reserve = reserve
         self._ends = Counter[tuple["Node", bool]]()
-        self._stirred = False
+        self._has_activity = False
         self._waker: Waker | None = None
 
     def count(self, opened: OpenFile, change: int) -> None:
-        """Record that a file was opened (1) or closed (-1), if it is a pipe."""
+        """Add `change` (1 or -1) to the count of a pipe's open ends. Other kinds of file are ignored."""
         if opened.node.kind == FILETYPE_FIFO:
             self._ends[end := (opened.node, opened.writes)] += change
             if not self._ends[end]:
@@ -65,17 +65,17 @@ class Pipes:
 
     def notify(self) -> None:
         """Record that a pipe has changed."""
-        self._stirred = True
+        self._has_activity = True
         waker, self._waker = self._waker, None
         if waker is not None:
             waker.wake()
 
-    def stirred(self, waker: Waker) -> bool:
+    def take_activity(self, waker: Waker) -> bool:
         """Return whether any pipe has changed since the last call. If not, the process will be woken."""
-        stirred, self._stirred = self._stirred, False
-        if self._ends and not stirred:
+        had_activity, self._has_activity = self._has_activity, False
+        if self._ends and not had_activity:
             self.wait(waker)
-        return stirred
+        return had_activity
 
 
 class _End:
@@ -101,7 +101,7 @@ class _End:
         return False
 
     def check_may_block(self) -> None:
-        """Raise `FileError` if the call must return instead of waiting."""
+        """Raise `FileError` if the call may not wait: it was interrupted, or the pipe is non-blocking."""
         if self.interrupted:  # Python then runs its signal handlers, and repeats the call
             self.interrupted = False
             raise self.error(EINTR)

@@ -143,7 +143,10 @@ def open_beneath(directory: int, path: str, flags: int) -> int:
 
 @lru_cache(maxsize=4096)
 def file_number(device: int, inode: int) -> int:
-    """Return the engine's number for a file: unkeyed SipHash-1-3 over its device and inode."""
+    """Return the inode number that wasmtime reports for a file.
+
+    That is the unkeyed SipHash-1-3 of the file's real device and inode numbers.
+    """
     v0, v1, v2, v3 = 0x736F6D6570736575, 0x646F72616E646F6D, 0x6C7967656E657261, 0x7465646279746573
     for word in (device & _UINT64_MASK, inode & _UINT64_MASK, 16 << 56, None, None, None):
         if word is not None:

@@ -12,7 +12,7 @@ from wetware.wasm.component.values import parameters, text
 from wetware.wasm.streams.channel import Writer
 from wetware.wasm.wasi.abi import REQUESTS
 from wetware.wasm.wasi2.guest import FLAGS, REFUSED, as_bytes, must_sleep, ready_events
-from wetware.wasm.wasi2.io import MAX_READ, trap
+from wetware.wasm.wasi2.io import MAX_READ_BYTES, trap
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
@@ -45,7 +45,7 @@ def _finish_serve(caller: Caller, _content: str, interest: int, timeout: int) ->
     source = caller.inputs.get(REQUESTS)
     if source is None:
         raise trap("this process was not started as a web application")
-    content = source.read(caller, MAX_READ) if interest & READABLE else None
+    content = source.read(caller, MAX_READ_BYTES) if interest & READABLE else None
     ready = ready_events(caller, interest)
     if content is not None:
         ready |= READABLE

@@ -114,7 +114,10 @@ class _Socket:
 
 
 class _Output:
-    """A socket's output. It accepts all permitted bytes at once, so that closing the socket loses no data."""
+    """A socket's output stream.
+
+    It accepts the whole of each write that WASI has permitted, so that closing the socket loses no data.
+    """
 
     filetype = 0
     __slots__ = ("_channel",)

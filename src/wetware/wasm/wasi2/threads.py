@@ -64,7 +64,7 @@ def _finish_park(caller: Caller, *_arguments: int) -> Any:
 
 
 def _set_deadline(caller: Caller, thread: Thread) -> bool:
-    """Schedule the end of a parked thread's timeout. Return True if it has already passed."""
+    """Set the deadline at which a parked thread times out. Return True if that time has already passed."""
     thread.deadline = caller.waiting_for[0][2] if caller.waiting_for else None
     return thread.deadline is not None and thread.deadline <= time.monotonic_ns()
 
@@ -93,11 +93,11 @@ def _set_exclusive_thread(caller: Caller, alone: bool) -> None:
         caller.threads.exclusive = caller.threads.current if alone else None
 
 
-def _count(caller: Caller) -> int:
+def _thread_count(caller: Caller) -> int:
     return 0 if caller.threads is None else caller.threads.count
 
 
-def _describe(caller: Caller, names: str) -> None:
+def _set_thread_names(caller: Caller, names: str) -> None:
     if caller.threads is not None:
         caller.threads.names = "".join(filter(str.isprintable, names[:MAX_NAMES_LENGTH]))
 
@@ -110,6 +110,6 @@ THREADS: Final[dict[str, ComponentFunction | QuickFunction]] = {
     "drop-handle": ComponentFunction(_drop_handle, takes=parameters("u32"), inline=True),
     "wake-loop": ComponentFunction(_wake_loop, takes=parameters("u32"), inline=True),
     "run-alone": ComponentFunction(_set_exclusive_thread, takes=parameters("bool"), inline=True),
-    "count": QuickFunction(_count, u32),
-    "describe": ComponentFunction(_describe, takes=parameters("string"), inline=True),
+    "count": QuickFunction(_thread_count, u32),
+    "describe": ComponentFunction(_set_thread_names, takes=parameters("string"), inline=True),
 }

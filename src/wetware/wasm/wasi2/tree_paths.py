@@ -62,7 +62,7 @@ def resolve(start: OpenFile, path: str, *, follow: bool) -> tuple[list[Node], st
 
 
 def check_move(node: Node, above: list[Node], replaced: Node | None, there: list[Node]) -> None:
-    """Raise `FileError` unless a rename may replace one file or folder with another.
+    """Raise `FileError` unless a rename may move `node` to the place of `replaced`.
 
     Each of the two is passed together with its parent folders.
     """

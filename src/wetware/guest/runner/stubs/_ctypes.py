@@ -51,7 +51,7 @@ class _Type(type):
 
 
 class _Data(metaclass=_Type):
-    """The base class of values in C memory, which cannot be instantiated."""
+    """The abstract base class of values in C memory."""
 
     _type_: ClassVar[Any]
     _length_: ClassVar[int]

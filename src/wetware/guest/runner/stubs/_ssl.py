@@ -240,7 +240,7 @@ class Certificate:
 
 
 class _SSLContext:
-    """The TLS settings, which `ssl.SSLContext` reads and writes through this class's descriptors."""
+    """The TLS settings. `ssl.SSLContext` inherits from this class, and keeps its settings in these slots."""
 
     __slots__ = (
         *("_host_flags", "_msg_callback", "check_hostname", "keylog_filename", "maximum_version"),
