@@ -494,7 +494,7 @@ class Server:
     def membership_changed(self, index: int, before: ConfState, after: ConfState) -> None:
         """Check a membership change that the member has applied."""
         if self.world.invariants.check_conf_change(self.id, index, before, after):
-            self.world.on_membership_changed(index, before, after)
+            self.world.changed(index, before, after)
 
     # operator actions
 

@@ -199,7 +199,7 @@ class Simulation:
         ids = (*membership.voters, *membership.voters_outgoing, *membership.learners)
         return ids[self.below(len(ids))]
 
-    def on_membership_changed(self, index: int, before: ConfState, after: ConfState) -> None:
+    def changed(self, index: int, before: ConfState, after: ConfState) -> None:
         """Handle a newly applied membership, and schedule removed nodes for shutdown."""
         self.note(f"membership {after}")
         self.count["membership changes"] += 1
