@@ -90,7 +90,7 @@ def test_changed_dependencies_are_installed_into_the_existing_environment(make):
     assert make.can_grow(made, wanted)
 
 
-def test_development_setup_extends_the_environment_of_a_smaller_setup(make):
+def test_development_setup_can_reuse_the_environment_of_a_bare_or_demo_setup(make):
     for level in ("bare", "demo"):
         made = make.stamp_of(PYPROJECT, level, ["pip"])
         wanted = make.stamp_of(PYPROJECT, "dev", [])
@@ -197,7 +197,7 @@ def test_with_and_without_process_isolation(node, word): ...
 """
 
 
-def test_the_integration_suite_has_each_slow_test_once(tmp_path):
+def test_integration_suite_selects_each_slow_test_without_its_redundant_variants(tmp_path):
     (tmp_path / "test_marked.py").write_text(MARKED_TESTS)
     (tmp_path / "conftest.py").write_text(
         "from integration_suite import split_integration\n"

@@ -25,7 +25,7 @@ asyncio.run(main())
 WAITER = "async def f():\n    await sleep(3)\n    await sleep(3)\n    return 'done'"
 
 
-async def test_tenant_guest_can_give_its_child_access_to_a_subtree_or_to_all_processes_of_the_tenant(
+async def test_tenant_guest_can_let_its_child_see_either_a_subtree_or_all_processes_of_the_tenant(
     tmp_path,
 ):
     (tmp_path / "family.py").write_text(FAMILY)
@@ -40,7 +40,7 @@ async def test_tenant_guest_can_give_its_child_access_to_a_subtree_or_to_all_pro
         assert (await parent.stdout.read()).split(b"\n") == [b"parent 2", b"subtree 1", b"whole 3", b""]
 
 
-async def test_a_suspended_function_continues_when_its_account_is_over_the_limit(tmp_path):
+async def test_suspended_function_resumes_even_if_its_account_is_over_the_blob_quota(tmp_path):
     async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
         ada, store = await cluster.login("ada"), await cluster.blob_store()
         await ada.client.functions.start(WAITER, name="f")

@@ -11,7 +11,7 @@ USUAL = snippet_request.default_fields()
 @pytest.mark.parametrize(
     "source", ["", "1", 'print("é")\n', "\ud800\0\\", '","name":"<snippet>"', str(USUAL)]
 )
-def test_fast_encoding_decodes_as_plain_data(source):
+def test_output_of_the_fast_encoder_is_readable_by_the_plain_data_decoder(source):
     content = snippet_request.encode(TOKEN, source)
     assert plain_data.decode(content) == {"token": TOKEN, "source": source, **USUAL}
     assert snippet_request.decode(content.decode()) == plain_data.decode(content)

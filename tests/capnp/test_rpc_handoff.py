@@ -399,7 +399,7 @@ def test_handoff_simulation_passes_with_thousands_of_seeds():
     simulate([*range(100, 5000), *random.SystemRandom().sample(range(1 << 60), 500)], 300)
 
 
-def test_corrupted_handoff_messages_raise_nothing_and_leak_nothing():
+def test_corrupted_handoff_messages_cause_no_exceptions_and_no_leaks():
     chance, token = random.Random(0), bytes(handoff.TOKEN_BYTES)
     encoder = Encoder(1 << 20, lambda: None, lambda: None)
     encoder.provide(1, (0, None), token + b"b")

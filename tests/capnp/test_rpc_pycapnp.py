@@ -135,7 +135,7 @@ async def test_streaming_works_against_a_pycapnp_server(their_server):
     assert (done.bytes, done.calls) == (1_000_000, 100)
 
 
-async def test_thirty_megabytes_are_transferred_with_a_pycapnp_server(their_server):
+async def test_pycapnp_server_can_receive_and_return_thirty_megabytes(their_server):
     echo = their_server.connection.bootstrap(Echo)
     data = b"0123456789" * 3_000_000
     assert bytes((await echo.blob(data=data)).data) == data
@@ -285,7 +285,7 @@ def test_pycapnp_client_can_cancel_a_call():
     with_their_client(test)
 
 
-def test_thirty_megabytes_are_transferred_with_a_pycapnp_client():
+def test_pycapnp_client_can_send_and_receive_thirty_megabytes():
     async def test(echo, lab, connection):
         data = b"0123456789" * 3_000_000
         assert (await echo.blob(data)).data == data

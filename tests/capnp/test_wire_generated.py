@@ -147,7 +147,7 @@ def test_modifying_a_pointer_field_does_not_change_its_default_value():
 
 
 class TestUnions:
-    def test_which_attribute_is_the_name_of_the_active_union_member(self):
+    def test_attribute_named_which_gives_the_active_union_member(self):
         assert e.Shape.new().which == "circle"
         members = {"square": 2.0, "nothing": True, "polygon": [{"x": 1}], "at": {"x": 3}, "small": 1}
         for name, value in members.items():

@@ -174,7 +174,7 @@ def test_maximum_nesting_does_not_overflow_the_stack():
         canonical(message.root(StructReader))
 
 
-def test_decode_error_is_a_remote_error():
+def test_decode_error_can_be_caught_as_remote_error():
     with pytest.raises(RemoteError) as caught:
         MessageReader([words("01000000 02000000")]).root(e.Person)
     assert isinstance(caught.value, DecodeError)

@@ -83,7 +83,7 @@ async def test_check_that_lacks_a_grant_names_the_missing_grant(tmp_path, monkey
     assert "'view'" in outcomes["node versions"][1]
 
 
-async def test_store_without_a_leader_is_reported_once_and_after_the_problem_that_caused_it(health):
+async def test_missing_leader_is_reported_once_and_listed_after_its_cause(health):
     peer, leaderless = health.fleet.rows[0].peer, "the store has no leader: advice"
     voter = {"peer": peer, "member": "1", "role": "voter", "reachable": True}
     found = health.store_problems(Status("s", [voter], [leaderless, f"{peer}: disk full"]))

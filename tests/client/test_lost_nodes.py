@@ -24,7 +24,7 @@ async def running(node):
 
 
 @pytest.mark.slow
-async def test_frozen_node_is_dropped_when_the_cluster_declares_it_dead(tmp_path):
+async def test_client_drops_a_frozen_node_when_the_cluster_declares_it_dead(tmp_path):
     """This happens long before the connection times out. A stopping node is dropped immediately.
 
     A pool has runs in progress throughout, and none is lost.
@@ -62,7 +62,7 @@ async def test_frozen_node_is_dropped_when_the_cluster_declares_it_dead(tmp_path
         assert await (await client.reached()).ps() == []
 
 
-async def test_draining_node_reports_that_the_process_was_not_started():
+async def test_run_on_a_draining_node_fails_with_an_error_saying_that_it_never_started():
     """The error distinguishes a call that never started from one with an unknown outcome."""
     async with Cluster() as cluster:
         client = await cluster.client()

@@ -136,7 +136,7 @@ async def test_client_connects_directly_and_falls_back_to_relaying(tmp_path, mon
             await through[0].ps()
 
 
-async def test_process_is_lost_when_its_own_node_dies(tmp_path):
+async def test_process_is_reported_as_lost_when_the_node_that_runs_it_dies(tmp_path):
     async with several(tmp_path, 2) as cluster:
         client, home = cluster.client, cluster.nodes[0]
         spawned = await (await client.reached()).spawn(SLEEP, detached=True)

@@ -119,7 +119,7 @@ async def test_spawning_an_isolated_process_fails_if_the_node_is_too_old_to_isol
     await until(lambda: not here.ps())
 
 
-async def test_limit_unknown_to_an_older_node_is_refused(there, here, monkeypatch):
+async def test_spawn_is_refused_if_the_node_is_too_old_to_enforce_a_requested_limit(there, here, monkeypatch):
     async def unknown(self, *, context):
         raise UnimplementedError("ended")
 

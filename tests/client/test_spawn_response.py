@@ -44,7 +44,9 @@ async def test_pid_is_requested_separately_only_if_an_old_node_omits_it_from_the
         assert (await process.monitor(), calls) == (Killed(), expected)
 
 
-async def test_monitor_needs_no_call_if_the_process_exited_before_the_response(tmp_path, monkeypatch, calls):
+async def test_monitoring_makes_no_rpc_call_if_the_process_exited_before_the_spawn_response(
+    tmp_path, monkeypatch, calls
+):
     async def end_first(process):
         process.kill()
         await process.monitor()

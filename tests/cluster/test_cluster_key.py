@@ -94,7 +94,7 @@ def test_derived_keys_differ_by_purpose():
     assert A.id != B.id
 
 
-def test_reply_uses_the_key_of_the_request():
+def test_key_ring_for_a_reply_contains_only_the_key_that_sealed_the_request():
     ring = KeyRing([A, B])
     assert ring.ring_for_sealed(KeyRing([B]).seal("gossip", b"x", N1)).keys == (B,)
     assert ring.ring_for_sealed(KeyRing([A]).seal("gossip", b"x", N1)).keys == (A,)

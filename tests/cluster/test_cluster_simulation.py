@@ -158,7 +158,7 @@ def test_simultaneous_stall_of_all_nodes_removes_no_member():
     assert world.agree()
 
 
-def test_long_stall_removes_the_node_until_it_recovers():
+def test_node_is_removed_during_a_long_stall_and_rejoins_when_it_recovers():
     world = SimulatedCluster(3)
     peers = [world.start(number) for number in range(5)]
     world.until(world.agree, 5)

@@ -36,7 +36,7 @@ def test_membership_change_is_retransmitted_for_several_gossip_rounds():
     assert not rumours.is_due(1.0)
 
 
-def test_change_is_sent_with_the_latest_heartbeat():
+def test_membership_change_is_announced_with_the_latest_heartbeat_of_the_node():
     """A node that joined and has since sent a newer heartbeat is announced with the newer one."""
     rumours, table = Dissemination(0.0), heard(beat(1, 5))
     rumours.forward_change(beat(1, 5))
@@ -44,7 +44,7 @@ def test_change_is_sent_with_the_latest_heartbeat():
     assert told(rumours.round(table, Tombstones(9), 2.5, at=2.5, batch_delay=0.5)) == ([(A, 6, 0.5)], [])
 
 
-def test_plain_heartbeats_are_batched():
+def test_heartbeats_without_membership_changes_are_forwarded_in_batches():
     rumours, table = Dissemination(0.0), heard(beat(1, 5), beat(2, 7))
     rumours.round(table, Tombstones(9), 1.0, at=1.0, batch_delay=0.5)
     rumours.forward_renewal(Record(beat(1, 5), 1.0))

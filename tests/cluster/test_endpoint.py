@@ -76,7 +76,7 @@ def test_link_local_address_keeps_its_scope_id():
     assert address_of(("10.0.0.1", 7)) == Address("10.0.0.1", 7)
 
 
-def test_multicast_joins_interfaces_as_they_appear(monkeypatch):
+def test_multicast_group_is_joined_on_each_new_network_interface(monkeypatch):
     there, joined = [], []
     monkeypatch.setattr("wetware.cluster.net.multicast.interfaces", lambda: list(there))
     monkeypatch.setattr(Group, "_join", lambda _self, interface: joined.append(interface))

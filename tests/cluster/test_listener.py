@@ -57,7 +57,7 @@ async def test_listener_identifies_every_peer_when_many_connect_at_once():
             end.transport.abort()
 
 
-async def test_client_with_any_key_of_the_ring_is_admitted():
+async def test_client_is_admitted_with_any_key_in_the_key_ring_of_the_listener():
     one, two = RING.keys[0], OTHER_RING.keys[0]
     async with start_listener(ring=KeyRing([one, two])) as (_, address, came):
         for ring in (RING, OTHER_RING, KeyRing([two, one])):

@@ -57,7 +57,7 @@ def test_structures_stay_consistent_under_random_events():
     assert len(made.tombstones) > 1
 
 
-def test_lagging_member_extends_the_detector_timeout():
+def test_member_that_reports_lag_gets_a_longer_failure_detector_timeout():
     made = member_list()
     made.apply_heartbeat(beat(40, 1, lag=3), 0.0, 0.0)
     assert made.detector.max_timeout_multiplier == 4
@@ -67,7 +67,7 @@ def test_lagging_member_extends_the_detector_timeout():
     assert made.detector.max_timeout_multiplier == 1
 
 
-def test_death_notices_are_returned_only_for_matching_epochs():
+def test_death_notice_is_not_returned_for_a_node_that_has_since_restarted():
     made = member_list(1, 2)
     made.remove_with_tombstone(peer(1), (1, 5), 0.0, Obituary(peer(1), 1, 5, ME))
     made.remove_with_tombstone(peer(2), (1, 5), 0.0, None)  # without an obituary

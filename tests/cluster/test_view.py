@@ -58,7 +58,7 @@ async def test_lookup_returns_the_matching_record_or_nothing(world):
     assert (await view.lookup(selector={"match": host("zzz")})).result.which == "nothing"
 
 
-async def test_iter_returns_matching_records_in_order(world):
+async def test_iterating_over_a_view_returns_matching_records_in_order(world):
     _, view = world
     assert await servers(view) == [1, 2, 3, 4, 5]
     assert await servers(view, {"match": host("a")}) == [2, 4]

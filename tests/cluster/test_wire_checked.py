@@ -25,7 +25,7 @@ def said(beat, *, spread=True):
     return write_gossip(THIRD.peer, News(((beat, 0.0),), spread=spread))
 
 
-def test_repeated_heartbeat_is_verified_once(monkeypatch):
+def test_signature_of_a_repeated_heartbeat_is_verified_only_once(monkeypatch):
     made, checked, verified = core(), VerifiedHeartbeatCache(), []
     verify = type(OTHER.peer).verify_raw
     monkeypatch.setattr(

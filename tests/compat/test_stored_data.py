@@ -107,7 +107,7 @@ async def member(folder, number):
             await node.stop()
 
 
-async def test_raft_members_resume_from_old_logs(stored, expected):
+async def test_raft_members_resume_from_logs_written_by_an_earlier_version(stored, expected):
     """Two of three members are a majority, so they elect a leader and have all items."""
     async with member(stored, 1) as first, member(stored, 2) as second:
         for node in (first, second):
@@ -180,7 +180,7 @@ def value_of(told):
     return None if "deleted" in told else told["value"].encode()
 
 
-def test_old_interrupted_transfer_resumes(stored, expected):
+def test_blob_transfer_left_unfinished_by_an_earlier_version_keeps_its_chunks(stored, expected):
     """Chunks that were already received are not fetched again."""
     if "interrupted" not in expected["node"]:
         pytest.skip("the earlier version has no blobs")
@@ -228,7 +228,7 @@ class Inbox(CapStore.Server):
     async def get(self, *, id, context): ...  # noqa: A002 - as above
 
 
-async def test_old_sturdy_reference_is_restored(written):
+async def test_sturdy_reference_saved_by_an_earlier_version_is_restored(written):
     kept = {b"inbox/7": Inbox()}
     refs = SturdyRefs(Sealer(bytes(range(64, 96))), restore=kept.get)
     assert refs.restore(SturdyRef((written / "sent" / "sturdy").read_bytes()))

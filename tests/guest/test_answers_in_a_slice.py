@@ -79,7 +79,7 @@ async def test_call_is_answered_within_the_time_slice_of_its_caller(node, tmp_pa
     assert asked.within == 5
 
 
-async def test_scheduler_state_is_restored_after_a_guest_starts_during_the_time_slice_of_another(
+async def test_scheduler_state_is_restored_after_one_guest_is_spawned_while_another_is_running(
     node, tmp_path
 ):
     """The thread's current fiber and the preemption ticks are restored afterwards."""

@@ -267,7 +267,9 @@ async def test_go_guest_can_use_the_channel_as_a_listener_or_a_stream_without_bl
 
 
 @pytest.mark.slow
-async def test_go_finds_a_granted_directory_after_the_channel_descriptor(node, go_program, tmp_path):
+async def test_go_guest_finds_a_granted_directory_whose_descriptor_follows_the_channel(
+    node, go_program, tmp_path
+):
     (tmp_path / "greeting").write_text("hello\n")
     process = await spawn(
         node,

@@ -161,13 +161,13 @@ async def test_sleeping_component_occupies_no_thread(node, command):
         (Limits(output=1000), ["flood", "100000"], "output"),
     ],
 )
-async def test_limits_terminate_a_component(node, command, limits, args, which):
+async def test_component_is_terminated_when_it_exceeds_a_limit(node, command, limits, args, which):
     reason, _ = await ran(node, command, *args, limits=limits)
     assert isinstance(reason, Limit)
     assert reason.which == which
 
 
-async def test_memory_is_refused_beyond_the_limit(node, command):
+async def test_allocation_beyond_the_memory_limit_fails(node, command):
     assert (await ran(node, command, "allocate", "200000000"))[1] == "got 200000000\n"
     small = Limits(memory=64 << 20)
     assert (await ran(node, command, "allocate", "200000000", limits=small))[1] == "MemoryError\n"

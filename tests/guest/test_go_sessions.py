@@ -121,7 +121,7 @@ async def test_guest_sees_only_itself_and_its_descendants(run, node):
     assert [info.pid for info in node.ps()] == [stranger.pid]
 
 
-async def test_children_get_exactly_the_named_capabilities(run):
+async def test_child_gets_exactly_the_capabilities_that_its_parent_grants(run):
     first, second = Echo("first", "renamed"), Echo("second")
     process = await run("grant", executor=True, capabilities={"first": first, "second": second})
     assert await lines_of(process) == [

@@ -348,7 +348,7 @@ async def test_guest_echoes_bytes_over_the_raw_channel(run, host):
     assert await process.stdout.read() == b"ended\n"
 
 
-async def test_a_guest_notices_that_its_host_has_closed(run, host):
+async def test_guest_gets_a_broken_pipe_error_when_the_host_closes_the_channel(run, host):
     source = """
         from wetware.guest import host
         try:

@@ -25,7 +25,7 @@ async def lines(run_python, source, more=DATA, **options):
     return said.splitlines()
 
 
-async def test_files_beside_the_program_are_opened(run_python):
+async def test_program_can_open_files_in_its_own_folder(run_python):
     source = """
         import io, os
         from pathlib import Path

@@ -280,7 +280,7 @@ async def test_slow_compilation_does_not_delay_other_calls(world, monkeypatch):
     await (await slow).kill()
 
 
-async def test_ended_process_is_removed_before_wait_returns(world):
+async def test_ended_process_is_no_longer_listed_when_wait_returns(world):
     for _ in range(50):
         process = await spawn(world.whole, EXIT_7)
         assert (await process.wait()).exit_code == 7
@@ -533,7 +533,9 @@ async def test_session_is_released_when_its_guest_exits(world, c_program):
         assert process.connection is None or len(process.connection.session.extra) == 0
 
 
-async def test_host_is_notified_of_bytes_that_a_guest_wrote_before_the_session_was_offered(world, c_program):
+async def test_offering_a_session_notifies_the_host_if_the_guest_has_already_written_to_the_channel(
+    world, c_program
+):
     process = await world.node.spawn(c_program("hostile"), args=["half"], raw=True)
     await process.monitor()
     claimed = asyncio.Event()

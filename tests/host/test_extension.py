@@ -119,7 +119,9 @@ async def test_extensions_start_in_order_and_stop_in_reverse(tmp_path):
     assert events == ["a joins", "b joins", "b leaves", "a leaves", "b closes", "a closes"]
 
 
-async def test_introduced_session_gets_no_capability_for_peering_approvals_or_backups(tmp_path):
+async def test_session_created_by_an_introduction_lacks_the_peering_approval_and_backup_capabilities(
+    tmp_path,
+):
     async with started(tmp_path) as (_, cluster, _):
         logged_in, introduced = (
             {extra.name for extra in cluster._sessions.make(cluster.me, Grant(everything=True), **how).extra}

@@ -37,7 +37,7 @@ async def test_guest_can_spawn_its_own_program_on_another_node(cluster):
     await until(lambda: not cluster.nodes[1].ps())
 
 
-async def test_subtree_executor_cannot_dial_other_nodes(cluster):
+async def test_guest_whose_executor_is_limited_to_its_own_descendants_cannot_dial_other_nodes(cluster):
     guest = await dialler(cluster, "spawn", executor=True)
     async with asyncio.timeout(WAIT_SECONDS):
         assert await guest.monitor() == Exited(0), guest.stderr.read_nowait()

@@ -151,7 +151,7 @@ async def test_capability_passed_through_several_nodes_connects_directly_to_its_
         assert await works(cap)
 
 
-async def test_denying_the_giver_at_the_host_also_revokes_capabilities_derived_from_the_passed_one(cluster):
+async def test_denying_the_giver_at_the_host_revokes_the_handed_off_capability_and_its_derivatives(cluster):
     async with passed(cluster, Box()) as cap:
         pass
     result = (await cap.get(id="")).cap._as(CapStore)
@@ -213,7 +213,7 @@ async def test_capabilities_for_processes_and_sessions_are_proxied_and_break_whe
         await held.info()
 
 
-def test_only_channels_and_exported_objects_can_be_handed_off_among_built_in_server_classes():
+def test_only_the_built_in_servers_for_channels_and_exported_objects_allow_handoff():
     import wetware.kv.server  # noqa: F401 - has the leases
 
     def descendants(kind):
@@ -255,13 +255,13 @@ async def test_handed_off_channel_is_released_when_the_recipient_is_lost(cluster
     await until(lambda: released)
 
 
-async def test_capability_of_a_tenant_is_proxied(cluster):
+async def test_capability_passed_by_a_tenant_is_proxied_instead_of_handed_off(cluster):
     async with passed(cluster, Box(), by="tim", prefix=f"tenants/{cluster.keys['tim'].peer}/") as cap:
         assert await works(cap)
     assert not await works(cap)
 
 
-async def test_object_of_a_client_is_proxied_by_its_node(cluster):
+async def test_object_exported_by_a_client_is_proxied_by_the_node_instead_of_handed_off(cluster):
     async with login(cluster, "ada", 0) as host:
         await host.cap_store.set("thing", Box())
         session = await cluster.clusters[1].peers.session(cluster.clusters[0].me)

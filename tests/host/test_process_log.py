@@ -66,7 +66,7 @@ async def test_detached_process_is_retained_after_exit():
             await again.log(stderr=True)
 
 
-async def test_attached_process_is_not_retained():
+async def test_non_detached_process_cannot_be_looked_up_after_it_exits():
     async with Cluster() as cluster:
         node = (await cluster.client()).node
         process = await node.spawn(EXIT_7)

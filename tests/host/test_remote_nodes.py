@@ -159,7 +159,7 @@ async def test_unlink_works_from_either_side(world, by):
     assert (await pair[1].info()).state in LIVING
 
 
-async def test_linking_to_an_ended_process_ends_the_caller(world):
+async def test_linking_to_an_ended_process_ends_the_live_process(world):
     dead = await world.at[1].spawn(EXIT_7)
     await dead.monitor()
     living = await world.at[0].spawn(SLEEP)
@@ -366,7 +366,7 @@ async def test_process_reference_is_dropped_when_its_capability_is_released(worl
     await until(lambda: remote_nodes.find_by_reference(reference) is None)
 
 
-async def test_cross_node_link_outside_a_cluster_is_unimplemented():
+async def test_linking_processes_of_different_clusters_raises_unimplemented_error():
     async with asyncio.timeout(WAIT_SECONDS), Cluster(1) as alone, World() as world:
         process, other = await (await alone.client()).node.spawn(SLEEP), await world.at[0].spawn(SLEEP)
         for pair in ((process, other), (other, process)):

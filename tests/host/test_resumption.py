@@ -72,7 +72,7 @@ async def again(call, but="never"):
             await asyncio.sleep(0.01)
 
 
-async def test_program_capability_resumes_after_reconnection(two):
+async def test_capability_exported_by_a_program_works_again_after_a_reconnection(two):
     one, other = two.programs
     for number in range(3):
         two.cut()

@@ -73,7 +73,7 @@ grant = ["exec", "thing"]
 """
 
 
-async def test_a_policy_narrows_the_session(place):
+async def test_policy_determines_which_capabilities_a_session_contains(place):
     asked = []
 
     def thing(account):

@@ -28,7 +28,7 @@ def test_voter_from_before_an_upgrade_is_remembered_until_it_gets_the_peering_gr
 
 
 @pytest.mark.slow
-def test_voter_from_before_an_upgrade_counts_for_the_quorum_but_a_node_that_claims_its_id_does_not(
+def test_pre_upgrade_voter_counts_for_the_quorum_but_an_impostor_with_its_id_does_not(
     monkeypatch,
 ):
     async def run(world):

@@ -83,7 +83,7 @@ async def test_transaction_cannot_compare_an_unreadable_key(service, store):
 
 
 @pytest.mark.parametrize("way", ["released", "cut off"])
-async def test_a_lease_ends_with_its_holder(service, store, way):
+async def test_lease_ends_when_its_holder_releases_it_or_disconnects(service, store, way):
     theirs, mine = Vat(service.handle("ada")), Vat()
     connection, _ = mine.connect_memory(theirs)
     holder = Store(connection.bootstrap(StoreClient))

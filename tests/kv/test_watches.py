@@ -69,7 +69,7 @@ async def test_revoked_account_receives_no_events(service, embedded):
         await watch
 
 
-async def test_watch_fails_when_the_only_engine_stops(service, embedded):
+async def test_watch_fails_when_the_only_store_engine_stops(service, embedded):
     handle = service.handle("ada")
     watch = await waiting_watch(handle)
     await embedded.stop()
@@ -79,7 +79,7 @@ async def test_watch_fails_when_the_only_engine_stops(service, embedded):
 
 
 @pytest.mark.parametrize("replaced", [False, True])
-async def test_watch_continues_on_a_reopened_replica_but_not_on_a_replaced_one(tmp_path, replaced):
+async def test_watch_continues_if_the_replica_is_reopened_but_fails_if_it_is_replaced(tmp_path, replaced):
     async with Node(data=tmp_path) as node:
         store = node.features.kv.store
         since = await node.store.put("first", "")

@@ -288,14 +288,14 @@ async def test_executor_can_be_leashed():
         assert [each.method for each in calls] == ["spawn", "wait", "spawn", "ps"]
 
 
-async def test_leashed_function_is_recorded_by_name():
+async def test_calls_to_a_leashed_function_are_recorded_under_the_function_name():
     calls = []
     held = leash(sanitize, record=calls.append)
     assert await call(held.client, "", "x") == "x"
     assert [str(each) for each in calls] == ["sanitize('x') -> 'x'"]
 
 
-async def test_approval_wait_does_not_count_toward_a_remote_deadline():
+async def test_time_spent_waiting_for_approval_does_not_count_toward_a_remote_deadline():
     """The program holds the leash, and waits for an approval beyond its deadline."""
     answers = asyncio.Queue()
     held = leash(Shop, ask=lambda _: answers.get())
@@ -320,7 +320,7 @@ async def test_leash_expires():
         await call(client, "find", "tea")
 
 
-async def test_approval_wait_does_not_count_toward_a_snippet_timeout():
+async def test_time_spent_waiting_for_approval_does_not_count_toward_a_snippet_timeout():
     answers = asyncio.Queue()
     held = leash(Shop, ask=lambda _: answers.get())
     waiting = asyncio.ensure_future(call(held.client, "find", "tea"))
@@ -337,7 +337,7 @@ async def test_approval_wait_does_not_count_toward_a_snippet_timeout():
 class TestInside:
     pytestmark = PYTHON_GUESTS
 
-    async def test_approval_wait_does_not_count_toward_a_program_deadline(self):
+    async def test_time_spent_waiting_for_approval_does_not_count_toward_a_program_deadline(self):
         """Both the process's clock and the approvers' clock are advanced."""
         async with Node() as node:
 

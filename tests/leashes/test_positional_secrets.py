@@ -13,7 +13,7 @@ class Mail:
         pass
 
 
-async def test_a_positional_password_is_not_recorded():
+async def test_password_passed_as_a_positional_argument_is_not_recorded():
     lines = []
     mail = leash(Mail(), record=lambda call: lines.append(str(call))).client._as(HostObject)
     for method, arguments in (("login", ["ada", "sesame"]), ("rotate", ["ada", "sesame", "sesame"])):

@@ -152,7 +152,7 @@ def remote(server):
     return RemoteQuestions(find)
 
 
-async def test_changes_are_notified_over_a_connection(questions):
+async def test_remote_client_is_notified_of_a_new_request_and_can_answer_it(questions):
     there = remote(QuestionsServer(questions))
     assert await there.list() == []
     news = asyncio.ensure_future(there.changed())

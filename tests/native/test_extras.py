@@ -59,7 +59,7 @@ def program(folder, requirements, source=""):
     return [wheel.name for wheel in build(path).wheels]
 
 
-def test_every_recipe_group_has_an_extra_that_the_install_hints_name():
+def test_every_recipe_group_is_a_package_extra_and_install_hints_name_that_extra():
     recipes = [each for each in read_recipes().values() if each.group]
     compiled = {each.name: each.group for each in recipes if each.kind != "wheel"}
     compiled.pop("numpy", None)  # the index has one too

@@ -149,7 +149,7 @@ except LookupError:
     assert run(source, packages=["lxml"], files=files).stdout == "销售\n"
 
 
-def test_lxml_raises_for_damaged_and_endless_input():
+def test_lxml_raises_errors_for_malformed_input_and_excessive_recursion():
     require("lxml")
     source = """
 from lxml import etree

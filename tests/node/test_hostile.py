@@ -66,7 +66,7 @@ def rounds_of(name, seed, count):
 
 
 @pytest.mark.parametrize("name", sorted(set(abi.SIGNATURES) - {"poll_oneoff", "proc_exit"}))
-async def test_random_wasi_arguments_are_contained(node, name):
+async def test_random_wasi_arguments_do_not_harm_the_node(node, name):
     """Lengths, pointers, counts and descriptors cover their whole range."""
     # There is only one connection to accept, so a second accept blocks forever.
     limits = Limits(deadline=0.1) if name == "sock_accept" else LIMITS
@@ -76,7 +76,7 @@ async def test_random_wasi_arguments_are_contained(node, name):
 
 
 @pytest.mark.parametrize("name", sorted(name for name in abi.SIGNATURES if name.startswith(("fd_", "path_"))))
-async def test_random_wasi_arguments_with_directories_are_contained(node, name, tmp_path):
+async def test_random_wasi_arguments_do_not_harm_the_node_when_directories_are_granted(node, name, tmp_path):
     (tmp_path / "file").write_text("content")
     dirs = [Dir(tmp_path, "/data", writable=True)]
     await contained(node, calling(name, rounds_of(name, 1, 200)), stdin=b"x" * 100, dirs=dirs)
@@ -87,7 +87,7 @@ async def test_random_wasi_arguments_with_directories_are_contained(node, name, 
 @pytest.mark.nightly
 @pytest.mark.parametrize("name", sorted(set(abi.SIGNATURES) - {"poll_oneoff", "proc_exit"}))
 @pytest.mark.parametrize("seed", range(2, 12))
-async def test_long_run_of_random_wasi_arguments_is_contained(node, name, seed, tmp_path):
+async def test_many_wasi_calls_with_random_arguments_do_not_harm_the_node(node, name, seed, tmp_path):
     dirs = [Dir(tmp_path, "/data", writable=True)] if seed % 2 else []
     await contained(node, calling(name, rounds_of(name, seed, 2000)), stdin=b"x" * 100, dirs=dirs)
 
@@ -189,7 +189,7 @@ async def test_closing_and_renumbering_stdio_is_contained(node, seed, tmp_path):
     assert reason == Exited(0)
 
 
-async def test_renumbering_any_descriptors_returns_an_errno(node, tmp_path):
+async def test_random_renumbering_and_use_of_descriptors_does_not_crash_the_guest(node, tmp_path):
     """Covers streams, a directory, and unused numbers."""
     rng = random.Random(11)
     types = {"i": "i32", "l": "i64"}
@@ -339,14 +339,14 @@ async def test_invalid_memory_export_is_refused(node, export, name):
         await node.spawn(program.encode())
 
 
-async def test_memory64_guest_is_contained(node):
+async def test_guest_with_64_bit_memory_does_not_harm_the_node(node):
     program = f"""(module (import "{abi.MODULE_NAME}" "random_get" (func $f (param i32 i32) (result i32)))
         (memory (export "memory") i64 1)
         (func (export "_start") (drop (call $f (i32.const 0) (i32.const 8)))))"""
     await contained(node, program.encode())
 
 
-async def test_memory64_guest_with_directories_is_contained(node, tmp_path):
+async def test_guest_with_64_bit_memory_and_granted_directories_does_not_harm_the_node(node, tmp_path):
     program = f"""(module (import "{abi.MODULE_NAME}" "fd_tell" (func $f (param i32 i32) (result i32)))
         (memory (export "memory") i64 1)
         (func (export "_start") (drop (call $f (i32.const 3) (i32.const 8)))))"""
@@ -412,7 +412,7 @@ async def test_start_function_can_call_wasi_when_directories_are_granted(node, t
     assert await contained(node, program, dirs=[Dir(tmp_path, "/data")]) == Exited(0)
 
 
-async def test_recursive_host_calls_trap_or_hit_a_limit(node):
+async def test_endless_recursion_that_calls_the_host_traps_or_hits_a_limit(node):
     program = guest(
         "(call $again)",
         "sched_yield",

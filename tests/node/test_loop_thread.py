@@ -173,7 +173,7 @@ async def test_guest_that_polls_for_replies_is_moved_to_the_event_loop_thread(no
     assert await process.monitor() == Killed()
 
 
-async def test_reading_a_reply_byte_by_byte_empties_the_reader_only_once():
+async def test_reading_a_reply_byte_by_byte_counts_as_draining_the_buffer_once():
     """Otherwise a guest's compute time would be divided by its number of reads, and look short."""
     reader = Reader(asyncio.get_running_loop())
     reader.put(bytes(30))

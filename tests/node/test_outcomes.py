@@ -280,7 +280,7 @@ async def test_failed_spawns_use_no_pid_and_leave_no_process(node, wat_program, 
 # --- program objects ---
 
 
-async def test_referenced_program_can_be_spawned_after_cache_eviction(node):
+async def test_loaded_program_object_can_be_spawned_after_its_eviction_from_the_cache(node):
     program = await node.load(EMPTY)
     for number in range(300):
         await node.load(b'(module (func (export "_start") (drop (i32.const %d))))' % number)

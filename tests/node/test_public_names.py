@@ -45,7 +45,7 @@ def test_cluster_client_imports_neither_host_nor_engine():
     assert [name for name in loaded if name.startswith(("wetware.host", "wetware.wasm.engine"))] == []
 
 
-def test_plain_node_does_not_import_capnp():
+def test_node_that_only_spawns_a_program_does_not_import_capnp():
     """Importing Cap'n Proto would add a third to the start-up time of `ww run`."""
     statement = (
         "import asyncio, wetware\n"

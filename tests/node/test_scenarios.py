@@ -229,7 +229,7 @@ def open_descriptors():
 
 
 @pytest.mark.parametrize("seed", range(6))
-async def test_random_operations_leave_the_node_clean(seed, tmp_path):
+async def test_random_operations_leak_no_resources_of_the_node(seed, tmp_path):
     await live(seed, 300, tmp_path)
     before = open_descriptors()
     await live(seed, 300, tmp_path)

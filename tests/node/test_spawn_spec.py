@@ -63,7 +63,7 @@ async def test_invalid_argument_value_is_rejected(node, spec, says):
     assert node.ps() == []
 
 
-async def test_a_directory_may_be_given_twice(node, tmp_path):
+async def test_same_directory_may_be_granted_twice_at_the_same_guest_path(node, tmp_path):
     process = await node.spawn(
         HELLO, dirs=[Dir(tmp_path, "/data"), Dir(tmp_path, "/data/")], stdout="capture"
     )

@@ -118,7 +118,7 @@ async def test_guest_can_sleep_until_an_absolute_wall_clock_time(node):
     assert time.time_ns() >= soon
 
 
-async def test_polling_cpu_or_unknown_clocks_is_einval(node):
+async def test_polling_a_cpu_clock_or_an_unknown_clock_returns_einval(node):
     """The error is reported in the subscription's event."""
     for clock in (2, 3, 4, 2**31):
         program = polling(

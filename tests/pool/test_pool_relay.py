@@ -67,7 +67,7 @@ async def test_request_gets_502_if_the_backend_is_lost_before_responding():
         assert await talk(Program(first), REQUEST, b"\x81", http=switched) == [first, None]
 
 
-async def test_partial_response_aborts_the_connection():
+async def test_client_connection_is_reset_if_the_backend_dies_in_the_middle_of_a_response():
     program = Program(b"HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\nhalf", dies=True)
     assert (await talk(program, REQUEST, b""))[-1] is None  # a reset, not a clean EOF
 

@@ -85,7 +85,7 @@ def test_kill_ends_12000_children():
     assert len(table) == 0
 
 
-def test_fully_linked_group_notifies_each_monitor_once():
+def test_each_monitor_is_notified_once_when_a_kill_spreads_through_mutually_linked_processes():
     table = ProcessTable()
     clique = [spawn(table) for _ in range(60)]
     for a in clique:

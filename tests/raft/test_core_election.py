@@ -61,7 +61,7 @@ def test_a_node_without_members_waits_to_be_added():
     assert not node.raw.has_ready()
 
 
-def test_founding_members_elect_a_leader_by_their_timeouts():
+def test_initial_members_elect_a_leader_when_an_election_timeout_expires():
     group = Group(1, 2, 3, seed=5)
     group.tick(25)
     leader = group.leader()
@@ -129,7 +129,7 @@ def test_a_granted_vote_resets_the_timer():
     assert node.raw.role is Role.FOLLOWER
 
 
-def test_a_refused_vote_within_the_term_does_not_reset_the_timer():
+def test_refusing_a_vote_in_the_current_term_does_not_reset_the_election_timer():
     node = Node(storage=storage_with((1,), term=1))
     node.tick(9)
     node.step(T.VOTE, 2)
@@ -224,7 +224,7 @@ def test_majority_decides_the_election(voters, granted, refused, role):
     assert node.raw.term == 1
 
 
-def test_only_the_first_answer_of_a_voter_counts():
+def test_candidate_counts_only_the_first_vote_response_from_each_voter():
     node = Node(voters=(1, 2, 3, 4, 5))
     node.raw.campaign()
     node.work()
@@ -327,7 +327,7 @@ def test_a_node_votes_once_in_a_term():
     assert (second.to, second.reject) == (3, True)
 
 
-def test_a_repeated_request_gets_the_same_vote():
+def test_repeated_vote_request_from_the_same_candidate_is_granted_again():
     node = Node()
     node.step(T.VOTE, 2, term=1)
     node.step(T.VOTE, 2, term=1)
@@ -461,7 +461,7 @@ def test_granted_pre_vote_does_not_change_hard_state():
     assert node.raw.status().hard_state == HardState()
 
 
-def test_pre_vote_for_the_current_term_is_granted_only_before_voting():
+def test_pre_vote_for_the_current_term_is_granted_only_to_the_candidate_already_voted_for():
     node = Node(storage=storage_with(term=3, vote=2), pre_vote=True)
     node.step(T.PRE_VOTE, 3, term=3)
     node.step(T.PRE_VOTE, 2, term=3)
@@ -524,7 +524,7 @@ def test_follower_with_a_live_leader_ignores_candidates(kind):
     assert (node.raw.term, node.raw.lead) == (1, 2)
 
 
-def test_follower_votes_again_after_an_election_timeout():
+def test_follower_grants_votes_only_after_its_leader_is_silent_for_an_election_timeout():
     node = Node(check_quorum=True, randbelow=lambda n: n - 1)
     node.step(T.HEARTBEAT, 2, term=1)
     node.work()

@@ -39,7 +39,7 @@ def test_uncommitted_limit_is_exact_to_the_byte():
         node.raw.propose(b"2")
 
 
-def test_empty_entry_is_never_rejected_by_the_uncommitted_limit():
+def test_empty_entry_is_accepted_even_if_uncommitted_entries_exceed_their_size_limit():
     node = Node(max_uncommitted_size=1)
     node.lead()
     node.raw.propose(b"12")

@@ -270,7 +270,7 @@ def test_no_committed_entry_is_delivered_until_a_pending_snapshot_is_applied():
     assert [entry.index for entry in log.next_committed(allow_unstable=True)] == [6]
 
 
-def test_accepting_entries_beyond_the_commit_index_is_an_internal_error():
+def test_accepting_uncommitted_entries_for_applying_is_an_internal_error():
     log = log_with((1, 1))
     log.commit_to(1)
     with pytest.raises(InternalError):
@@ -318,7 +318,7 @@ def test_unstable_tail_returns_the_terms_of_its_entries_and_snapshot():
     assert tail(5).term(4) is None
 
 
-def test_accepted_entries_are_not_delivered_again():
+def test_unstable_entries_are_not_returned_again_once_accepted_for_storage():
     unstable = tail(5, 1, 1, snapshot=Snapshot(4, 1, STATE))
     assert [entry.index for entry in unstable.next_entries()] == [5, 6]
     assert unstable.next_snapshot() is not None
@@ -456,6 +456,6 @@ def test_storage_creates_and_applies_snapshots():
     assert storage.initial_state()[1] == other
 
 
-def test_founding_snapshot_has_index_1_and_lists_the_initial_members():
+def test_initial_snapshot_has_index_1_and_lists_the_first_members():
     made = Snapshot.founding([3, 1], [2], b"seed")
     assert made == Snapshot(1, 1, ConfState((1, 3), learners=(2,)), b"seed")

@@ -182,7 +182,7 @@ def test_node_with_unapplied_changes_does_not_campaign():
     assert node.raw.role is Role.FOLLOWER, "it has been removed"
 
 
-def test_only_committed_unapplied_changes_block_campaigning():
+def test_membership_change_prevents_campaigning_only_while_it_is_committed_but_not_applied():
     def node_with(committed, applied):
         storage = storage_with((1, 1), term=1)
         storage.append(

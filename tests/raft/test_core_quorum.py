@@ -128,7 +128,7 @@ def test_invalid_change_cannot_be_encoded(change):
         change.encode()
 
 
-def test_largest_change_round_trips():
+def test_conf_change_with_the_maximum_number_of_changes_round_trips():
     change = ConfChange((Change(ChangeType.REMOVE, 2**64 - 3),) * 65535)
     assert ConfChange.decode(change.encode()) == change
 
@@ -165,7 +165,7 @@ def test_membership_invariants_hold_for_any_changes(changes):
 
 
 @given(CHANGES)
-def test_joint_and_simple_changes_give_the_same_membership(changes):
+def test_membership_change_gives_the_same_result_with_and_without_joint_consensus(changes):
     members = Membership(frozenset({1, 2, 3}), learners=frozenset({4}))
     try:
         direct = apply_simple_change(members, changes)
@@ -360,7 +360,7 @@ def test_commit_index_is_sent_only_if_it_is_new_to_the_follower(commit, sent_com
     assert progress(next_index=next_index, sent_commit=sent_commit).can_bump_commit(commit) is can
 
 
-def test_progress_status_does_not_change_with_later_updates():
+def test_progress_status_is_a_snapshot_that_later_updates_do_not_change():
     one = progress(FlowState.REPLICATE)
     one.inflights.add(4, 1)
     status = one.status()

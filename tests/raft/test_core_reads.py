@@ -103,7 +103,7 @@ def test_next_heartbeat_confirms_a_read_whose_heartbeat_round_was_lost():
     assert node.read_states == [ReadState(1, b"r")]
 
 
-def test_heartbeats_carry_no_context_when_nothing_waits():
+def test_heartbeats_carry_no_read_context_if_no_read_is_pending():
     node = established()
     node.tick()
     assert {message.context for message in node.sent(T.HEARTBEAT)} == {b""}

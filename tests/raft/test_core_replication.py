@@ -141,7 +141,7 @@ def test_commit_index_beyond_the_log_is_a_protocol_error():
     assert node.log.committed == 0
 
 
-def test_group_of_five_commits_only_with_three_members():
+def test_group_of_five_needs_three_live_members_to_commit():
     group = Group(1, 2, 3, 4, 5)
     leader = group.elect(1)
     before = leader.log.committed
@@ -547,7 +547,7 @@ def test_a_lost_append_is_sent_again_after_a_heartbeat():
     assert group[3].data() == [b"x"]
 
 
-def test_node_starts_from_the_founding_snapshot():
+def test_new_node_takes_its_voters_and_log_indexes_from_the_initial_snapshot():
     storage = MemoryStorage(Snapshot.founding([3, 1, 2]))
     node = Node(storage=storage)
     assert node.raw.conf_state.voters == (1, 2, 3)

@@ -128,7 +128,7 @@ def test_transfer_is_aborted_after_an_election_timeout():
     assert node.raw.role is Role.LEADER
 
 
-def test_repeated_request_does_not_extend_a_transfer():
+def test_repeating_a_transfer_request_does_not_extend_the_transfer_timeout():
     node = behind()
     node.raw.transfer_leader(3)
     node.tick(5)

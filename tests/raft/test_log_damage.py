@@ -200,7 +200,7 @@ def test_truncation_between_batches_is_detected():
         opened(fs)
 
 
-def test_segment_that_differs_only_in_its_log_id_is_detected():
+def test_segment_with_the_id_of_another_log_is_detected():
     """Only the log id differs."""
     fs, names = unacknowledged_log(9)
     contents = fs.contents(names[-1])

@@ -5,7 +5,7 @@ from pathlib import Path
 ROOT = Path(__file__).parents[2]
 
 
-def test_every_listed_fault_still_applies_to_the_source(monkeypatch):
+def test_every_listed_mutation_still_changes_the_source_of_the_raft_log(monkeypatch):
     monkeypatch.syspath_prepend(ROOT / "benchmarks")
     import raft_log_mutants
 

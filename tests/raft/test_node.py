@@ -107,7 +107,7 @@ async def test_learner_replicates_without_voting():
         assert group.nodes[1].status().voters == (1,)
 
 
-async def test_a_late_joiner_after_compaction_gets_a_snapshot():
+async def test_member_that_joins_after_log_compaction_gets_a_snapshot():
     async with group_of(1, snapshot_bytes=4096, keep_entries=3) as group:
         node = group.nodes[1]
         for number in range(100):
@@ -505,7 +505,7 @@ async def test_put_raises_overloaded_error_if_it_is_too_large_or_too_many_are_wa
         assert await node.put(b"a", b"c") == b""
 
 
-async def test_node_refuses_to_start_twice_or_with_founders_that_exclude_it():
+async def test_node_cannot_start_twice_or_with_a_founder_list_that_omits_it():
     group = Group()
     with pytest.raises(LocalError, match="founders"):
         await group.start(1, founders=(2, 3))

@@ -120,7 +120,7 @@ def test_message_addressed_to_another_member_is_refused():
 
 
 @pytest.mark.parametrize("junk", [b"", b'{"type":3}', b"ww\x02", b"xx"])
-def test_other_encodings_are_refused(junk):
+def test_batch_or_snapshot_in_an_unknown_encoding_is_refused(junk):
     with pytest.raises(ProtocolError, match="encoding"):
         decode_batch(junk, 1)
     with pytest.raises(ProtocolError, match="encoding"):

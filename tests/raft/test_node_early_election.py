@@ -35,7 +35,7 @@ class Follower:
         return None
 
 
-def test_a_lost_leader_is_replaced_after_a_random_delay():
+def test_follower_campaigns_after_a_random_delay_when_its_leader_is_lost():
     for draw in (1, 4, MAX_DELAY_TICKS):
         follower = Follower(draw=draw)
         follower.early.leader_lost(1)

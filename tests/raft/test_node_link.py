@@ -95,7 +95,7 @@ async def test_lookup_that_returns_a_dead_capability_does_not_cause_a_busy_loop(
         assert way.looked < 100
 
 
-async def test_lost_peer_is_looked_up_immediately(monkeypatch):
+async def test_peer_is_looked_up_again_immediately_when_a_long_lived_connection_ends(monkeypatch):
     first, second = Port(), Port()
     async with Way(monkeypatch, first, second) as way, asyncio.timeout(CAP):
         way.post()

@@ -60,7 +60,7 @@ def test_each_retry_of_a_read_index_request_uses_a_new_context():
     assert reads.ready(9) == ["a"]
 
 
-def test_read_times_out_whether_it_is_queued_requested_or_confirmed():
+def test_read_can_time_out_while_queued_awaiting_confirmation_or_waiting_to_be_applied():
     reads = queue()
     reads.enqueue("confirmed", 1)
     reads.confirmed(reads.take(0), 100)

@@ -69,7 +69,7 @@ def test_exception_in_the_state_machine_becomes_a_failed_result_that_hides_the_d
     assert [(index, type(error)) for index, error in reports] == [(3, OSError)]
 
 
-def test_memory_error_propagates():
+def test_memory_error_in_the_state_machine_propagates_to_the_caller():
     replica, _ = made()
     with pytest.raises(MemoryError):
         put(replica, 1, b"memory")

@@ -69,7 +69,7 @@ def test_paused_follower_receives_its_missing_entries_together_with_the_commit_i
     assert leader.told()[2] == 5
 
 
-def test_all_followers_are_resumed_and_their_latencies_compared_again_if_a_commit_is_slow():
+def test_slow_commit_makes_the_leader_resume_all_followers_and_compare_their_latencies_again():
     leader = Leader()
     leader.try_out(3)
     leader.node.raw.propose(b"x")

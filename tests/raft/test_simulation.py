@@ -80,7 +80,7 @@ def test_same_seed_gives_the_same_run():
     assert len({result.trace for result in first}) == 5
 
 
-def test_same_seed_gives_the_same_run_in_another_process():
+def test_same_seed_gives_the_same_simulation_trace_in_another_process():
     """Nothing depends on hash seeds, addresses, or earlier runs."""
     program = (
         "from wetware.raft.testing import simulate; print([simulate(seed, 800).trace for seed in (3, 4)])"

@@ -166,7 +166,7 @@ async def test_only_scipy_gets_32_bit_index_arrays(node):
 
 
 @pytest.mark.slow
-async def test_32_bit_numpy_warns_once_per_run_or_session(node, tmp_path):
+async def test_numpy_with_32_bit_integers_causes_one_warning_per_run_or_session(node, tmp_path):
     for name, default in (("narrow", "int32"), ("wide", "int64")):
         (tmp_path / name).mkdir()
         module = f"class int32: ...\nclass int64: ...\nint_ = {default}"

@@ -50,7 +50,7 @@ async def test_a_long_chain_of_containers_is_freed(node, link):
 
 
 @pytest.mark.slow
-async def test_recursion_in_a_c_function_without_a_stack_frame_raises_recursion_error(node):
+async def test_deep_recursion_inside_isinstance_raises_recursion_error(node):
     result = await node.run("kinds = ()\nfor _ in range(700_000): kinds = (kinds,)\nisinstance(1, kinds)")
     assert "RecursionError" in result.stderr
 
@@ -81,7 +81,7 @@ async def test_the_native_stack_counts_against_the_memory_limit(node, isolation)
     assert (ended.reason.which, ended.reason.allowed) == ("memory", tight.memory)
 
 
-async def test_an_interpreter_gets_its_stack_memory_back_after_a_snippet(node):
+async def test_stack_memory_used_by_one_snippet_is_available_to_the_next(node):
     async with node.interpreter(limits=Limits(memory="128MiB")) as python:
         assert (await python.run(f"{ENDLESS_JSON}parse()")).value == "too deep"
         assert (await python.run("len(bytearray(76 << 20))")).value == 76 << 20

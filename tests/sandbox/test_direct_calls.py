@@ -85,7 +85,7 @@ async def test_end_of_the_process_cancels_the_host_function(node):
 
 
 @pytest.mark.parametrize("source", ["await wait()", "await start()\nwhile True: await echo(1)"])
-async def test_interrupt_reaches_a_snippet_that_only_makes_calls(node, source):
+async def test_cancellation_interrupts_a_snippet_that_does_nothing_but_call_the_host(node, source):
     gate = Gate()
     granted = {"wait": gate, "echo": echo, "start": gate.started.set}
     async with node.interpreter(capabilities=granted) as python:
@@ -139,7 +139,7 @@ async def test_host_pauses_calls_if_the_guest_does_not_read_the_replies(monkeypa
     calls.close()
 
 
-async def test_reply_beyond_the_unread_limit_becomes_an_error(monkeypatch):
+async def test_reply_is_replaced_by_an_error_if_the_guest_has_too_many_unread_bytes(monkeypatch):
     monkeypatch.setattr(direct_calls, "MAX_UNREAD_BYTES", 5)
     gate, guest = Gate(), Guest()
     calls = DirectCalls({"f": exported(gate)}, ())
@@ -171,7 +171,7 @@ def on_loop_thread(monkeypatch):
 
 
 @pytest.mark.usefixtures("on_loop_thread")
-async def test_host_function_that_runs_within_the_callers_step_has_its_own_task(node):
+async def test_host_function_never_runs_in_the_asyncio_task_that_runs_the_snippet(node):
     caller = asyncio.current_task()
 
     async def look():
@@ -186,7 +186,7 @@ async def test_host_function_that_runs_within_the_callers_step_has_its_own_task(
 
 
 @pytest.mark.usefixtures("on_loop_thread")
-async def test_every_snippet_lets_other_tasks_run(node):
+async def test_running_a_snippet_always_yields_to_the_event_loop(node):
     async with node.interpreter() as python:
         for _ in range(10):
             turns = []

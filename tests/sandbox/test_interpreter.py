@@ -95,7 +95,7 @@ async def test_cancellation_interrupts_the_snippet(node, patient):
         assert (await python.run("x >= 1")).value is True
 
 
-async def test_repeated_cancellation_interrupts_the_snippet(node, patient):
+async def test_snippet_is_interrupted_cleanly_if_its_task_is_cancelled_in_every_loop_iteration(node, patient):
     async with node.interpreter() as python:
         await python.run("x = 1")
         with anyio.move_on_after(0.1) as scope:  # cancels in every loop iteration

@@ -160,7 +160,7 @@ async def test_duplicated_descriptors_share_offset_flags_and_lock(node, tmp_path
     assert result.stdout == expected.decode(), result.stderr
 
 
-async def test_resumed_session_keeps_shared_offsets_and_append_mode(node):
+async def test_resumed_session_keeps_append_mode_and_the_shared_offset_of_duplicated_descriptors(node):
     opening = """import os
 first = os.open('a', os.O_RDWR | os.O_CREAT)
 second = [os.dup(first) for _ in range(1200)][-1]  # more than a process can have open files
@@ -199,7 +199,7 @@ async def test_cpu_clocks_count_neither_waiting_nor_other_threads(node, isolatio
     assert 0.05 <= user <= elapsed - 0.09
 
 
-async def test_cpu_clock_continues_in_a_resumed_session(node):
+async def test_cpu_time_is_not_reset_when_a_session_resumes(node):
     async with node.interpreter() as python:
         before = (await python.run("import time\nsum(range(200_000))\ntime.process_time()")).value
         saved = await python.save()
@@ -207,7 +207,7 @@ async def test_cpu_clock_continues_in_a_resumed_session(node):
         assert (await python.run("time.process_time()")).value > before
 
 
-async def test_source_that_overflows_the_parser_is_not_reported_as_the_memory_limit(node, tmp_path):
+async def test_too_deeply_nested_source_is_not_reported_as_exceeding_the_memory_limit(node, tmp_path):
     source = "-" * 10_000 + "1"
     async with node.interpreter() as python:
         results = [await python.run(source), await node.run(source)]

@@ -27,7 +27,7 @@ def session(store, tmp_path):
     return make
 
 
-def test_saving_again_reads_no_records_of_other_sessions(store, session, monkeypatch):
+def test_saving_a_session_again_does_not_read_the_records_of_other_sessions(store, session, monkeypatch):
     kept, shared, first, second = SessionIndex(store), session(0), session(1), session(2)
     for number in range(5):
         kept.put(shared, f"other{number}")
@@ -99,7 +99,7 @@ def test_removing_a_blob_keeps_files_shared_with_a_blob_that_another_process_has
     assert store.read(second, "interpreter.image", 0, 5) == b"image"
 
 
-def test_usage_follows_the_changes_of_all_processes(store, session):
+def test_blob_usage_reflects_changes_made_by_any_process_that_shares_the_store(store, session):
     ada, bob = SessionIndex(store, "ada"), SessionIndex(BlobStore(store.root), "bob")
     ada.put(first := session(0), "one")
     assert store.usage() == {"ada": 6}

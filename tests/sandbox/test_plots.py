@@ -74,7 +74,7 @@ async def test_saving_a_figure_in_a_subdirectory_returns_that_file_and_no_other(
     assert list((await run(node, source, **options)).files) == ["out/a.png"]
 
 
-async def test_figure_is_an_image_over_mcp(node):
+async def test_mcp_server_returns_a_figure_as_a_png_image(node):
     mcp = pytest.importorskip("mcp")
     await node.prepare(**PYPLOT)
     async with mcp.Client(mcp_server.server(node, **PYPLOT)) as client:

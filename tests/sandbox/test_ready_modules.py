@@ -50,12 +50,12 @@ async def test_submodule_is_not_an_attribute_until_it_is_imported(node):
     assert await value(node, source) == [False, False]
 
 
-async def test_module_sees_a_function_that_was_replaced_before_its_import(node):
+async def test_imported_module_uses_a_function_that_the_program_replaced_earlier(node):
     source = "import time\ntime.monotonic = fake = lambda: 5\nimport queue\nqueue.time is fake"
     assert await value(node, source) is True
 
 
-async def test_module_sees_a_dependency_that_was_replaced_before_its_import(node):
+async def test_imported_module_uses_a_dependency_that_the_program_replaced_earlier(node):
     source = (
         "import types\nsys.modules['gettext'] = types.SimpleNamespace(gettext=str.upper, ngettext=None)\n"
     )
@@ -67,7 +67,7 @@ async def test_module_sees_the_environment_of_its_process(node):
     assert await value(node, source, env={"PYREPL_TRACE": "/tmp/trace"}) == "/tmp/trace"
 
 
-async def test_ready_module_that_imports_dunder_main_gets_the_main_module_of_the_running_process(node):
+async def test_preloaded_module_that_imports_dunder_main_gets_the_main_module_of_the_running_process(node):
     assert await value(node, "import rlcompleter\nrlcompleter.__main__ is sys.modules['__main__']") is True
 
 
@@ -82,7 +82,7 @@ async def test_import_hook_can_block_the_import_of_a_preloaded_standard_module(n
     assert (await node.run(READY + source)).stderr.rstrip().endswith("ImportError: blocked")
 
 
-async def test_module_is_executed_again_after_its_removal(node):
+async def test_module_is_executed_again_if_it_is_reimported_after_removal_from_sys_modules(node):
     source = "import csv\ncsv.mark = 1\ndel sys.modules['csv']\nimport csv\nhasattr(csv, 'mark')"
     assert await value(node, source) is False
 
@@ -97,7 +97,7 @@ async def test_modules_of_the_program_take_precedence_over_preloaded_standard_mo
     assert result.stdout == "True A\n", result.stderr
 
 
-async def test_processes_share_no_random_state_or_changes(node):
+async def test_processes_share_neither_random_state_nor_changes_to_preloaded_modules(node):
     source = (
         "import decimal, secrets, tempfile, uuid\n"
         "precision, decimal.DefaultContext.prec = decimal.DefaultContext.prec, 3\n"

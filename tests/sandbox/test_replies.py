@@ -45,7 +45,7 @@ def test_files_with_escaping_paths_are_dropped():
     ],
     ids=range(12),
 )
-def test_malformed_reply_stays_in_the_output(output):
+def test_malformed_reply_is_not_extracted_from_the_captured_output(output):
     before = bytes(output)
     assert extract_reply(bytearray(output), TOKEN) is None
     assert bytes(output) == before

@@ -119,7 +119,7 @@ async def test_value_is_the_last_expression(node, source, value):
     assert (await node.run(source)).value == value
 
 
-async def test_last_expression_reports_its_line_number(node):
+async def test_errors_and_warnings_in_the_last_expression_have_the_right_line_number(node):
     said = (await node.run("x = 1\n\n\nx / 0\n")).stderr
     assert 'File "<snippet>", line 4, in <module>\n    x / 0\n' in said
     said = (await node.run("x = 1\n\n\n(x is 1)")).stderr
@@ -140,7 +140,7 @@ async def test_files_are_returned_after_a_failure(node):
     assert (result.exit_code, result.files) == (1, {"a": b"b"})
 
 
-async def test_files_behave_like_disk_files(node):
+async def test_files_of_a_snippet_behave_like_files_on_disk(node):
     result = await node.run(
         """
 import glob, os, pathlib, shutil, tempfile, zipfile

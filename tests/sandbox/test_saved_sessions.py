@@ -306,7 +306,7 @@ async def test_other_accounts_cannot_read_a_session(node):
     assert await node.blobs.read(saved.cid, "session.json")
 
 
-async def test_damaged_and_forged_sessions_are_contained(node, tmp_path):
+async def test_damaged_or_forged_saved_session_does_not_harm_the_node(node, tmp_path):
     async with node.interpreter() as python:
         await python.run("x = 1")
         saved = await python.save()
@@ -358,7 +358,7 @@ async def test_compromised_worker_cannot_forge_saved_state(node):
             os.ftruncate(file.descriptor, 0)
 
 
-def test_mutated_session_metadata_is_refused_or_stays_within_the_saved_memory_and_files():
+def test_mutated_session_metadata_is_refused_or_refers_only_to_saved_memory_and_files():
     """An accepted description refers only to its own memory and files."""
     rng = random.Random(7)
     files = [SavedFile("a", 2, 5, b"12"), SavedFile("b", 3, 5, None), SavedFile("b/c", 4, 5, "a")]

@@ -46,14 +46,14 @@ async def test_localtime_and_utc_modifiers_match_linux(node):
     assert json.loads(result.stdout) == json.loads(native)
 
 
-async def test_date_is_converted_to_a_zone_only_once(node):
+async def test_repeating_the_localtime_or_utc_modifier_does_not_shift_the_time_again(node):
     source = """import sqlite3
 sqlite3.connect('').execute('''select time('12:00', 'localtime', 'localtime'), time('12:00Z', 'utc'),
     time('12:00', 'utc', 'utc'), unixepoch('now', 'localtime') - unixepoch('now', 'utc')''').fetchone()"""
     assert (await node.run(source, env={"TZ": "JST-9"})).value == ["21:00:00", "12:00:00", "03:00:00", 32400]
 
 
-async def test_local_time_works_as_a_default_and_is_refused_in_an_index(node):
+async def test_localtime_modifier_is_allowed_in_a_column_default_but_not_in_an_index(node):
     source = """import sqlite3
 db = sqlite3.connect('')
 db.executescript("create table t(x, at default (date('now', 'localtime')))")

@@ -27,7 +27,7 @@ async def node(tmp_path):
 
 
 @BOTH_WAYS
-async def test_programs_print_what_cpython_prints(node, where):
+async def test_threaded_programs_print_the_same_output_as_on_native_cpython(node, where):
     for name, (source, printed) in PROGRAMS.items():
         result = await node.run(f"{PRELUDE}{source}\nNone", limits=Limits(deadline=200), **where)
         assert (name, result.reason, result.stderr, result.stdout) == (name, Exited(0), "", f"{printed}\n")
@@ -70,7 +70,7 @@ b"".join(call.result() for call in calls)"""
     assert (result.stderr, result.value) == ("", b"0\n1\n2\n3\n")
 
 
-async def test_socket_stays_open_until_the_thread_that_waits_for_it_returns(node):
+async def test_closed_socket_stays_connected_until_a_thread_blocked_on_it_returns(node):
     closed, received = asyncio.Event(), asyncio.Queue()
 
     async def answer(reader, writer):

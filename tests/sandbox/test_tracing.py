@@ -69,7 +69,7 @@ async def test_http_error_status_marks_the_client_span_as_failed(spans):
     assert (request.attributes["http.response.status_code"], request.attributes["error.type"]) == (404, "404")
 
 
-async def test_spans_of_concurrent_host_functions_are_children_of_their_calls(spans):
+async def test_span_started_in_a_host_function_is_a_child_of_the_right_call_when_calls_overlap(spans):
     both = asyncio.Barrier(2)
 
     async def lookup():

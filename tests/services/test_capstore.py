@@ -306,7 +306,7 @@ async def test_watcher_is_notified_when_a_provider_dies_even_if_nobody_looks_the
     assert await anext(watching) == Entry("a", 1, "lost")
 
 
-async def test_provider_behind_another_node_is_reachable(place):
+async def test_capability_is_reachable_if_its_provider_is_connected_through_another_node(place):
     """The store's node is connected only to the provider's node, which stays alive."""
     behind, between = place.client("behind"), NodeStore()
     vats = Vat(between.handle()), Vat()

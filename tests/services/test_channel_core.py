@@ -126,7 +126,7 @@ def test_two_selects_pair_with_each_other():
     tell(Bench(a=0, b=0), "x: a!1 | b?\ny: a? | b!2 -> y got 1, x sent\nr: a?\ns: b!3")
 
 
-def test_select_never_pairs_with_itself():
+def test_send_case_of_a_select_never_matches_a_receive_case_of_the_same_select():
     tell(Bench(a=0), "x: a!1 | a?\ny: a!2 | a? -> x got 2, y sent")
 
 

@@ -214,7 +214,7 @@ async def test_unacknowledged_value_is_redelivered_when_its_receiver_dies(place)
     assert await all_of(channel) == []
 
 
-async def test_batched_unacknowledged_values_of_a_dead_receiver_are_redelivered(place):
+async def test_values_that_a_batch_receiver_has_not_acknowledged_are_redelivered_when_it_dies(place):
     channel = Channel.make(str, 4)
     connection, there = place.over(channel)
     for value in "abcd":

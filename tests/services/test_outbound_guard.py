@@ -39,7 +39,7 @@ def test_special_addresses_are_recognized(address):
 
 
 @pytest.mark.parametrize("address", [PUBLIC, PUBLIC6, "1.1.1.1", "172.32.0.1", "100.128.0.1", "2001:4860::8"])
-def test_public_addresses_are_not_special(address):
+def test_public_addresses_are_in_no_special_purpose_range(address):
     assert special_range_of(ip_address(address)) == ""
 
 

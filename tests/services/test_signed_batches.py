@@ -30,7 +30,7 @@ def test_batch_round_trips():
     assert decode_batch(KEY.peer, *encode_batch(KEY, empty)) == empty
 
 
-def test_largest_batches_fit_the_size_limit():
+def test_largest_allowed_batches_fit_the_limit_on_encoded_size():
     for messages in ((bytes(MAX_MESSAGE_BYTES),), (b"x" * 512,) * MAX_BATCH_MESSAGES):
         payload, signature = encode_batch(KEY, Batch("n" * 255, 1, 1, messages))
         assert len(payload) <= MAX_ENCODED_BATCH_BYTES

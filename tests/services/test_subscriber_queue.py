@@ -68,7 +68,7 @@ def test_adding_a_batch_is_equivalent_to_adding_each_message():
     assert box.dropped == 3
 
 
-def test_loss_after_the_last_message_is_reported():
+def test_lost_messages_are_reported_even_if_no_message_follows_them():
     box, woken = mailbox()
     box.record_lost(3)
     assert woken

@@ -402,7 +402,7 @@ async def test_https_is_served(node):
         assert not (await plain.reader.read()).startswith(b"HTTP")
 
 
-async def test_mismatched_or_invalid_key_is_rejected(node):
+async def test_https_key_is_rejected_if_it_is_invalid_or_does_not_match_the_certificate(node):
     (certificate, _), (_, key) = make_certificate(), make_certificate()
     with pytest.raises(LocalError, match="cannot be used: the key does not match"):
         await node.spawn(APP, serve=Serve("127.0.0.1:0", certificate=certificate, key=key))

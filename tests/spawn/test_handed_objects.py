@@ -192,7 +192,7 @@ seen
         result = await node.run(program(PARENT), capabilities=given, executor=True)
         assert "PermissionError: all 3 calls that were granted are used up" in result.stderr
 
-    async def test_host_objects_work_on_another_node(self, program):
+    async def test_program_on_another_node_can_call_host_objects(self, program):
         async with Cluster() as cluster:
             there = (await cluster.client()).node
             process = await there.spawn(

@@ -53,7 +53,7 @@ def test_memory_usage_is_the_peak_of_the_total_over_all_processes():
     assert usage.totals == UsageTotals(1.5, 35)
 
 
-async def test_remote_usage_is_counted_once():
+async def test_refreshing_remote_usage_repeatedly_does_not_count_it_twice():
     class Process:
         async def info(self):
             share.apply_totals(UsageTotals(2.0, 10, 3, 2, 1))
@@ -70,7 +70,7 @@ async def test_remote_usage_is_counted_once():
     assert not usage._live
 
 
-async def test_usage_is_complete_in_any_exit_order(node):
+async def test_usage_includes_the_cpu_time_of_descendants_whether_they_exit_first_or_last(node):
     usage = Usage()
     parent = await node.spawn(SLEEP, usage=usage)
     child = await node.spawn(SLEEP, parent=parent)

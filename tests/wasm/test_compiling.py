@@ -129,7 +129,7 @@ async def test_cpu_limit_kills_the_compiler(output):
 
 
 @pytest.mark.parametrize("compiler", ["take_memory", "abort"])
-async def test_memory_limit_is_reported(output, compiler):
+async def test_exceeding_the_compiler_memory_limit_raises_compile_limit_error(output, compiler):
     with pytest.raises(CompileLimitError, match="bytes of memory") as error:
         await run(output, compiler, memory_bytes=4 << 30)
     assert (error.value.limit, error.value.allowed) == ("compile-memory", 4 << 30)

@@ -49,14 +49,14 @@ def test_busy_loop_yields_the_gil(time):
     assert PAUSE_SECONDS <= BUSY_LOOK / 20
 
 
-def test_gil_pause_and_check_interval_grow_by_the_same_factor_on_a_slow_machine():
+def test_slow_machine_releases_the_gil_for_longer_and_checks_proportionally_less_often():
     time = Time(seconds=8 * PAUSE_SECONDS)
     time.gil_yield.begin()
     assert [time.passes(1.0) for _ in range(3)] == [8 * BUSY_LOOK] * 3
     assert time.rests == [8 * PAUSE_SECONDS] * 3
 
 
-def test_gil_check_runs_less_often_while_the_event_loop_is_idle(time):
+def test_check_for_yielding_the_gil_runs_less_often_while_the_event_loop_is_idle(time):
     time.gil_yield.begin()
     assert [time.passes(0.1) for _ in range(3)] == [BUSY_LOOK, IDLE_CHECK_SECONDS, IDLE_CHECK_SECONDS]
     assert not time.rests

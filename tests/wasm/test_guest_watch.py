@@ -39,9 +39,7 @@ def watch(roused):
     return SimpleNamespace(lock=threading.Lock(), start_watching=roused.append)
 
 
-def test_busy_guest_is_interrupted_repeatedly_while_its_worker_has_an_unread_message_from_the_node(
-    pipe, watch
-):
+def test_busy_guest_is_interrupted_at_every_poll_while_a_message_from_the_node_is_unread(pipe, watch):
     guest = Guest()
     signals = SignalInterrupter(guest, watch, pipe[0])
     signals.begin()

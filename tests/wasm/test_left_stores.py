@@ -14,7 +14,7 @@ def deleted(monkeypatch):
     return stores
 
 
-def test_wasmtime_store_deletion_is_deferred_up_to_a_limit(deleted):
+def test_only_a_limited_number_of_wasmtime_stores_can_await_deletion(deleted):
     engine = Engine()
     other = engine.with_memories(ImageMemories())
     for number in range(MAX_DEFERRED_STORES):

@@ -46,7 +46,7 @@ def words(*numbers):
 @pytest.mark.parametrize(
     ("flags", "given", "adapted"), [(4, 1, 1), (4, 2, 0), (8, 3, 1), (0x84, 2, 0), (0x93, 1, 0)]
 )
-def test_method_with_a_different_signature_gets_an_adapter(flags, given, adapted):
+def test_c_method_gets_an_adapter_if_its_signature_does_not_match_its_flags(flags, given, adapted):
     """A `PyMethodDef` at 16 has its name at 0, a function, flags, and no docstring."""
     store = "(i32.store (i32.add (global.get 0) (i32.const {})) (i32.add (global.get {}) (i32.const 0)))"
     text = f"""{BASES} {MEMORY} (data (global.get 0) "name{words(0, 0, 0, 0, 0, flags, 0)}")
@@ -170,7 +170,7 @@ def test_unsupported_modules_are_refused(text, says):
         library(text)
 
 
-def test_corrupted_library_raises_a_library_error():
+def test_linking_a_corrupted_library_either_succeeds_or_raises_local_error():
     """For any truncation or wrong byte, linking either succeeds or raises a library error."""
     text = f"""{BASES} {MEMORY} (data (global.get 0) "data") (start $f) (func $f (export "PyInit_fast"))
       (tag $e (param i32)) (func try try i32.const 1 throw $e delegate 0 catch $e rethrow 0 end)

@@ -161,7 +161,7 @@ def test_reserved_address_range_is_inaccessible_beyond_the_current_memory_size(s
 
 
 @pytest.mark.parametrize("sizes", [[1, HEADROOM_BYTES // WASM_PAGE + 2, 5000], [0, 1, 2, 3], [0, 2000, 2001]])
-def test_memory_keeps_its_content_when_moved(sizes):
+def test_memory_keeps_its_content_when_growth_moves_it_to_a_new_address(sizes):
     memory = Memory(sizes[0] * WASM_PAGE, 0, 0)
     written = {}
     for pages in sizes:

@@ -94,7 +94,7 @@ async def test_concurrent_requests_compile_a_module_once(open_code, compiler):
     await code.close()
 
 
-async def test_later_node_reuses_and_extends_the_cache_of_an_earlier_one(open_code, compiler):
+async def test_module_cache_written_by_one_node_is_reused_and_extended_by_the_next(open_code, compiler):
     for paths, compiled in ((["a.py"], 1), (["a.py", "b.py"], 2), (["b.py", "a.py"], 2)):
         code = open_code()
         for path in paths:

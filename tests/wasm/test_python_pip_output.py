@@ -33,7 +33,7 @@ def test_each_package_is_reported_once():
     assert older == ["shapes 1.1 is used instead of 2.0"]
 
 
-def test_pip_is_detected_trying_older_versions_only_because_of_optional_native_code():
+def test_pip_backtracking_is_futile_if_only_optional_native_code_causes_it():
     lines = [
         "  Downloading shapes-2.0-py3-none-any.whl (1 kB)",
         f"{SKIPPED}{INDEX}/Fast_Maths-2.0-cp314-cp314-linux_x86_64.whl (from {INDEX})",

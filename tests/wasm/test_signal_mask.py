@@ -68,7 +68,7 @@ def test_signal_handler_is_wrapped_only_once_even_if_it_is_saved_and_restored_re
     assert signal.getsignal(signal.SIGUSR1) is handler
 
 
-def test_signal_handler_restored_after_the_last_node_closes_still_runs(handler):
+def test_saved_signal_handler_still_runs_if_it_is_reinstalled_after_all_nodes_have_closed(handler):
     mask = SignalMask.acquire("node")
     saved = signal.signal(signal.SIGUSR1, lambda *_: None)
     mask.release("node")

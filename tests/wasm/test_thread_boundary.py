@@ -174,7 +174,7 @@ def test_memory_larger_than_the_image_is_refused(start):
     assert "declared minimum" in str(start("", "", f"(memory {PAGES + 1})").reason)
 
 
-def test_thread_cannot_grow_its_tables_beyond_what_it_is_charged_for(start):
+def test_thread_cannot_grow_its_tables_beyond_the_size_charged_to_the_memory_limit(start):
     thread = "(call $leave (i32.eq (table.grow (ref.null func) (i32.const 1000)) (i32.const -1)))"
     assert start(RUN_THREAD, thread).reason == Exited(1)
 
@@ -261,7 +261,7 @@ def test_only_the_python_interpreter_may_import_the_threads_interface():
     assert "ww:guest/threads, which this host does not provide" in str(problem)
 
 
-def test_tick_during_a_wait_does_not_end_the_next_slice(start, linkage, monkeypatch):
+def test_epoch_tick_while_a_guest_waits_does_not_preempt_it_when_it_resumes(start, linkage, monkeypatch):
     monkeypatch.setattr("wetware.wasm.fiber.SLICE_NS", 1 << 60)
     fiber = start(f"{WAIT} (loop)")  # a loop checks the epoch
     linkage.engine.tick()

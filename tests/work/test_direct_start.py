@@ -49,7 +49,7 @@ async def test_job_starts_without_a_spawn_request_and_gets_the_limits_of_its_acc
         assert requests == []
 
 
-async def test_job_belongs_to_its_account_and_ends_when_that_is_revoked(tmp_path):
+async def test_job_belongs_to_its_account_and_is_killed_when_the_account_is_revoked(tmp_path):
     async with tenant_cluster(tmp_path, ada=TENANT, bob=TENANT) as cluster:
         ada, bob, node = await cluster.login("ada"), await cluster.login("bob"), cluster.nodes[0]
         await (await queue_with(ada, SLEEPER)).add(["a"])

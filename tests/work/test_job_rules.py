@@ -327,7 +327,7 @@ def record_commits(world, before=None):
 
 
 @simulated
-async def test_conflict_on_one_result_does_not_affect_the_writes_that_are_sent_with_it(world):
+async def test_conflict_on_one_job_result_does_not_affect_other_writes_sent_at_the_same_time(world):
     async def remove_first_job(keys):
         if "done/a" in keys:
             world.store.keyspace.commit(Transaction(deletes=("\0work/ada/q/job/a",)))
@@ -349,7 +349,7 @@ async def test_conflict_on_one_result_does_not_affect_the_writes_that_are_sent_w
 
 
 @pytest.mark.parametrize(("backlog", "delay"), [({}, 0), ({"next": 0}, MAX_DELAY_SECONDS)])
-def test_job_result_is_written_after_a_short_delay_only_if_more_jobs_are_ready_to_run(backlog, delay):
+def test_writing_a_job_result_is_briefly_delayed_only_if_more_jobs_are_ready_to_run(backlog, delay):
     async def scenario(world):
         jobs = world.queue()
         await jobs.use("1")
@@ -364,7 +364,7 @@ def test_job_result_is_written_after_a_short_delay_only_if_more_jobs_are_ready_t
 
 
 @simulated
-async def test_claiming_a_job_after_the_lease_has_expired_does_not_count_as_an_attempt(world):
+async def test_claim_that_fails_because_the_node_lease_expired_does_not_count_as_a_job_attempt(world):
     async def expire_lease_once(keys):
         if "job/a" in keys and not expired:
             expired.extend(world.store.leases)

@@ -144,7 +144,7 @@ async def test_job_receives_its_own_files_and_can_return_large_files(jobs):
     assert (await all_of(jobs.results()))["a"].files["out"] == b"s" + b"x" * 400_000
 
 
-async def test_error_from_filling_the_store_reports_how_many_jobs_were_added(jobs, monkeypatch):
+async def test_store_full_error_reports_how_many_jobs_were_added(jobs, monkeypatch):
     add_batch, batches = type(jobs)._add, []
 
     async def only_one_batch(self, contents):

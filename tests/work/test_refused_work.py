@@ -106,7 +106,9 @@ async def test_replica_without_capacity_causes_no_writes_until_it_can_start(clus
 class TestFunctions:
     pytestmark = PYTHON_GUESTS
 
-    async def test_asking_an_account_that_may_not_answer_adds_a_warning_to_the_function_state(self, cluster):
+    async def test_function_state_warns_if_the_account_asked_for_approval_is_not_allowed_to_answer(
+        self, cluster
+    ):
         functions = cluster[1].functions
         source = "async def f(): await asyncio.gather(*(approve(who, '?') for who in ('ada', 'bob', 'eve')))"
         await functions.start(f"import asyncio\n{source}", name="f")

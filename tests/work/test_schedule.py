@@ -165,7 +165,7 @@ def test_rate_limit_spreads_job_start_times_evenly():
     assert 104.3 < now < 104.6
 
 
-def test_node_with_more_replicas_than_its_peers_delays_its_claims():
+def test_node_that_runs_more_replicas_than_its_peers_waits_before_claiming_another():
     """A node with one replica waits for a peer that has none, although that peer never claims any."""
     copies = schedule(*(job(str(number)) for number in range(4)), spread_delay=0.5)
     copies.me = 7

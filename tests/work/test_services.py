@@ -93,7 +93,7 @@ async def test_update_that_no_node_can_run_rolls_back_and_stops_nothing(node, mo
     assert (await service.ready()).copies == before
 
 
-async def test_revoking_an_account_ends_its_work(node):
+async def test_revoking_an_account_stops_the_replicas_of_its_service(node):
     service = await node.service("sleepers")
     await service.run(SLEEP)
     account = PeerId.parse((await service.ready()).copies[0].process.partition("@")[2])

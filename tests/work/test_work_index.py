@@ -52,7 +52,7 @@ def records():
 
 
 @pytest.mark.parametrize("order", [1, -1], ids=["write first", "delete first"])
-def test_job_is_counted_once_through_failure_and_retry(records, order):
+def test_job_that_fails_and_is_retried_is_counted_only_once_in_the_metrics(records, order):
     records.put("q/use", QueueConfig("1"))
     records.put("q/job/a", Job(holder=7, begun=1))
     for change in [("q/done/a", FAILED), ("q/job/a", None)][::order]:
@@ -90,7 +90,7 @@ def test_age_of_a_delayed_job_starts_when_it_is_due(records):
     assert "has no program" in records.problems(NOW + 101)["blocked"].detail
 
 
-def test_refused_job_is_reported_only_if_no_other_node_runs_the_queue(records):
+def test_job_refused_by_one_node_is_a_problem_only_while_no_job_of_its_queue_is_running(records):
     records.put("q/use", QueueConfig("1"))
     records.put("q/job/a", Job())
     records.put("q/waiting/boris/1", WaitingReason("job/", "boris", "too much memory", NOW - 60))

@@ -332,7 +332,7 @@ class Server(hooks.ServerBase, ABC):
     """Maps each method to its alias and its parameters' aliases. A subclass may use either name."""
 
     def __init_subclass__(cls) -> None:
-        """Register the server class on its client class: `Lab.Server`."""
+        """Make this server class the `Server` attribute of its client class, as in `Lab.Server`."""
         client: Any = cls.__dict__.get("_client")
         if client is not None:
             client.Server = cls

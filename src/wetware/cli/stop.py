@@ -102,7 +102,8 @@ def _select_nodes(here: dict[str, Entry], names: Sequence[str], *, everyone: boo
     if not names:
         if len(here) > 1:
             raise CommandError(
-                f"{len(here)} nodes run on this machine: {', '.join(short_names(rows).values())}",
+                f"cannot tell which node you mean, because {len(here)} nodes run on this machine: "
+                f"{', '.join(short_names(rows).values())}",
                 exit_code=ExitCode.USAGE,
                 hint="specify one, or use --all",
             )

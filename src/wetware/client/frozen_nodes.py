@@ -4,7 +4,7 @@ Invariants:
 
 1. A silent node counts as lost once another node reports that the cluster has removed it. If there is no
    other node, the connection's own timeout applies
-   (test_frozen_node_is_dropped_when_the_cluster_declares_it_dead).
+   (test_client_drops_a_frozen_node_when_the_cluster_declares_it_dead).
 2. Silence alone does not close a connection: the node may be overloaded, and only the cluster knows its
    published lag.
 

@@ -284,8 +284,9 @@ def forget_directories() -> None:
 
 
 def prepare_rest() -> list[tuple[int, str, bool, bool]]:
-    """Allow a snapshot the next time this process is idle, and return its open in-memory files.
+    """Prepare this process to be saved in a snapshot the next time it is idle ("at rest").
 
+    Returns a list of the in-memory files that are open, with their paths in a resumed process.
     Each entry is (inode, path, readable, writable). An unlinked file is given the path that it will have in a
     process that resumes from the snapshot.
     """

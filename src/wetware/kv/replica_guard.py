@@ -122,7 +122,12 @@ class ReplicaGuard:
             return True
 
     def _is_clone(self, member: int, lineage: StartupHistory) -> bool:
-        """Return whether a member's startup history comes from a clone of a node that is still running."""
+        """Return whether a node was cloned from another node, and that original is still running.
+
+        Args:
+            member: the member ID that the node claims.
+            lineage: the node's record of the times that its replica was started.
+        """
         known = self.history.get(member)
         if known is None or known.peer == lineage.peer or not lineage.extends(known):
             return False

@@ -108,7 +108,7 @@ class VolumeServer(Volume_Server):
 
 
 class Holder(Protocol):
-    """A process that uses directories. `reason` is None while it is alive."""
+    """A process that uses directories. `reason` is its exit reason, or None until the process exits."""
 
     @property
     def pid(self) -> int: ...

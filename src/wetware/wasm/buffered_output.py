@@ -98,7 +98,7 @@ class BufferedGuestOutput:
         self.disable_buffering()
 
     def disable_buffering(self) -> None:
-        """Make the guest stop buffering. `allow` enables buffering again, after the host accepts a write."""
+        """Make the guest stop buffering its output until the next call of `self.allow()`."""
         self._header[ALLOWED_BYTES_OFFSET // 4] = 0
 
     def flush(self) -> None:

@@ -230,8 +230,8 @@ class Functions:
         stored = await self._request(lambda store: store.get(f"{DIGEST_PREFIX}{name}"))
         if stored is None or stored.value != digest:
             raise LocalError(
-                f"function {name!r} was started with other source, arguments or settings: "
-                "use another name, or remove it"
+                f"function {name!r} was already started with different code, arguments or settings: "
+                "use another name, or remove the existing function"
             )
         return name
 

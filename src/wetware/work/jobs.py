@@ -245,7 +245,10 @@ class Jobs(QueueRecords):
         due = time.time() + seconds if (seconds := seconds_of(delay)) else 0.0
         check_types(Mapping, files=files or {})
         if (files or {}).keys() - items.keys():
-            raise LocalError("invalid files: use files={KEY: {NAME: CONTENT}} with the keys of these jobs")
+            raise LocalError(
+                "invalid files: use files={KEY: {NAME: CONTENT}}, "
+                "where each KEY is the key of a job that this call adds"
+            )
         own = {key: validate_files(each) for key, each in (files or {}).items()}
         records = {
             key: Job(item=item, priority=priority, due=due + position * _ORDER_STEP_SECONDS)

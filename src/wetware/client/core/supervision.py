@@ -85,7 +85,8 @@ class Backoff:
     def __post_init__(self) -> None:
         if not (0 <= self.first <= self.most and self.steady >= 0):
             raise LocalError(
-                "invalid backoff: `first`, `most` and `steady` must be 0 or more seconds, "
+                "invalid backoff: the initial delay (`first`), the maximum delay (`most`) and the uptime "
+                "that resets the delay (`steady`) must be 0 or more seconds, "
                 "and `first` must not exceed `most`"
             )
 

@@ -4,7 +4,8 @@ Invariants:
 
 1. A change (a node joined, changed or died) is forwarded immediately, for `CHANGE_FORWARDING_ROUNDS` rounds.
    A routine heartbeat is batched with others and forwarded once. It is not replaced by a newer one, which
-   nodes that already have it would spread again (test_plain_heartbeats_are_batched).
+   nodes that already have it would spread again
+   (test_heartbeats_without_membership_changes_are_forwarded_in_batches).
 2. A heartbeat is never forwarded twice, nor after a newer one of the same node
    (test_heartbeat_is_not_forwarded_twice).
 3. The queue is bounded: it has one entry per node in the table or the tombstones.

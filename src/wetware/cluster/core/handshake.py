@@ -16,7 +16,7 @@ Invariants:
 2. A hello contains the connector's key and the reply contains both, so a relayed hello cannot admit the relay
    (test_attacker_that_relays_the_hello_cannot_authenticate).
 3. The reply is sealed with the same cluster key as the hello, since the connector may have no other
-   (test_client_with_any_key_of_the_ring_is_admitted).
+   (test_client_is_admitted_with_any_key_in_the_key_ring_of_the_listener).
 4. A hello is bound to one challenge, so it cannot be replayed (test_replayed_hello_is_rejected).
 5. No I/O, no randomness: random bytes are passed in.
 

@@ -119,7 +119,8 @@ class Membership:
             raise ProtocolError(f"the membership {state} lists the same node as both a voter and a learner")
         if not made.learners_next <= made.outgoing - made.voters:
             raise ProtocolError(
-                f"the membership {state} names a future learner that is not an outgoing voter"
+                f"the membership {state} is invalid: a node that is waiting to become a learner "
+                "must be a voter in the old configuration and not in the new one"
             )
         if made.auto_leave and not made.joint:
             raise ProtocolError(f"the membership {state} has auto_leave set, but is not a joint membership")

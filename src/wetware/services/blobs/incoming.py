@@ -251,7 +251,8 @@ class IncomingBlob:
                 raise
             shutil.rmtree(self._folder, ignore_errors=True)
             raise LimitError(
-                "the blob store's disk is full: free some space, or lower the store's limit",
+                "the blob store's disk is full: free some space, or lower the store's size limit "
+                "so that it evicts unused blobs before the disk fills up",
                 limit="disk",
             ) from None
         finally:

@@ -84,7 +84,7 @@ class Engines:
 
 @dataclass(frozen=True, slots=True)
 class CoreRecipe:
-    """The information that a worker needs to rebuild a core module's program from native code.
+    """What a worker needs, besides the compiled code, to create the `Program` for a core Wasm module.
 
     Attributes:
         needs: The module's imports and declarations.

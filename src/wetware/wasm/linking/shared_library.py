@@ -213,7 +213,7 @@ class SharedLibrary:
     def _type(self, cursor: Cursor) -> None:
         start = cursor.pos
         if cursor.byte() != 0x60:
-            raise self.unlinkable_error("it has a non-function type")
+            raise self.unlinkable_error("it declares a type other than a function type")
         for _ in range(2):
             cursor.skip(cursor.unsigned())
         self.types.append(bytes(cursor.data[start : cursor.pos]))

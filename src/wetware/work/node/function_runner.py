@@ -1,4 +1,4 @@
-"""Runs durable functions on a node, one turn at a time.
+"""Runs durable functions on a node. Each runs in turns: a turn lasts until it is suspended or returns.
 
 `work/core/functions.py` defines when a turn runs and what it commits. Invariants:
 

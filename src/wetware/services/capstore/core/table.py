@@ -120,7 +120,10 @@ class Table(Generic[C]):
         if entry is None:
             raise UnknownEntryError(f"capability with id {name!r} not found")
         if entry.capability is None:
-            raise LostEntryError(f"the provider of the capability {name!r} is gone: it must be set again")
+            raise LostEntryError(
+                f"the provider of the capability {name!r} is gone: "
+                "a running program must store a capability under this name again"
+            )
         return entry.capability, entry.version
 
     def version(self, name: str) -> int:
