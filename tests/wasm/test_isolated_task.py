@@ -1,4 +1,4 @@
-"""The first message from a node to a worker."""
+"""The first message from a node to a worker, and its descriptors."""
 
 import os
 import pickle
@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from wetware.wasm.isolation import messages
+from wetware.wasm.isolation.code import WorkerCode
 from wetware.wasm.isolation.worker import receive_task
 
 
@@ -23,3 +24,16 @@ def test_worker_receives_every_descriptor_in_order(count):
     for descriptor in received:
         os.close(descriptor)
     assert (task, same) == ("task", [True] * count)
+
+
+def test_shared_descriptors_stay_open_until_their_last_user_is_gone():
+    code = WorkerCode(Path(os.devnull).open("rb"), int, modules=[Path(__file__).open("rb")])  # noqa: SIM115 - it closes them
+    files, other = code.files, code.with_recipe(str)
+    del code
+    code = other.with_recipe(float)
+    assert (code.files, code.recipe, other.recipe) == (files, float, str)
+    del code
+    assert os.read(files[1], 3) == b'"""'
+    del other
+    with pytest.raises(OSError, match="Bad file descriptor"):
+        os.fstat(files[1])

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import copy
 import logging
 import os
 from collections import OrderedDict
@@ -48,7 +49,7 @@ class WorkerCode:
         files: The descriptors of the code, image and modules, open for this object's lifetime.
     """
 
-    __slots__ = ("files", "recipe")
+    __slots__ = ("_owner", "files", "recipe")
 
     def __init__(
         self,
@@ -57,15 +58,24 @@ class WorkerCode:
         image: MemoryImage | None = None,
         modules: Sequence[IO[bytes]] = (),
     ) -> None:
+        self._owner: WorkerCode | None = None
         with file:
             self.files = [os.dup(file.fileno())]
         if image is not None:
             self.files.append(os.dup(image.fileno()))
-        self.files += [os.dup(module.fileno()) for module in modules]
+        for module in modules:
+            with module:
+                self.files.append(os.dup(module.fileno()))
         self.recipe = recipe
 
+    def with_recipe(self, recipe: Callable[[int], Recipe]) -> WorkerCode:
+        """Return the same code for another program. It shares the descriptors, which can be hundreds."""
+        other = copy.copy(self)
+        other._owner, other.recipe = self, recipe  # noqa: SLF001 - the same class
+        return other
+
     def __del__(self, close: Callable[[int], None] = os.close) -> None:
-        for descriptor in self.files:
+        for descriptor in self.files if self._owner is None else ():
             close(descriptor)
 
 
@@ -143,15 +153,12 @@ class WorkerCodes:
             parts = runner.cid.binary, runner.parts.memories, runner.parts.tables, runner.parts.landmarks
             names = tuple(runner.modules)
             python = PythonRecipe(*parts, program.encoded, worker, names, command)
+            made = WorkerCode(file, lambda _memory: python, image, modules)
             if program.modules is not None:
                 compiling = PythonRecipe(
                     *parts, [(MAIN.encode(), COMPILER_MAIN_SOURCE)], worker, names, command
                 )
-                with os.fdopen(os.dup(file.fileno()), "rb") as again:
-                    program.modules.isolated = WorkerCode(again, lambda _memory: compiling, image, modules)
-            made = WorkerCode(file, lambda _memory: python, image, modules)
-            for module in modules:
-                module.close()
+                program.modules.isolated = made.with_recipe(lambda _memory: compiling)
             return made
         if isinstance(program, ComponentProgram):
             file = await self._compiler.cached_native_code(program.cid, program.component, program.engine)
