@@ -33,7 +33,7 @@ from wetware.bench.measuring import cpu_time, ratio, run_interleaved_async
 from wetware.capnp.rpc.vat import Vat
 from wetware.errors import WetwareError
 from wetware.kv import Store
-from wetware.kv.core.entries import snapshot_parts
+from wetware.kv.core.entries import encode_snapshot_parts
 from wetware.kv.core.keyspace import ROW_HEADER, State
 from wetware.kv.core.transaction import Transaction
 from wetware.kv.embedded import EmbeddedEngine
@@ -223,7 +223,7 @@ def fill(folder, count):
     rows = {key(at): ROW_HEADER.pack(at + 1, at + 1, 0) + os.urandom(16) * 63 for at in range(count)}
     sessions = Sessions().snapshot()
     head = struct.pack("<8sQ", b"wwstate\x01", len(sessions)) + sessions
-    content = b"".join([head, *snapshot_parts(State(count, 0, {}, rows, (count, [])))])
+    content = b"".join([head, *encode_snapshot_parts(State(count, 0, {}, rows, (count, [])))])
     engine = EmbeddedEngine(1, no_peer, log=(log := DurableLog.open(folder)), founder=True, content=content)
     assert engine.node.id == 1
     log.close()

@@ -19,9 +19,9 @@ from wetware.wasm.loading.compiler import Compiler, open_cache
 from wetware.wasm.loading.module import read_module
 from wetware.wasm.loading.preparation import REWRITE_VERSION, UNROLLING_VERSION
 from wetware.wasm.python import runner
-from wetware.wasm.python.interpreter_files import read_parts, write_linked
-from wetware.wasm.python.linked_interpreter import libraries_in
-from wetware.wasm.python.module_code import encode_packaged
+from wetware.wasm.python.interpreter_files import read_interpreter_files, write_linked_interpreter
+from wetware.wasm.python.linked_interpreter import find_native_modules
+from wetware.wasm.python.module_code import encode_packaged_bytecode
 from wetware.wasm.python.packaged import compile_into
 from wetware.wasm.python.wheels import PYTHON_VERSION, read_wheel
 
@@ -43,7 +43,11 @@ for path in sorted(pathlib.Path("/work").glob("*.py")):
 def bytecode_of(wheel: Path, workspace: Workspace) -> bytes:
     """Return the bytecode of a wheel's modules, in the format of `module_code.py`."""
     sources = sorted({content for name, content in read_wheel(wheel).files.items() if name.endswith(".py")})
-    cached = workspace.root / ".bytecode" / fingerprint(sources, PYTHON_VERSION, encode_packaged({b"": b"1"}))
+    cached = (
+        workspace.root
+        / ".bytecode"
+        / fingerprint(sources, PYTHON_VERSION, encode_packaged_bytecode({b"": b"1"}))
+    )
     if sources and not cached.exists():
         say(f"compiling {len(sources)} Python modules of {wheel.name}")
         with tempfile.TemporaryDirectory(prefix="ww-bytecode-") as scratch:
@@ -54,13 +58,13 @@ def bytecode_of(wheel: Path, workspace: Workspace) -> bytes:
             if not result.ok:
                 raise BuildError(f"compiling the modules of {wheel.name} {result.reason}:\n{result.stderr}")
             code = {source: Path(scratch, f"{n}.pyc").read_bytes() for n, source in enumerate(sources)}
-        write_if_changed(cached, encode_packaged(code))
-    return cached.read_bytes() if sources else encode_packaged({})
+        write_if_changed(cached, encode_packaged_bytecode(code))
+    return cached.read_bytes() if sources else encode_packaged_bytecode({})
 
 
 def prepared_libraries_of(wheels: Sequence[Path]) -> dict[str, bytes]:
     """Return the wheels' native modules as the linker rewrites them, by file name."""
-    files = (each for path in wheels for each in libraries_in(read_wheel(path).files).items())
+    files = (each for path in wheels for each in find_native_modules(read_wheel(path).files).items())
     return prepared_files(dict(files))
 
 
@@ -79,7 +83,7 @@ async def native_code_of(
     libraries = {
         f"/{name}": content
         for path in (*wheels, *others)
-        for name, content in libraries_in(read_wheel(path).files).items()
+        for name, content in find_native_modules(read_wheel(path).files).items()
     }
     engine = Engine()
     with_images = engine.with_memories(ImageMemories())
@@ -88,9 +92,9 @@ async def native_code_of(
         base = await runner.files(compiler, ComponentLinkage(with_images, engine))
         with tempfile.TemporaryDirectory(prefix="ww-linked-") as scratch:
             say(f"linking {len(libraries)} native modules")
-            units = write_linked(Path(scratch, "all.wasm"), base, dict(sorted(libraries.items())))
-        parts = read_parts(base)
-        assert parts is not None  # `write_linked` has read them
+            units = write_linked_interpreter(Path(scratch, "all.wasm"), base, dict(sorted(libraries.items())))
+        parts = read_interpreter_files(base)
+        assert parts is not None  # `write_linked_interpreter` has read them
         # The interpreter's own modules come with wetware.
         modules = {Cid.of(module): module for module in units.modules.values()}
         modules = {cid: module for cid, module in modules.items() if cid not in parts.modules.values()}

@@ -64,7 +64,7 @@ def _new_path(old: str) -> str | None:
     return None
 
 
-class _Alias:
+class _MovedModuleLoader:
     """A loader that returns the module at its new path."""
 
     def __init__(self, new: str) -> None:
@@ -98,7 +98,7 @@ class _MovedFinder:
             return None
         new = f"wetware.{new}"
         warnings.warn(f"{fullname} has moved: import {new}", DeprecationWarning, stacklevel=2)
-        return ModuleSpec(fullname, cast("Loader", _Alias(new)))
+        return ModuleSpec(fullname, cast("Loader", _MovedModuleLoader(new)))
 
 
 def install() -> None:

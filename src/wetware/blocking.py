@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.run import RunSpec
     from wetware.wasm.program import Program
 
-__all__ = ["close", "run", "run_on_node"]
+__all__ = ["close", "run", "run_on_background_node"]
 
 T = TypeVar("T")
 
@@ -82,7 +82,7 @@ def close() -> None:
         _background.close()
 
 
-def run_on_node(work: Callable[[Node], Coroutine[Any, Any, T]]) -> T:
+def run_on_background_node(work: Callable[[Node], Coroutine[Any, Any, T]]) -> T:
     """Run `work(node)` on the background node's event loop, and wait for the result.
 
     The node starts on the first call, and shuts down when the program exits.
@@ -101,4 +101,4 @@ def run(source: str | Path | Program | bytes, **spec: Unpack[RunSpec]) -> Result
 
     Functions passed as `capabilities` are called in the node's background thread.
     """
-    return run_on_node(lambda node: node.run(source, **spec))
+    return run_on_background_node(lambda node: node.run(source, **spec))

@@ -77,7 +77,7 @@ MEMBERS_PER_REFRESH_INTERVAL: Final = 5
 """The cluster size above which the member list is refreshed proportionally less often."""
 MAX_CONSECUTIVE_FAILOVERS: Final = 8
 """The number of nodes that may be lost in quick succession before a request fails."""
-_OPTIONS: Final = Options(keep_alive=KEEP_ALIVE_SECONDS, patience=15.0 - KEEP_ALIVE_SECONDS)
+_CONNECTION_OPTIONS: Final = Options(keep_alive=KEEP_ALIVE_SECONDS, patience=15.0 - KEEP_ALIVE_SECONDS)
 
 
 class ClusterClient(RemoteWorkMethods):
@@ -350,7 +350,7 @@ async def connect(
     """
     found = addresses_of(peers) or (addresses_of(default_peers()) if runtime is None else ())
     ns, timeout = default_namespace() if ns is None else ns, default_timeout() if timeout is None else timeout
-    async with Vat(options=_OPTIONS) as vat:
+    async with Vat(options=_CONNECTION_OPTIONS) as vat:
         search = NodeSearch(vat, found, ns, key, ring, runtime)
         session, node, address, connection = await search.find(timeout)
         client = ClusterClient(session, node, address, search.key, connection)

@@ -40,7 +40,7 @@ from wetware.cluster.net.discovery import Discovery
 from wetware.cluster.net.endpoint import Endpoint
 from wetware.cluster.net.gossip_codec import KeyGossipSigner
 from wetware.cluster.net.listener import Listener
-from wetware.cluster.net.membership import ADDRESS_KEY, Membership, events_of, has_nodes
+from wetware.cluster.net.membership import ADDRESS_META_KEY, Membership, events_of, wait_for_node_count
 from wetware.cluster.net.multicast import MULTICAST_GROUP_V4, MULTICAST_GROUP_V6, Group
 from wetware.cluster.net.peers import Peers
 from wetware.cluster.net.runtime_directory import Entry, Registration
@@ -251,7 +251,7 @@ class Cluster:
             stack.push_async_callback(peers.close)
             handoffs.join(peers)
             stack.push_async_callback(handoffs.close)
-            listener = Listener(tls, self.server, self._keys.accepted, self.ns, self._admit)
+            listener = Listener(tls, self.server, self._keys.accepted, self.ns, self._admit_connection)
             stack.push_async_callback(listener.close)
             cluster_peers = ClusterPeers(self.me, peers, lambda: (r.beat.peer for r in membership.core.table))
             relays = Relays(self.pubsub, self.key, cluster_peers)
@@ -301,9 +301,9 @@ class Cluster:
             serve=self._serve,
             peers=lambda: self.node.guests.remote_nodes.cluster_peers,
             members=lambda: self.membership.core.table,
-            heartbeat=self._heartbeat,
+            heartbeat=self._latest_heartbeat,
             keys=lambda: self._keys.given,
-            announce=self._announce,
+            announce=self._announce_metadata,
         )
 
     async def __aexit__(
@@ -397,17 +397,19 @@ class Cluster:
 
     def _builtin_metadata(self) -> list[str]:
         """Return the built-in heartbeat fields: addresses, CPU count, and the fields of extensions."""
-        stated = [f"{ADDRESS_KEY}={address}" for address in self._endpoint.advertised_addresses(self._static)]
+        stated = [
+            f"{ADDRESS_META_KEY}={address}" for address in self._endpoint.advertised_addresses(self._static)
+        ]
         stated += [f"{PROCESSORS_KEY}={os.cpu_count() or 1}", f"ww.version={__version__}"]
         return [*stated, *(entry for each in self.node.guests.extensions for entry in each.metadata())]
 
-    def _heartbeat(self) -> Heartbeat:
+    def _latest_heartbeat(self) -> Heartbeat:
         """Return this node's latest heartbeat."""
         record = self.membership.core.table.get(self.me)
         assert record is not None, "a running node's own record never expires"
         return record.beat
 
-    def _announce(self) -> None:
+    def _announce_metadata(self) -> None:
         """Make the next heartbeat carry the current metadata."""
         self._gossip_signer.meta = self._metadata()
 
@@ -463,7 +465,7 @@ class Cluster:
         """
         try:
             async with asyncio.timeout(timeout):
-                await has_nodes(self.membership, count)
+                await wait_for_node_count(self.membership, count)
         except TimeoutError:
             raise UnreachableError(
                 f"found only {len(self.members())} of {count} nodes in {timeout:g} s: {self.tried()}"
@@ -480,7 +482,7 @@ class Cluster:
         return "looked for " + ", ".join(parts) if parts else "no discovery method is enabled: specify peers"
 
     # --- incoming connections ---
-    def _admit(self, secured: TlsConnection) -> None:
+    def _admit_connection(self, secured: TlsConnection) -> None:
         with contextlib.suppress(BrokenError, LimitError):  # already closed, or over the connection limit
             self._running.peers.admit(secured)
 

@@ -17,7 +17,7 @@ from wetware.host.executor import Executor
 from wetware.host.module_compiler import ModuleCompilers
 from wetware.host.process import Process
 from wetware.host.process_streams import OutputFilterFactory
-from wetware.host.spawn_plan import NodeSpawnSpec, SpawnPlan, plan_of
+from wetware.host.spawn_plan import NodeSpawnSpec, SpawnPlan, build_spawn_plan
 from wetware.spawn.arguments import check_arguments
 from wetware.spawn.process_info import ProcessInfo
 from wetware.spawn.spec import is_isolated
@@ -307,7 +307,7 @@ class Node(WorkMethods):
             if spec.get("name") is None and not isinstance(program, bytes):
                 spec["name"] = Path(program).name or None
             program = await loader.load(program)
-        plan = plan_of(program, spec, loader.compiler.cache, self._connect)
+        plan = build_spawn_plan(program, spec, loader.compiler.cache, self._connect)
         if spec.get("isolation", "shared") != "shared":
             plan["isolated"] = await self._compile_for_isolation(program, spec["isolation"])
         # Yield before the spawn, not after it: a task that was cancelled there would leak its process.
@@ -331,7 +331,7 @@ class Node(WorkMethods):
         if not self._running[0].includes(program.engine):
             return None  # loaded by another node; the spawn rejects it
         _ = self._running[2].workers  # start the isolated processes while the program compiles
-        return await self._running[3].worker_codes.of(program)
+        return await self._running[3].worker_code_cache.of(program)
 
     async def run(self, source: str | Path | Program | bytes, **spec: Unpack[RunSpec]) -> Result:
         """Run Python source or a program to completion, and return its value, output and exit reason.
@@ -423,12 +423,12 @@ class Node(WorkMethods):
         if self._guests is None:
             import socket
 
-            from wetware.host.blob_peers import node_blobs
+            from wetware.host.blob_peers import create_blob_service
             from wetware.host.extension import create_extension
             from wetware.host.guest_sessions import Guests
 
             _, _, runs, loader = self._running
-            blobs = node_blobs(self._blob_dir, self._blob_space)
+            blobs = create_blob_service(self._blob_dir, self._blob_space)
             parts = runs, loader, self.bytecode, socket.gethostname(), blobs
             guests: Guests
             if self._with_features:

@@ -10,7 +10,7 @@ import pytest
 
 from wetware.cli import new as new_module
 from wetware.cli.command_error import CommandError
-from wetware.cli.new import go_sdk, project_files, project_name
+from wetware.cli.new import go_sdk_directory, project_files, project_name
 
 LANGUAGES = ["python", "go", "c"]
 
@@ -110,10 +110,12 @@ def test_go_project_includes_the_sdk_and_its_requirements():
     own = files["go.mod"].decode()
     assert own.startswith("module x\n")
     assert "replace ww => ./ww" in own
-    required = re.findall(r"^\s*(?:require )?([\w./]+ v\S+)", (go_sdk() / "go.mod").read_text(), re.MULTILINE)
+    required = re.findall(
+        r"^\s*(?:require )?([\w./]+ v\S+)", (go_sdk_directory() / "go.mod").read_text(), re.MULTILINE
+    )
     assert required
     assert all(each in own for each in required)
-    assert files["go.sum"] == (go_sdk() / "go.sum").read_bytes()
+    assert files["go.sum"] == (go_sdk_directory() / "go.sum").read_bytes()
     assert {"ww/session.go", "ww/api/core.capnp.go"} <= set(files)
 
 
@@ -127,7 +129,7 @@ def test_missing_go_compiler_gives_a_warning(ww, tmp_path, monkeypatch):
 def test_missing_sdk_is_reported(tmp_path, monkeypatch):
     monkeypatch.setattr(new_module.wetware, "__file__", str(tmp_path / "a" / "b" / "__init__.py"))
     with pytest.raises(CommandError, match="SDK is missing"):
-        go_sdk()
+        go_sdk_directory()
 
 
 def test_wheel_includes_the_sdk_at_the_expected_path():

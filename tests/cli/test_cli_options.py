@@ -4,7 +4,14 @@ from pathlib import Path
 
 import pytest
 
-from wetware.cli.options import Grant, VolumeGrant, environment, environment_file, parse_grant, parse_volume
+from wetware.cli.options import (
+    Grant,
+    VolumeGrant,
+    environment,
+    parse_directory_grant,
+    parse_volume,
+    read_environment_file,
+)
 
 
 @pytest.fixture
@@ -32,7 +39,7 @@ def here(tmp_path, monkeypatch):
 )
 @pytest.mark.usefixtures("here")
 def test_directory_grant_is_read_only_by_default(text, host, guest, writable):
-    assert parse_grant(text) == Grant(Path(host), guest, writable=writable)
+    assert parse_directory_grant(text) == Grant(Path(host), guest, writable=writable)
 
 
 @pytest.mark.parametrize(
@@ -50,7 +57,7 @@ def test_directory_grant_is_read_only_by_default(text, host, guest, writable):
 @pytest.mark.usefixtures("here")
 def test_invalid_directory_grant_is_rejected(text, says):
     with pytest.raises(ValueError, match=says):
-        parse_grant(text)
+        parse_directory_grant(text)
 
 
 @pytest.mark.parametrize(
@@ -98,7 +105,7 @@ def test_env_file_is_parsed(tmp_path, monkeypatch):
     monkeypatch.delenv("ABSENT", raising=False)
     path = tmp_path / "vars"
     path.write_text('# A=0\n\n  A=1\nB= x="y" # z \nHERE \nABSENT\n   \nEMPTY=\nA=2')
-    assert environment_file(str(path)) == {
+    assert read_environment_file(str(path)) == {
         "A": "2",
         "B": ' x="y" # z ',
         "HERE": "from here",
@@ -111,12 +118,12 @@ def test_invalid_env_file_line_is_reported_by_number(tmp_path, line):
     path = tmp_path / "vars"
     path.write_text(f"A=1\n{line}\n")
     with pytest.raises(ValueError, match=r"line 2: invalid variable name"):
-        environment_file(str(path))
+        read_environment_file(str(path))
 
 
 def test_unreadable_env_file_is_reported(tmp_path):
     with pytest.raises(ValueError, match="cannot be read: No such file"):
-        environment_file(str(tmp_path / "vars"))
+        read_environment_file(str(tmp_path / "vars"))
     (tmp_path / "vars").write_bytes("A=Grüße".encode("latin-1"))
     with pytest.raises(ValueError, match="line 1 has the byte 0xfc"):
-        environment_file(str(tmp_path / "vars"))
+        read_environment_file(str(tmp_path / "vars"))

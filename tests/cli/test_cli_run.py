@@ -232,7 +232,7 @@ def test_oversized_stdin_is_rejected_without_reading_it_all(monkeypatch):
 
 def test_ww_new_is_suggested_only_for_a_folder_without_an_entry_point(tmp_path):
     def hint():
-        return embedded.hint_for(RunRequest(program=tmp_path, name="folder"))
+        return embedded.unrunnable_program_hint(RunRequest(program=tmp_path, name="folder"))
 
     assert "ww new" in hint()
     (tmp_path / "__main__.py").write_text("print('hello')")

@@ -86,9 +86,9 @@ async def test_check_that_lacks_a_grant_names_the_missing_grant(tmp_path, monkey
 async def test_missing_leader_is_reported_once_and_listed_after_its_cause(health):
     peer, leaderless = health.fleet.rows[0].peer, "the store has no leader: advice"
     voter = {"peer": peer, "member": "1", "role": "voter", "reachable": True}
-    found = health.store_problems(Status("s", [voter], [leaderless, f"{peer}: disk full"]))
+    found = health.kv_store_problems(Status("s", [voter], [leaderless, f"{peer}: disk full"]))
     assert [each["detail"] for each in found] == [f"{health.name(peer)}: disk full", leaderless]
-    (outage,) = health.store_problems(Status("s", [voter, voter | {"reachable": False}], [leaderless]))
+    (outage,) = health.kv_store_problems(Status("s", [voter, voter | {"reachable": False}], [leaderless]))
     assert (outage["title"].endswith("lost its quorum"), leaderless in outage["detail"]) == (True, True)
 
 

@@ -3,7 +3,7 @@
 import errno
 import resource
 
-from wetware.cli.loop_errors import REPEAT_INTERVAL_SECONDS, LoopErrorHandler, raise_open_file_limit
+from wetware.cli.loop_errors import ERROR_REPEAT_INTERVAL_SECONDS, LoopErrorHandler, raise_open_file_limit
 
 
 def test_repeated_errors_are_rate_limited_per_cause():
@@ -16,7 +16,7 @@ def test_repeated_errors_are_rate_limited_per_cause():
     assert len(said) == 2
     assert "(15); restart it with a higher limit (ulimit -n)" in said[0]
     assert "something else" in said[1]
-    now[0] = REPEAT_INTERVAL_SECONDS
+    now[0] = ERROR_REPEAT_INTERVAL_SECONDS
     errors(None, full)
     assert len(said) == 3
 

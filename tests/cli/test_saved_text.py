@@ -8,7 +8,7 @@ import pytest
 
 from wetware.base.text import BomDecoder, NotTextError, decode_text, normalize_pem, numbered_lines, strip_bom
 from wetware.cli.command_error import CommandError
-from wetware.cli.options import environment_file
+from wetware.cli.options import read_environment_file
 from wetware.cli.policy_file import PolicyFile
 from wetware.cluster.keys.cluster_key import ClusterKey
 from wetware.cluster.keys.identity import NodeKey
@@ -35,7 +35,7 @@ saved = pytest.mark.parametrize("save", SAVED.values(), ids=SAVED)
 def test_env_file_is_read_in_any_text_encoding(save, tmp_path):
     path = tmp_path / "vars"
     path.write_bytes(save("# of today\nNAME=Ada Lovelace\nCITY=København\n"))
-    assert environment_file(str(path)) == {"NAME": "Ada Lovelace", "CITY": "København"}
+    assert read_environment_file(str(path)) == {"NAME": "Ada Lovelace", "CITY": "København"}
 
 
 @saved

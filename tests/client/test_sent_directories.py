@@ -59,14 +59,14 @@ async def test_each_byte_is_uploaded_once_for_three_nodes(tmp_path, data):
             sent.blob.read_pieces,
             lambda *which: read.append(reads(*which)) or read[-1],
         )
-        assert [await sent.missing_fraction(node) for node in nodes] == [1, 1, 1]
+        assert [await sent.missing_data_fraction(node) for node in nodes] == [1, 1, 1]
         for node in nodes:
             assert await sent.send_to(node)
         assert sum(map(len, read)) == sent.blob.manifest.size
-        assert [await sent.missing_fraction(node) for node in nodes] == [0, 0, 0]
+        assert [await sent.missing_data_fraction(node) for node in nodes] == [0, 0, 0]
         (data / "a.txt").write_bytes(b"changed")
         again = await SentDirectory.from_path(data)
-        assert await again.missing_fraction(nodes[0]) == 7 / again.blob.manifest.size
+        assert await again.missing_data_fraction(nodes[0]) == 7 / again.blob.manifest.size
 
 
 async def test_concurrent_uploads_to_three_nodes_send_each_byte_once(tmp_path, monkeypatch):

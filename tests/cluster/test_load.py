@@ -3,7 +3,7 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from wetware.cluster.core.load import LOAD_STEP, MAX_LOAD, coarse_load
+from wetware.cluster.core.load import MAX_LOAD, MIN_PUBLISHED_LOAD_CHANGE, coarse_load
 
 
 @given(st.lists(st.floats(-1, 1000), min_size=1))
@@ -12,7 +12,7 @@ def test_published_load_is_rounded_and_changes_only_when_the_real_load_moves_by_
     for load in loads:
         before, told = told, coarse_load(load, told)
         assert 0 <= told <= MAX_LOAD
-        assert told % LOAD_STEP == 0
-        assert abs(told - min(max(load, 0), MAX_LOAD)) < LOAD_STEP
+        assert told % MIN_PUBLISHED_LOAD_CHANGE == 0
+        assert abs(told - min(max(load, 0), MAX_LOAD)) < MIN_PUBLISHED_LOAD_CHANGE
         if before is not None and before != told:
-            assert abs(before - min(max(load, 0), MAX_LOAD)) >= LOAD_STEP
+            assert abs(before - min(max(load, 0), MAX_LOAD)) >= MIN_PUBLISHED_LOAD_CHANGE

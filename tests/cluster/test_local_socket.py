@@ -10,7 +10,7 @@ from wetware.capnp.rpc.vat import Vat
 from wetware.cluster.net import local_socket
 from wetware.cluster.net.addresses import Address
 from wetware.cluster.net.dialer import UnreachableError, WrongPeerError, dial
-from wetware.cluster.net.local_socket import connect_locally, is_local, listen_locally
+from wetware.cluster.net.local_socket import connect_locally, is_unix_transport, listen_locally
 from wetware.cluster.net.tls import Tls, channel_of
 
 ANNA, BERT, ROGUE = key(1), key(2), key(3)
@@ -23,8 +23,8 @@ async def test_local_socket_authenticates_both_ends():
     async with start_listener() as (_, address, came), Vat() as vat:
         mine = await dial(address, Tls(BERT), RING, "ww", expected=ANNA.peer)
         theirs = await came_in(came)
-        assert is_local(mine.transport)
-        assert is_local(theirs.transport)
+        assert is_unix_transport(mine.transport)
+        assert is_unix_transport(theirs.transport)
         ear = RecordingProtocol()
         theirs.transport.set_protocol(ear)
         mine.transport.write(b"hello")
@@ -57,8 +57,8 @@ async def test_client_uses_tcp_if_another_user_owns_the_unix_socket(monkeypatch)
         monkeypatch.setattr(local_socket.os, "geteuid", lambda: os.getuid() + 1)
         assert connect_locally(address) is None
         mine = await dial(address, Tls(BERT), RING, "ww")
-        assert not is_local(mine.transport)
-        assert not is_local((await came_in(came)).transport)
+        assert not is_unix_transport(mine.transport)
+        assert not is_unix_transport((await came_in(came)).transport)
         mine.transport.abort()
         # A client that skips the ownership check is refused before any data is sent.
         monkeypatch.setattr("wetware.cluster.net.dialer.connect_locally", _without_asking)

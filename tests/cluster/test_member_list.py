@@ -61,8 +61,8 @@ def test_member_that_reports_lag_gets_a_longer_failure_detector_timeout():
     made = member_list()
     made.apply_heartbeat(beat(40, 1, lag=3), 0.0, 0.0)
     assert made.detector.max_timeout_multiplier == 4
-    assert made.is_fresh(made.table.get(peer(40)), 9.9)
-    assert not made.is_fresh(made.table.get(peer(40)), 10.0)
+    assert made.has_recent_heartbeat(made.table.get(peer(40)), 9.9)
+    assert not made.has_recent_heartbeat(made.table.get(peer(40)), 10.0)
     made.record_heartbeat(beat(40, 2), 1.0, 1.0)
     assert made.detector.max_timeout_multiplier == 1
 

@@ -5,18 +5,18 @@ import socket
 import pytest
 
 from wetware.cluster.net.addresses import Address, is_loopback
-from wetware.cluster.net.endpoint import bind_pair, reachable_hosts, resolve_address
+from wetware.cluster.net.endpoint import bind_tcp_and_udp, reachable_hosts, resolve_address
 from wetware.errors import LocalError
 
 
 async def test_tcp_and_udp_share_one_port():
-    stream, datagram = await bind_pair(Address("127.0.0.1", 0))
+    stream, datagram = await bind_tcp_and_udp(Address("127.0.0.1", 0))
     with stream, datagram:
         assert stream.getsockname() == datagram.getsockname()
         port = stream.getsockname()[1]
         with pytest.raises(LocalError, match="Address already in use"):
-            await bind_pair(Address("127.0.0.1", port))
-    stream, datagram = await bind_pair(Address("localhost", port))
+            await bind_tcp_and_udp(Address("127.0.0.1", port))
+    stream, datagram = await bind_tcp_and_udp(Address("localhost", port))
     stream.close()
     datagram.close()
 
@@ -33,7 +33,7 @@ async def test_another_port_is_tried_when_udp_is_taken(monkeypatch):
             super().bind(address)
 
     monkeypatch.setattr("socket.socket", Taken)
-    stream, datagram = await bind_pair(Address("127.0.0.1", 0))
+    stream, datagram = await bind_tcp_and_udp(Address("127.0.0.1", 0))
     with stream, datagram:
         assert len(taken) == 3
         assert stream.getsockname()[1] == datagram.getsockname()[1]
@@ -41,9 +41,9 @@ async def test_another_port_is_tried_when_udp_is_taken(monkeypatch):
 
 async def test_unbindable_address_is_reported():
     with pytest.raises(LocalError, match=r"cannot listen on 192\.0\.2\.77:0"):
-        await bind_pair(Address("192.0.2.77", 0))
+        await bind_tcp_and_udp(Address("192.0.2.77", 0))
     with pytest.raises(LocalError, match=r"cannot listen on no-such-name\.invalid:0"):
-        await bind_pair(Address("no-such-name.invalid", 0))
+        await bind_tcp_and_udp(Address("no-such-name.invalid", 0))
 
 
 async def test_host_name_is_resolved_to_a_numeric_address():

@@ -12,7 +12,7 @@ from isolated_node import IN_THE_NODE
 from wetware import Dir
 from wetware.errors import ClosedError, LocalError
 from wetware.process.reasons import Exited, Killed
-from wetware.wasm.limits import CHANNEL_BUFFER
+from wetware.wasm.limits import CHANNEL_BUFFER_BYTES
 
 
 @pytest.fixture
@@ -130,7 +130,7 @@ async def test_channel_rejects_a_second_receiver(node, channel_c, host):
 
 
 async def test_guest_write_blocks_while_the_host_does_not_read(node, channel_c, host):
-    total = 8 * CHANNEL_BUFFER
+    total = 8 * CHANNEL_BUFFER_BYTES
     process = await spawn(node, channel_c, "flood", str(total))
     await until(lambda: process.info().state == "waiting")
     end = host(process)
@@ -138,12 +138,12 @@ async def test_guest_write_blocks_while_the_host_does_not_read(node, channel_c, 
     await asyncio.sleep(0)
     held = len(end.received)
     await until(lambda: process.info().state == "waiting")
-    assert held <= 2 * CHANNEL_BUFFER
+    assert held <= 2 * CHANNEL_BUFFER_BYTES
     assert len(end.received) == held
     process.channel.resume()
     await end.end()
     assert len(end.received) == total
-    assert max(end.pieces) <= CHANNEL_BUFFER
+    assert max(end.pieces) <= CHANNEL_BUFFER_BYTES
     assert await process.monitor() == Exited(0)
 
 
@@ -152,7 +152,7 @@ async def test_nonblocking_write_to_a_full_channel_returns_eagain(node, channel_
     process = await spawn(node, channel_c, "full")
     await until(lambda: process.info().state == "waiting")
     filled = int(await process.stdout.read(100))
-    assert filled == CHANNEL_BUFFER
+    assert filled == CHANNEL_BUFFER_BYTES
     end = host(process)
     await end.end()
     assert len(end.received) == filled + 1
@@ -164,13 +164,13 @@ async def test_feeding_a_channel_signals_backpressure_while_the_guest_does_not_r
     process = await spawn(node, channel_c, "deaf", stdin="pipe")
     end = host(process)
     await end.take(5)
-    assert process.channel.feed(bytes(CHANNEL_BUFFER - 1))
+    assert process.channel.feed(bytes(CHANNEL_BUFFER_BYTES - 1))
     await asyncio.wait_for(process.channel.drain(), 60)  # the buffer has space, so this returns immediately
     assert not process.channel.feed(b"x")
     waiting = asyncio.ensure_future(process.channel.drain())
     done, _ = await asyncio.wait([waiting], timeout=0.01)
     assert not done
-    assert process.channel.unread == CHANNEL_BUFFER
+    assert process.channel.unread == CHANNEL_BUFFER_BYTES
     process.kill()
     await waiting  # the guest's exit releases the waiter
 
@@ -179,11 +179,11 @@ async def test_host_that_is_blocked_on_a_full_channel_continues_when_the_guest_r
     process = await spawn(node, channel_c, "echo")
     end = host(process)
     process.pause()
-    content = bytes(5 * CHANNEL_BUFFER)
+    content = bytes(5 * CHANNEL_BUFFER_BYTES)
     sending = asyncio.ensure_future(end.send(content))
     done, _ = await asyncio.wait([sending], timeout=0.01)
     assert not done
-    assert process.channel.unread <= CHANNEL_BUFFER + 65536
+    assert process.channel.unread <= CHANNEL_BUFFER_BYTES + 65536
     process.resume()
     await sending
     assert await end.take(6 + len(content)) == b"hello\n" + content
@@ -305,7 +305,7 @@ async def test_flooding_guest_does_not_starve_others(node, channel_c, host):
         for flood in floods:
             flood.received.clear()
     for flood in floods:
-        assert max(flood.pieces) <= CHANNEL_BUFFER
+        assert max(flood.pieces) <= CHANNEL_BUFFER_BYTES
         flood.process.kill()
 
 

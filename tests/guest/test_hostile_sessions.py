@@ -5,9 +5,9 @@ import asyncio
 import pytest
 
 from wetware.errors import ClosedError
-from wetware.host.guest_connection import GUEST_OPTIONS, SEND_MARGIN_BYTES
+from wetware.host.guest_connection import GUEST_CONNECTION_OPTIONS, SEND_MARGIN_BYTES
 from wetware.process.reasons import Exited, Limit
-from wetware.wasm.limits import CHANNEL_BUFFER
+from wetware.wasm.limits import CHANNEL_BUFFER_BYTES
 
 
 @pytest.fixture
@@ -60,7 +60,7 @@ async def test_garbage_bytes_close_the_connection_or_hit_a_limit(hostile, seed):
 )
 async def test_oversized_message_terminates_the_guest(hostile, mode, which, used):
     process = await hostile(mode)
-    assert await process.monitor() == Limit(which, used, getattr(GUEST_OPTIONS.limits, which))
+    assert await process.monitor() == Limit(which, used, getattr(GUEST_CONNECTION_OPTIONS.limits, which))
 
 
 async def test_host_stops_reading_from_a_guest_that_does_not_read_its_answers(hostile):
@@ -73,9 +73,9 @@ async def test_host_stops_reading_from_a_guest_that_does_not_read_its_answers(ho
         await asyncio.sleep(0.02)
         pipe = process.connection._pipe
         sizes.append(process.connection._connection.link.peer.messages_in)
-        assert pipe.waiting <= GUEST_OPTIONS.limits.send_bytes + SEND_MARGIN_BYTES
-        assert process.channel.unread <= CHANNEL_BUFFER + GUEST_OPTIONS.limits.pause_bytes
-        assert pipe.peer.held <= GUEST_OPTIONS.limits.send_bytes + 2 * CHANNEL_BUFFER
+        assert pipe.waiting <= GUEST_CONNECTION_OPTIONS.limits.send_bytes + SEND_MARGIN_BYTES
+        assert process.channel.unread <= CHANNEL_BUFFER_BYTES + GUEST_CONNECTION_OPTIONS.limits.pause_bytes
+        assert pipe.peer.held <= GUEST_CONNECTION_OPTIONS.limits.send_bytes + 2 * CHANNEL_BUFFER_BYTES
         if process.reason is not None:
             break
     process.kill()
@@ -87,8 +87,8 @@ async def test_guest_that_never_reads_the_replies_to_its_unknown_messages_is_ter
     process = await hostile("echo")
     reason = await process.monitor()
     assert isinstance(reason, Limit)
-    assert (reason.which, reason.allowed) == ("send_bytes", GUEST_OPTIONS.limits.send_bytes)
-    assert reason.used <= 2 * GUEST_OPTIONS.limits.send_bytes + SEND_MARGIN_BYTES
+    assert (reason.which, reason.allowed) == ("send_bytes", GUEST_CONNECTION_OPTIONS.limits.send_bytes)
+    assert reason.used <= 2 * GUEST_CONNECTION_OPTIONS.limits.send_bytes + SEND_MARGIN_BYTES
 
 
 async def test_number_of_calls_without_a_finish_message_is_limited(hostile):

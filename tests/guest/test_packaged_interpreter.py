@@ -9,7 +9,7 @@ from wetware.process.reasons import Exited
 from wetware.wasm.engine import Engine, wat_to_wasm
 from wetware.wasm.loading.compiler import Compiler, open_cache
 from wetware.wasm.python import runner
-from wetware.wasm.python.interpreter_files import SUFFIXES, read_parts
+from wetware.wasm.python.interpreter_files import SUFFIXES, read_interpreter_files
 
 RETURNS_7 = b'(module (func (export "run") (result i32) (i32.const 7)))'
 
@@ -33,7 +33,7 @@ async def test_packaged_interpreter_runs_programs_without_a_build(run_python, tm
         shutil.copy(kept.with_suffix(suffix), package)
     engine = Engine()
     compiler = Compiler(engine, open_cache(None))
-    parts = read_parts(kept)
+    parts = read_interpreter_files(kept)
     shutil.copy(compiler.cache.find(compiler._key(parts.code)), package / f"{parts.code}.cwasm")
     for cid in parts.modules.values():
         shutil.copy(compiler.cache.find(compiler._key(cid, core=True)), package / f"{cid}.cwasm")
@@ -44,7 +44,7 @@ async def test_packaged_interpreter_runs_programs_without_a_build(run_python, tm
 
     monkeypatch.setenv("WW_CACHE", str(tmp_path / "empty"))
     monkeypatch.setattr(runner.metadata, "version", missing)  # prevents building it, too
-    assert not runner.is_cached()
+    assert not runner.is_interpreter_cached()
     monkeypatch.setattr(runner, "PACKAGED", package)
     async with Node() as node:
         process = await node.spawn(tmp_path / "app.py", stdout="capture")

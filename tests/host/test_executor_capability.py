@@ -23,7 +23,7 @@ from wetware.schema.capstore_capnp import CapStore_Server
 from wetware.schema.core_capnp import Executor, MonitorHandler, Session, SpawnRequest
 from wetware.schema.process_capnp import ExitReason, Process_Server
 from wetware.schema.process_capnp import Process as ProcessClient
-from wetware.spawn.process_info import reason_fields
+from wetware.spawn.process_info import exit_reason_fields
 from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.loading.compiler import from_elsewhere
 from wetware.wasm.loading.compiling import TRUSTED_LIMITS, UNTRUSTED_LIMITS
@@ -115,7 +115,7 @@ async def test_spawned_process_reports_exit_code_and_reason(world):
     ],
 )
 def test_every_exit_reason_has_a_wire_form(reason, told):
-    assert reason_fields(reason) == told
+    assert exit_reason_fields(reason) == told
     assert ExitReason.new(**told).which == next(iter(told))
 
 

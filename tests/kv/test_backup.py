@@ -17,7 +17,7 @@ from wetware.cluster.core.policy import Grant
 from wetware.errors import BrokenError, LocalError, RemoteError
 from wetware.kv import CompactedError, store_neighbours
 from wetware.kv.backup.chunks import decode_chunk, encode_chunks
-from wetware.kv.backup.client import backups_of, open_backup, restore_backup, take_backup
+from wetware.kv.backup.client import backup_capability_of, open_backup, restore_backup, take_backup
 from wetware.kv.core.transaction import Item
 from wetware.schema.backup_capnp import Backups
 
@@ -148,13 +148,13 @@ async def test_only_operators_get_the_backup_capability(nodes):
     _, cluster = nodes.running["anna"]
     make = cluster._sessions.make
     for grant in (Grant(everything=True), Grant(frozenset({"backup"}))):
-        assert backups_of(make(cluster.me, grant))
+        assert backup_capability_of(make(cluster.me, grant))
     for session in (
         make(cluster.me, Grant(frozenset({"tenant", "store", "blobs", "jobs"}))),
         make(cluster.me, Grant(everything=True), introduced=True),
     ):
         with pytest.raises(RemoteError, match="add 'backup' to its grant"):
-            backups_of(session)
+            backup_capability_of(session)
 
 
 @pytest.mark.slow

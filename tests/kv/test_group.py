@@ -7,7 +7,7 @@ import pytest
 from wetware.errors import BrokenError
 from wetware.kv.core.group import (
     DEFAULT_VOTER_COUNT,
-    LARGE_CLUSTER_NODES,
+    LARGE_CLUSTER_MIN_NODES,
     LARGE_CLUSTER_VOTERS,
     LOST_AFTER_SECONDS,
     Change,
@@ -210,7 +210,7 @@ def test_group_settles_after_random_joins_and_departures(seed):
         group.back(peer)
     group.settle()
     nodes, voters = len(group.copies), len(group.voters)
-    if nodes >= LARGE_CLUSTER_NODES:
+    if nodes >= LARGE_CLUSTER_MIN_NODES:
         assert voters == LARGE_CLUSTER_VOTERS
     elif nodes >= DEFAULT_VOTER_COUNT:
         assert DEFAULT_VOTER_COUNT <= voters <= LARGE_CLUSTER_VOTERS

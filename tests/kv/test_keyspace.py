@@ -9,12 +9,12 @@ from wetware.kv.core import entries, keyspace
 from wetware.kv.core.entries import (
     NewerEntryError,
     apply,
-    commit_entry,
-    grant_entry,
+    encode_commit_entry,
+    encode_grant_lease_entry,
+    encode_revoke_leases_entry,
+    encode_snapshot_parts,
     outcome_of,
     read_snapshot,
-    revoke_leases_entry,
-    snapshot_parts,
 )
 from wetware.kv.core.keyspace import Keyspace
 from wetware.kv.core.transaction import CompactedError, Event, Item, Lease, Transaction
@@ -153,7 +153,7 @@ def test_invalid_transaction_is_rejected(transaction, problem):
 
 
 def test_entry_of_a_newer_format_is_rejected():
-    entry = commit_entry(Transaction(puts={"a": b""}))
+    entry = encode_commit_entry(Transaction(puts={"a": b""}))
     with pytest.raises(NewerEntryError):
         apply(Keyspace(), bytes([entries.FORMAT_VERSION + 1]) + entry[1:])
     with pytest.raises(NewerEntryError):
@@ -204,16 +204,16 @@ def test_random_histories_match_the_model(seed, monkeypatch):
     for _ in range(200):
         choice = rng.random()
         if choice < 0.1:
-            number = outcome_of(apply(space, grant_entry(Lease(rng.random(), "home")))).revision
+            number = outcome_of(apply(space, encode_grant_lease_entry(Lease(rng.random(), "home")))).revision
             model.revision += 1
             model.leases.add(number)
             assert number == model.revision
         elif choice < 0.2 and model.leases:
             lease = rng.choice([*sorted(model.leases), 77777])
-            outcome_of(apply(space, revoke_leases_entry([lease])))
+            outcome_of(apply(space, encode_revoke_leases_entry([lease])))
             model.end(lease)
         elif choice < 0.25:
-            parts = snapshot_parts(space.state())
+            parts = encode_snapshot_parts(space.state())
             space = Keyspace()
             space.restore(read(b"".join(parts)))
         else:
@@ -225,7 +225,7 @@ def test_random_histories_match_the_model(seed, monkeypatch):
             lease = rng.choice([0, 0, *sorted(model.leases), 77777])
             wanted = Transaction(versions, puts, tuple(key for key in written if key not in puts), lease)
             try:
-                outcome = outcome_of(apply(space, commit_entry(wanted)))
+                outcome = outcome_of(apply(space, encode_commit_entry(wanted)))
             except RemoteError:
                 outcome = "refused"
             assert outcome == model.commit(wanted)
@@ -248,6 +248,6 @@ def test_a_damaged_snapshot_is_refused(seed):
     space = Keyspace()
     space.grant(Lease(1.0, "home"))
     put(space, a="1", b="2" * 100)
-    whole = b"".join(snapshot_parts(space.state()))
+    whole = b"".join(encode_snapshot_parts(space.state()))
     with pytest.raises(RemoteError):
         read(whole[: rng.randrange(len(whole))])

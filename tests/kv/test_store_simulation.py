@@ -10,12 +10,12 @@ import pytest
 from wetware.kv.core import keyspace
 from wetware.kv.core.entries import (
     apply,
-    commit_entry,
-    grant_entry,
+    encode_commit_entry,
+    encode_grant_lease_entry,
+    encode_revoke_leases_entry,
+    encode_snapshot_parts,
     outcome_of,
     read_snapshot,
-    revoke_leases_entry,
-    snapshot_parts,
 )
 from wetware.kv.core.transaction import CompactedError, Lease, Transaction
 from wetware.raft.testing import server, simulate
@@ -71,16 +71,16 @@ class StoreMachine(KeyValueMachine):
             assert not self.commit(Transaction({key: version + 1}, {key: b"never"}))
             answer = self.commit(Transaction({key: version}, {key: new.encode()})) and b"yes"
         if before % 3 == 0:
-            number = outcome_of(apply(self.space, grant_entry(Lease(1.0, key)))).revision
+            number = outcome_of(apply(self.space, encode_grant_lease_entry(Lease(1.0, key)))).revision
             assert self.watcher.leases.setdefault(number, (before, key)) == (before, key)
             self.commit(Transaction(puts={f"held/{before % 4}": b"x"}, lease=number))
         if before % 5 == 0 and self.space.leases:
-            apply(self.space, revoke_leases_entry([min(self.space.leases)]))
+            apply(self.space, encode_revoke_leases_entry([min(self.space.leases)]))
         self.note(before)
         return answer
 
     def commit(self, transaction):
-        return outcome_of(apply(self.space, commit_entry(transaction)))
+        return outcome_of(apply(self.space, encode_commit_entry(transaction)))
 
     def note(self, before):
         events, revision = self.space.events("", before)
@@ -94,10 +94,10 @@ class StoreMachine(KeyValueMachine):
         }
 
     def snapshot(self):
-        return snapshot_parts(self.space.state())
+        return encode_snapshot_parts(self.space.state())
 
     def state(self):
-        return b"".join(snapshot_parts(self.space.state()))
+        return b"".join(encode_snapshot_parts(self.space.state()))
 
     def _restore(self, data):
         self.space = keyspace.Keyspace()

@@ -147,7 +147,7 @@ async def test_installing_an_extra_rebuilds_cached_programs(installed, monkeypat
 def test_packaged_bytecode_is_used_only_if_the_source_is_identical(installed):
     source = "é = 1".encode()
     (installed / "bytecode").mkdir()
-    (installed / "bytecode/a.code").write_bytes(module_code.encode_packaged({source: b"code"}))
+    (installed / "bytecode/a.code").write_bytes(module_code.encode_packaged_bytecode({source: b"code"}))
     (installed / "bytecode/damaged.code").write_bytes(b"")
     files = {"same.py": source.decode("latin-1").encode(), "other.py": b"e = 1"}
     modules = module_code.ModuleCode(None, "", None, set(), files)

@@ -10,9 +10,9 @@ from node_guests import CAP, guest
 from wetware import Dir, Node
 from wetware.process.reasons import Killed
 from wetware.wasm.hostcall import CURRENT_FIBERS
-from wetware.wasm.loop_thread import AFFINITY_THRESHOLD
+from wetware.wasm.loop_thread import SHORT_SLICES_FOR_AFFINITY
 from wetware.wasm.streams.channel import Reader
-from wetware.wasm.thread_hop import MIN_HOP_NS, Thresholds
+from wetware.wasm.thread_hop import MIN_THREAD_SWITCH_NS, Thresholds
 
 # Echoes each byte from the channel. After a byte of 1, it computes for a while first.
 ECHO = guest(
@@ -70,7 +70,9 @@ YIELDING = ECHO.replace(
 
 # Far above an echo's duration on any machine, and below the tick that preempts a computing guest, so that
 # neither machine speed nor load decides which guest runs on the loop.
-APART = Thresholds.of(MIN_HOP_NS)._replace(tiny=2_000_000, short=2_000_000, long=2_000_000, first=2_000_000)
+APART = Thresholds.of(MIN_THREAD_SWITCH_NS)._replace(
+    tiny=2_000_000, short=2_000_000, long=2_000_000, first=2_000_000
+)
 
 
 class Peer:
@@ -127,7 +129,7 @@ async def test_guest_that_computes_for_a_long_time_is_kept_off_the_event_loop_th
         await peer.trip()
     while not program.debt:  # retry until the long slice happens to run on the loop thread
         await peer.trip(b"\1")
-        for _ in range(2 * AFFINITY_THRESHOLD):
+        for _ in range(2 * SHORT_SLICES_FOR_AFFINITY):
             await peer.trip()
     owed, before = program.debt, peer.on_loop
     async with asyncio.timeout(CAP):
@@ -199,7 +201,7 @@ async def test_guest_that_calls_yield_in_a_loop_is_moved_from_the_event_loop_to_
 
 async def test_guest_with_directories_stays_on_runner_threads(node, tmp_path):
     peer = await spawned(node, dirs=[Dir(tmp_path)])
-    for _ in range(AFFINITY_THRESHOLD + 50):
+    for _ in range(SHORT_SLICES_FOR_AFFINITY + 50):
         await peer.trip()
     assert not peer.on_loop
 

@@ -175,7 +175,7 @@ def test_default_limit_follows_the_cgroup_limit(tmp_path, monkeypatch):
     assert min(containers(root, own)) == 2 * MIB
     assert containers(Path("/nowhere"), Path("/nowhere")) == []
     monkeypatch.setattr(node_memory, "_cgroup_memory_limits", lambda: [4 * MIB, 8 * MIB])
-    assert node_memory.default_memory() == 3 * MIB
+    assert node_memory.default_node_memory_limit() == 3 * MIB
     monkeypatch.setattr(node_memory, "_cgroup_memory_limits", list)
     monkeypatch.setattr(node_memory, "_physical_memory", lambda: None)
-    assert node_memory.default_memory() == 3 << 30
+    assert node_memory.default_node_memory_limit() == 3 << 30

@@ -17,7 +17,7 @@ from node_guests import FLOODING, READING, SLEEPING, environment, guest, respons
 from wetware.errors import BrokenError, ClosedError, LimitError, LocalError
 from wetware.node import Limits
 from wetware.process.reasons import Exited
-from wetware.wasm.limits import CAPTURE_BUFFER, INPUT_BUFFER
+from wetware.wasm.limits import CAPTURE_BUFFER_BYTES, INPUT_BUFFER_BYTES
 from wetware.wasm.wasi import abi
 
 PROGRAMS = Path(__file__).parent / "stdio_programs.py"
@@ -201,11 +201,11 @@ async def test_stdout_and_stderr_are_captured_separately(node, c_program):
 
 
 async def test_capture_buffer_keeps_the_newest_output_and_counts_the_dropped_bytes(node, c_program):
-    total = CAPTURE_BUFFER + 300_000
+    total = CAPTURE_BUFFER_BYTES + 300_000
     process = await node.spawn(c_program("flood"), args=[str(total)], stdout="capture")
     assert await process.wait() == 0
     kept = await process.stdout.read()
-    assert (len(kept), process.stdout.dropped) == (CAPTURE_BUFFER, total - CAPTURE_BUFFER)
+    assert (len(kept), process.stdout.dropped) == (CAPTURE_BUFFER_BYTES, total - CAPTURE_BUFFER_BYTES)
     assert kept.endswith(b"flood...flood..\n")
 
 
@@ -343,8 +343,8 @@ async def test_piped_stdin_accepts_writes_until_closed(node, c_program):
 
 async def test_stdin_writer_blocks_on_a_slow_guest(node):
     process = await node.spawn(SLEEPING, stdin="pipe")
-    await process.stdin.write(b"x" * INPUT_BUFFER)
-    writers = [asyncio.create_task(process.stdin.write(b"x" * (INPUT_BUFFER + 1))) for _ in range(3)]
+    await process.stdin.write(b"x" * INPUT_BUFFER_BYTES)
+    writers = [asyncio.create_task(process.stdin.write(b"x" * (INPUT_BUFFER_BYTES + 1))) for _ in range(3)]
     await responsive()
     assert not any(writer.done() for writer in writers)
     process.kill()

@@ -277,7 +277,7 @@ async def test_timers_of_ended_processes_are_removed_from_the_timer_heap():
     far = time.monotonic_ns() + 10**15
     for _ in range(10_000):
         sleeper = Sleeper()
-        clock.expire_at(sleeper, far)
+        clock.set_fiber_deadline(sleeper, far)
         clock.wake_at(sleeper, far)
         clock.forget(sleeper)
         assert size(clock) < 300

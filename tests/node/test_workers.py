@@ -191,7 +191,7 @@ async def test_unread_replies_to_a_worker_are_bounded():
 @pytest.mark.nightly  # compiles the interpreter
 async def test_isolated_python_works_after_background_recompilation(tmp_path):
     async with IsolatedNode(runners=1, cache_dir=tmp_path) as node:
-        codes = node._parts[3].worker_codes
+        codes = node._parts[3].worker_code_cache
         source = "n = 0\nfor i in range(200_000): n += i\nn"
         assert (await node.run(source, isolation="process")).value == 19999900000
         (compiling,) = codes._background_compilations.values()

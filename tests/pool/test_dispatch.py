@@ -8,7 +8,7 @@ import pytest
 from wetware.client.core.placement import Candidate
 from wetware.pool.core.dispatch import (
     LOST_NODE_BACKOFF_SECONDS,
-    MAX_REJECTIONS,
+    MAX_REJECTIONS_PER_RUN,
     NO_NODE_TIMEOUT_SECONDS,
     FailRun,
     Run,
@@ -126,7 +126,7 @@ def test_run_fails_when_no_node_can_take_it():
     assert story.seen() == "w!nowhere"
     story = Story(node("a"))
     story.ask("x")
-    for _ in range(MAX_REJECTIONS):
+    for _ in range(MAX_REJECTIONS_PER_RUN):
         assert story.refused("x") == ""
         story.now += 1.0
         assert story.seen(node("a")) == "x>a"

@@ -12,8 +12,8 @@ from wetware.raft.core.errors import (
     UnavailableError,
 )
 from wetware.raft.core.log import Log
-from wetware.raft.core.messages import ENTRY_OVERHEAD, entries_size, payload_size
-from wetware.raft.core.storage import limit_size
+from wetware.raft.core.messages import ENTRY_OVERHEAD_BYTES, entries_size, payload_size
+from wetware.raft.core.storage import entries_within_size
 from wetware.raft.core.unstable import Unstable
 
 STATE = ConfState((1, 2))
@@ -115,7 +115,7 @@ def test_conflict_search_matches_a_linear_search():
 
 def test_slice_can_span_stored_and_unstable_entries():
     log = log_with((1, 2, 3, 4), (5, 6), compacted=1)
-    size = ENTRY_OVERHEAD
+    size = ENTRY_OVERHEAD_BYTES
 
     def terms(low, high, limit=NO_LIMIT):
         return [entry.term for entry in log.slice(low, high, limit)]
@@ -152,24 +152,24 @@ def test_slice_cut_short_by_the_size_limit_does_not_skip_to_unstable_entries():
 
 def test_unstable_entries_are_offered_for_storage_only_until_they_are_accepted():
     log = log_with((1,))
-    assert not log.has_next_unstable()
+    assert not log.has_next_unstable_entries()
     log.append(entries(2, 1))
-    assert log.has_next_unstable()
+    assert log.has_next_unstable_entries()
     log.accept_unstable()
-    assert not log.has_next_unstable()
-    assert log.has_unstable()
+    assert not log.has_next_unstable_entries()
+    assert log.has_unstable_entries()
     log.append(entries(3, 1))
-    assert log.has_next_unstable()
+    assert log.has_next_unstable_entries()
 
 
 def test_size_of_an_entry_is_its_data_plus_a_fixed_overhead():
     several = [Entry(data=b"abc"), Entry(data=b"")]
     assert payload_size(several) == 3
-    assert entries_size(several) == 3 + 2 * ENTRY_OVERHEAD
-    assert limit_size(several, 3 + 2 * ENTRY_OVERHEAD) == several
-    assert limit_size(several, 2 + 2 * ENTRY_OVERHEAD) == several[:1]
-    assert limit_size(several, 0) == several[:1]
-    assert limit_size([], 0) == []
+    assert entries_size(several) == 3 + 2 * ENTRY_OVERHEAD_BYTES
+    assert entries_within_size(several, 3 + 2 * ENTRY_OVERHEAD_BYTES) == several
+    assert entries_within_size(several, 2 + 2 * ENTRY_OVERHEAD_BYTES) == several[:1]
+    assert entries_within_size(several, 0) == several[:1]
+    assert entries_within_size([], 0) == []
 
 
 def test_append_overwrites_uncommitted_entries_but_never_committed_ones():
@@ -214,47 +214,47 @@ def test_applied_index_starts_at_the_compacted_index():
 
 
 def test_committed_entries_are_held_back_while_too_many_bytes_are_being_applied():
-    log = log_with((1,) * 6, max_applying_size=2 * ENTRY_OVERHEAD)
+    log = log_with((1,) * 6, max_applying_size=2 * ENTRY_OVERHEAD_BYTES)
     log.commit_to(6)
-    batch = log.next_committed(allow_unstable=True)
+    batch = log.next_committed_entries(allow_unstable=True)
     assert [entry.index for entry in batch] == [1, 2]
     log.accept_committed(2, entries_size(batch), allow_unstable=True)
-    assert not log.has_next_committed(allow_unstable=True)
-    assert list(log.next_committed(allow_unstable=True)) == []
-    log.applied_to(1, ENTRY_OVERHEAD)
-    assert [entry.index for entry in log.next_committed(allow_unstable=True)] == [3]
-    log.applied_to(2, ENTRY_OVERHEAD)
-    assert [entry.index for entry in log.next_committed(allow_unstable=True)] == [3, 4]
+    assert not log.has_next_committed_entries(allow_unstable=True)
+    assert list(log.next_committed_entries(allow_unstable=True)) == []
+    log.applied_to(1, ENTRY_OVERHEAD_BYTES)
+    assert [entry.index for entry in log.next_committed_entries(allow_unstable=True)] == [3]
+    log.applied_to(2, ENTRY_OVERHEAD_BYTES)
+    assert [entry.index for entry in log.next_committed_entries(allow_unstable=True)] == [3, 4]
 
 
 def test_delivery_of_committed_entries_pauses_after_a_batch_was_cut_short_by_the_size_limit():
-    log = log_with((1,) * 3, max_applying_size=2 * ENTRY_OVERHEAD + 5)
+    log = log_with((1,) * 3, max_applying_size=2 * ENTRY_OVERHEAD_BYTES + 5)
     log.commit_to(3)
-    log.accept_committed(2, 2 * ENTRY_OVERHEAD, allow_unstable=True)
-    assert not log.has_next_committed(allow_unstable=True)
-    log.applied_to(2, 2 * ENTRY_OVERHEAD)
-    assert log.has_next_committed(allow_unstable=True)
+    log.accept_committed(2, 2 * ENTRY_OVERHEAD_BYTES, allow_unstable=True)
+    assert not log.has_next_committed_entries(allow_unstable=True)
+    log.applied_to(2, 2 * ENTRY_OVERHEAD_BYTES)
+    assert log.has_next_committed_entries(allow_unstable=True)
 
 
 def test_delivery_of_committed_entries_continues_while_their_size_is_below_the_limit():
-    log = log_with((1,) * 3, max_applying_size=2 * ENTRY_OVERHEAD + 5)
+    log = log_with((1,) * 3, max_applying_size=2 * ENTRY_OVERHEAD_BYTES + 5)
     log.commit_to(2)
-    log.accept_committed(2, 2 * ENTRY_OVERHEAD, allow_unstable=True)
+    log.accept_committed(2, 2 * ENTRY_OVERHEAD_BYTES, allow_unstable=True)
     log.commit_to(3)
-    assert log.has_next_committed(allow_unstable=True)
-    assert [entry.index for entry in log.next_committed(allow_unstable=True)] == [3]
+    assert log.has_next_committed_entries(allow_unstable=True)
+    assert [entry.index for entry in log.next_committed_entries(allow_unstable=True)] == [3]
 
 
 def test_only_the_allow_unstable_option_delivers_committed_entries_that_are_not_yet_stored():
     log = log_with((1,), (1, 1))
     log.commit_to(3)
-    assert [entry.index for entry in log.next_committed(allow_unstable=False)] == [1]
-    assert [entry.index for entry in log.next_committed(allow_unstable=True)] == [1, 2, 3]
+    assert [entry.index for entry in log.next_committed_entries(allow_unstable=False)] == [1]
+    assert [entry.index for entry in log.next_committed_entries(allow_unstable=True)] == [1, 2, 3]
     log.accept_committed(1, 0, allow_unstable=False)
-    assert not log.has_next_committed(allow_unstable=False)
+    assert not log.has_next_committed_entries(allow_unstable=False)
     log._storage.append(entries(2, 1))
     log.stored_to(2, 1)
-    assert [entry.index for entry in log.next_committed(allow_unstable=False)] == [2]
+    assert [entry.index for entry in log.next_committed_entries(allow_unstable=False)] == [2]
 
 
 def test_no_committed_entry_is_delivered_until_a_pending_snapshot_is_applied():
@@ -262,12 +262,12 @@ def test_no_committed_entry_is_delivered_until_a_pending_snapshot_is_applied():
     log.restore(Snapshot(5, 2, STATE))
     log.append(entries(6, 2))
     log.commit_to(6)
-    assert not log.has_next_committed(allow_unstable=True)
+    assert not log.has_next_committed_entries(allow_unstable=True)
     log.accept_unstable()
-    assert not log.has_next_committed(allow_unstable=True)
-    log.applied_snapshot(Snapshot(5, 2, STATE))
+    assert not log.has_next_committed_entries(allow_unstable=True)
+    log.record_snapshot_applied(Snapshot(5, 2, STATE))
     log.applied_to(5, 0)
-    assert [entry.index for entry in log.next_committed(allow_unstable=True)] == [6]
+    assert [entry.index for entry in log.next_committed_entries(allow_unstable=True)] == [6]
 
 
 def test_accepting_uncommitted_entries_for_applying_is_an_internal_error():

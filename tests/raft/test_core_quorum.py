@@ -17,7 +17,14 @@ from wetware.raft.core.confchange import (
     leave_joint,
 )
 from wetware.raft.core.errors import ConfChangeError, ProtocolError
-from wetware.raft.core.quorum import MAX_INDEX, Vote, joint_index, joint_vote, majority_index, majority_vote
+from wetware.raft.core.quorum import (
+    MAX_INDEX,
+    Vote,
+    joint_quorum_index,
+    joint_vote,
+    majority_index,
+    majority_vote,
+)
 from wetware.raft.core.tracker.inflights import Inflights
 from wetware.raft.core.tracker.progress import FlowState, Progress
 from wetware.raft.core.tracker.tracker import Tracker
@@ -71,8 +78,10 @@ def test_joint_index_matches_the_model(incoming, outgoing, indexes):
     def index_of(voter):
         return indexes.get(voter, 0)
 
-    assert joint_index(incoming, outgoing, index_of) == naive_index([incoming, outgoing], indexes)
-    assert joint_index(outgoing, incoming, index_of) == joint_index(incoming, outgoing, index_of)
+    assert joint_quorum_index(incoming, outgoing, index_of) == naive_index([incoming, outgoing], indexes)
+    assert joint_quorum_index(outgoing, incoming, index_of) == joint_quorum_index(
+        incoming, outgoing, index_of
+    )
 
 
 @given(VOTERS, VOTES)
@@ -415,19 +424,19 @@ def test_new_term_resets_votes_and_progress():
 
 
 def test_node_is_a_singleton_only_if_it_is_the_sole_voter():
-    assert tracker(1).is_singleton(1)
-    assert not tracker(1).is_singleton(2)
-    assert not tracker(1, 2).is_singleton(1)
-    assert tracker(1, learners=(2,)).is_singleton(1)
+    assert tracker(1).is_only_voter(1)
+    assert not tracker(1).is_only_voter(2)
+    assert not tracker(1, 2).is_only_voter(1)
+    assert tracker(1, learners=(2,)).is_only_voter(1)
     joint = Tracker(1, 0)
     joint.switch(Membership(frozenset({1}), frozenset({1, 2})), 1)
-    assert not joint.is_singleton(1)
+    assert not joint.is_only_voter(1)
 
 
 def test_quorum_check_counts_recently_active_voters():
     made = tracker(1, 2, 3)
     assert made.quorum_active()
-    made.clear_active(1)
+    made.mark_followers_inactive(1)
     assert [one.active for one in made.progress.values()] == [True, False, False]
     assert not made.quorum_active()
     made.progress[3].active = True

@@ -300,7 +300,7 @@ def test_several_writes_may_be_in_flight():
     for write in writes:
         give(node, store(node, write))
     assert node.storage.last_index() == 3
-    assert not node.log.has_unstable()
+    assert not node.log.has_unstable_entries()
 
 
 def test_storage_acknowledgement_from_an_old_term_is_ignored():
@@ -313,11 +313,11 @@ def test_storage_acknowledgement_from_an_old_term_is_ignored():
     node.step(T.APP, 2, term=3, entries=entries(1, 1))
     third, _, _ = parts(node.raw.ready())
     give(node, store(node, first))
-    assert node.log.has_unstable(), "what is on disk now is about to be replaced by the second write"
+    assert node.log.has_unstable_entries(), "what is on disk now is about to be replaced by the second write"
     give(node, store(node, second))
-    assert node.log.has_unstable()
+    assert node.log.has_unstable_entries()
     give(node, store(node, third))
-    assert not node.log.has_unstable()
+    assert not node.log.has_unstable_entries()
     assert node.storage.term(1) == 1
 
 

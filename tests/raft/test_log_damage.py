@@ -12,8 +12,8 @@ from log_model import SMALL, held, opened
 from wetware.raft.core.messages import ConfState, Entry, HardState, Snapshot
 from wetware.raft.log import CorruptLogError, LogConfig
 from wetware.raft.log.records import (
-    HEADER_SIZE,
     MARK_SIZE,
+    SEGMENT_HEADER_SIZE,
     Record,
     SegmentHeader,
     encode_batch,
@@ -205,7 +205,7 @@ def test_segment_with_the_id_of_another_log_is_detected():
     fs, names = unacknowledged_log(9)
     contents = fs.contents(names[-1])
     header = SegmentHeader.decode(contents)._replace(log_id=b"x" * 16)
-    fs.put(names[-1], header.encode() + contents[HEADER_SIZE:])
+    fs.put(names[-1], header.encode() + contents[SEGMENT_HEADER_SIZE:])
     with pytest.raises(CorruptLogError, match="belongs to another log"):
         opened(fs)
 
@@ -215,7 +215,7 @@ def test_misplaced_segment_is_detected():
     contents = fs.contents(names[-1])
     header = SegmentHeader.decode(contents)
     header = header._replace(sequence=header.sequence + 1)
-    fs.put(names[-1], header.encode() + contents[HEADER_SIZE:])
+    fs.put(names[-1], header.encode() + contents[SEGMENT_HEADER_SIZE:])
     with pytest.raises(CorruptLogError, match="wrong sequence number"):
         opened(fs)
 
@@ -235,7 +235,7 @@ def test_log_ending_before_its_commit_index_is_detected():
     contents = file.read_at(0, file.size())
     header = SegmentHeader.decode(contents)
     # The same log without its third entry, with valid checksums.
-    offset, prev, batch, kept = HEADER_SIZE, header.prev, 0, []
+    offset, prev, batch, kept = SEGMENT_HEADER_SIZE, header.prev, 0, []
     while True:
         records, offset = read_batch(memoryview(contents), offset, salt=header.salt, prev=prev, batch=batch)
         if not records:

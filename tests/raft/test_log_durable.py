@@ -13,7 +13,7 @@ from wetware.errors import ClosedError, LocalError
 from wetware.raft.core.errors import CompactedError, SnapshotOutOfDateError, UnavailableError
 from wetware.raft.core.messages import (
     EMPTY_CONF_STATE,
-    ENTRY_OVERHEAD,
+    ENTRY_OVERHEAD_BYTES,
     ConfState,
     Entry,
     EntryType,
@@ -118,7 +118,7 @@ def test_reopen_restores_joint_membership(fs):
 def test_reading_entries_returns_as_many_as_fit_the_size_limit_but_at_least_one(fs):
     with opened(fs) as log:
         log.save(HardState(1, 1, 0), numbered(1, 9, size=100))
-        each = 100 + ENTRY_OVERHEAD
+        each = 100 + ENTRY_OVERHEAD_BYTES
         assert [entry.index for entry in log.entries(1, 10, 0)] == [1]
         assert [entry.index for entry in log.entries(1, 10, 3 * each)] == [1, 2, 3]
         assert [entry.index for entry in log.entries(1, 10, 3 * each - 1)] == [1, 2]

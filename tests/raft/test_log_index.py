@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from wetware.raft.core.messages import ENTRY_OVERHEAD, Entry, EntryType
+from wetware.raft.core.messages import ENTRY_OVERHEAD_BYTES, Entry, EntryType
 from wetware.raft.log.index import EntryIndex
 from wetware.raft.log.segments import RecordLocation
 
@@ -29,13 +29,13 @@ def test_index_returns_term_position_and_size():
 
 
 def test_newest_entries_are_cached():
-    index = EntryIndex(0, 0, cache_size=3 * (10 + ENTRY_OVERHEAD))
+    index = EntryIndex(0, 0, cache_size=3 * (10 + ENTRY_OVERHEAD_BYTES))
     fill(index, 1, 9)
     assert cached(index) == [7, 8, 9]
 
 
 def test_truncated_and_compacted_entries_leave_the_cache():
-    index = EntryIndex(0, 0, cache_size=4 * (10 + ENTRY_OVERHEAD))
+    index = EntryIndex(0, 0, cache_size=4 * (10 + ENTRY_OVERHEAD_BYTES))
     fill(index, 1, 4)
     index.truncate(3)
     assert (index.last, cached(index)) == (2, [1, 2])
@@ -91,5 +91,5 @@ def test_index_matches_a_list_model(seed):
             assert index.cached(entry.index) in (None, entry)
         kept = cached(index)
         assert kept == list(range(index.last + 1 - len(kept), index.last + 1)), "the newest, without gaps"
-        assert index._cached == sum(len(index.cached(number).data) + ENTRY_OVERHEAD for number in kept)
+        assert index._cached == sum(len(index.cached(number).data) + ENTRY_OVERHEAD_BYTES for number in kept)
         assert index._cached <= index._cache_size or not kept

@@ -6,9 +6,9 @@ import pytest
 
 from wetware.errors import LocalError
 from wetware.raft.log.records import (
-    HEADER_SIZE,
     MARK_SIZE,
-    RECORD_SIZE,
+    RECORD_HEADER_SIZE,
+    SEGMENT_HEADER_SIZE,
     DurabilityMark,
     Kind,
     Record,
@@ -35,7 +35,11 @@ def test_batch_round_trips():
     data, offsets, crc = batch(b"", b"one", b"x" * 1000)
     records, end = read(data)
     assert end == len(data)
-    assert [record.offset for record in records] == offsets == [0, RECORD_SIZE, 2 * RECORD_SIZE + 3]
+    assert (
+        [record.offset for record in records]
+        == offsets
+        == [0, RECORD_HEADER_SIZE, 2 * RECORD_HEADER_SIZE + 3]
+    )
     assert [record.payload for record in records] == [b"", b"one", b"x" * 1000]
     assert [(record.kind, record.type, record.term, record.index) for record in records] == [
         (1, 2, 7, n) for n in (1, 2, 3)
@@ -60,7 +64,7 @@ def test_every_flipped_bit_is_found():
         flipped[bit // 8] ^= 1 << bit % 8
         records, where = read(flipped)
         assert records == []
-        assert where in {0, RECORD_SIZE + 5}
+        assert where in {0, RECORD_HEADER_SIZE + 5}
         assert where <= bit // 8
 
 
@@ -128,7 +132,7 @@ def test_oversized_entry_is_rejected():
 def test_segment_header_round_trips_and_detects_damage():
     header = SegmentHeader(b"i" * 16, 2**63, SALT, 12)
     data = header.encode()
-    assert len(data) == HEADER_SIZE
+    assert len(data) == SEGMENT_HEADER_SIZE
     assert SegmentHeader.decode(data + b"more") == header
     for size in range(len(data)):
         assert SegmentHeader.decode(data[:size]) is None

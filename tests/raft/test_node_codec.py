@@ -20,10 +20,10 @@ from wetware.raft.node.core.codec import (
     Item,
     decode_batch,
     decode_item,
-    decode_snapshot_head,
+    decode_snapshot_header,
     encode_batch,
     encode_item,
-    encode_snapshot_head,
+    encode_snapshot_header,
     message_size,
 )
 
@@ -84,11 +84,11 @@ def test_every_truncation_and_bit_flip_is_refused_or_harmless():
 def test_message_with_a_reserved_sender_id_is_refused(sender):
     with pytest.raises(ProtocolError, match="sender"):
         decode_batch(encode_batch([Message(MessageType.APP_RESP, to=1, from_=sender, term=1)]), 1)
-    head = encode_snapshot_head(
+    head = encode_snapshot_header(
         Message(MessageType.SNAP, to=1, from_=sender, term=1, snapshot=Snapshot(1, 1, ConfState((1,))))
     )
     with pytest.raises(ProtocolError, match="sender"):
-        decode_snapshot_head(head, 1)
+        decode_snapshot_header(head, 1)
 
 
 def test_message_forwarded_back_to_its_sender_is_dropped():
@@ -124,26 +124,26 @@ def test_batch_or_snapshot_in_an_unknown_encoding_is_refused(junk):
     with pytest.raises(ProtocolError, match="encoding"):
         decode_batch(junk, 1)
     with pytest.raises(ProtocolError, match="encoding"):
-        decode_snapshot_head(junk, 1)
+        decode_snapshot_header(junk, 1)
 
 
 def test_snapshot_round_trips():
     state = ConfState((1, 2), (3,), (4, BIG), (5,), auto_leave=True)
     message = Message(MessageType.SNAP, to=1, from_=2, term=7, snapshot=Snapshot(5, 6, state, b"data" * 9))
-    encoded = encode_snapshot_head(message)
-    assert decode_snapshot_head(encoded, 1).complete(b"data" * 9) == message
+    encoded = encode_snapshot_header(message)
+    assert decode_snapshot_header(encoded, 1).complete(b"data" * 9) == message
     for data in (b"", b"data" * 8, b"date" * 9, b"data" * 10):
         with pytest.raises(ProtocolError, match="does not match its header"):
-            decode_snapshot_head(encoded, 1).complete(data)
+            decode_snapshot_header(encoded, 1).complete(data)
     for end in range(3, len(encoded)):
         with pytest.raises(ProtocolError):
-            decode_snapshot_head(encoded[:end], 1)
+            decode_snapshot_header(encoded[:end], 1)
     with pytest.raises(ProtocolError, match="length"):
-        decode_snapshot_head(encoded + b"x", 1)
+        decode_snapshot_header(encoded + b"x", 1)
     for wrong in (Snapshot(0, 1, state), Snapshot(1, 0, state)):
         message.snapshot = wrong
         with pytest.raises(ProtocolError, match="missing its term or index"):
-            decode_snapshot_head(encode_snapshot_head(message), 1)
+            decode_snapshot_header(encode_snapshot_header(message), 1)
 
 
 def test_item_survives_encoding_and_malformed_bytes_are_refused():

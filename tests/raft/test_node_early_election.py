@@ -3,7 +3,7 @@
 from raft_group import Node, T, storage_with
 
 from wetware.raft.core import Message, Role
-from wetware.raft.node.core.early_election import MAX_DELAY_TICKS, EarlyElection
+from wetware.raft.node.core.early_election import MAX_CAMPAIGN_DELAY_TICKS, EarlyElection
 
 VOTERS = (1, 2, 3)
 
@@ -11,7 +11,7 @@ VOTERS = (1, 2, 3)
 class Follower:
     """Member 3, whose log ends with entry 5 of term 1 and whose leader is member 1."""
 
-    def __init__(self, voters=VOTERS, draw=MAX_DELAY_TICKS):
+    def __init__(self, voters=VOTERS, draw=MAX_CAMPAIGN_DELAY_TICKS):
         storage = storage_with((1,) * 5, voters=voters, term=1, commit=1)
         self.node = Node(3, storage, pre_vote=True, check_quorum=True, election_tick=12)
         self.early = EarlyElection(self.node.raw, lambda _: draw - 1)
@@ -28,7 +28,7 @@ class Follower:
         return any(one.type is T.PRE_VOTE_RESP and not one.reject for one in sent)
 
     def ticks_until_campaign(self):
-        for count in range(1, 2 * MAX_DELAY_TICKS):
+        for count in range(1, 2 * MAX_CAMPAIGN_DELAY_TICKS):
             self.early.tick()
             if self.node.sent(T.PRE_VOTE):
                 return count
@@ -36,7 +36,7 @@ class Follower:
 
 
 def test_follower_campaigns_after_a_random_delay_when_its_leader_is_lost():
-    for draw in (1, 4, MAX_DELAY_TICKS):
+    for draw in (1, 4, MAX_CAMPAIGN_DELAY_TICKS):
         follower = Follower(draw=draw)
         follower.early.leader_lost(1)
         assert follower.ticks_until_campaign() == draw
@@ -54,7 +54,7 @@ def test_voter_postpones_its_own_campaign_if_another_candidate_can_win():
     follower.early.leader_lost(1)
     assert follower.asked(2, index=5)
     assert not follower.campaigns
-    assert follower.ticks_until_campaign() == MAX_DELAY_TICKS
+    assert follower.ticks_until_campaign() == MAX_CAMPAIGN_DELAY_TICKS
 
 
 def test_a_voter_campaigns_at_once_when_the_only_other_candidate_has_an_older_log():

@@ -24,7 +24,7 @@ class Leader:
 
     def want(self, token, node_id, goal, deadline=9.0):
         self.told += self.queue.request_change(token, node_id, goal, deadline, self.state)
-        self.told += [(one, None) for one in self.queue.take_fulfilled(self.state)]
+        self.told += [(one, None) for one in self.queue.take_fulfilled_requests(self.state)]
 
     def step(self):
         progress = {one: at(match) for one, match in self.match.items()}
@@ -42,7 +42,7 @@ class Leader:
             learners.add(one.node_id)
         self.state = ConfState(tuple(sorted(voters)), learners=tuple(sorted(learners)))
         self.steps.append((one.type.name, one.node_id))
-        self.told += [(token, None) for token in self.queue.take_fulfilled(self.state)]
+        self.told += [(token, None) for token in self.queue.take_fulfilled_requests(self.state)]
         return True
 
     def run(self):
@@ -160,7 +160,7 @@ def test_pending_membership_requests_fail_when_leadership_is_lost():
     leader = Leader(1)
     leader.want("a", 2, Goal.VOTER)
     leader.want("b", 3, Goal.VOTER)
-    assert leader.queue.lost_leadership() == ["a", "b"]
+    assert leader.queue.take_all_requests() == ["a", "b"]
     assert len(leader.queue) == 0
 
 
@@ -197,13 +197,13 @@ def test_dead_members_are_kept_if_automatic_removal_is_off():
 def test_membership_change_is_acknowledged_only_after_a_later_entry_is_applied():
     in_force = UnacknowledgedChanges()
     assert not in_force
-    assert not in_force.needs_entry
+    assert not in_force.needs_followup_entry
     in_force.add(["a", "b"])
     assert in_force
-    assert in_force.needs_entry
+    assert in_force.needs_followup_entry
     assert in_force.take_acknowledged(100) == []
     in_force.set_entry_index(8)
-    assert not in_force.needs_entry
+    assert not in_force.needs_followup_entry
     in_force.add(["c"])
     in_force.set_entry_index(9)
     assert in_force.take_acknowledged(7) == []

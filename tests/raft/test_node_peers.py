@@ -12,7 +12,7 @@ from wetware.raft.core import Entry, Message, MessageType, RawNode, Snapshot
 from wetware.raft.core.errors import ProtocolError
 from wetware.raft.log.errors import CorruptLogError, DiskError
 from wetware.raft.node import NodeFailedError, Options, RaftNode
-from wetware.raft.node.core.codec import decode_batch, encode_batch, encode_snapshot_head
+from wetware.raft.node.core.codec import decode_batch, encode_batch, encode_snapshot_header
 from wetware.raft.node.core.membership import Goal
 from wetware.raft.node.store import MemoryLog
 from wetware.raft.sessions import open_session
@@ -82,7 +82,7 @@ async def test_peer_cannot_impersonate_another(tmp_path):
         with pytest.raises(FailedError, match="names 3 as its sender but came from member 2"):
             await two.send(msg=encode_batch([vote]))
         assert node.status().term < 5
-        head = encode_snapshot_head(Message(MessageType.SNAP, 1, 3, 5, snapshot=Snapshot.founding([3])))
+        head = encode_snapshot_header(Message(MessageType.SNAP, 1, 3, 5, snapshot=Snapshot.founding([3])))
         with pytest.raises(FailedError, match="came from member 2"):
             await two.snapshot(head=head)
         vote.from_ = 2

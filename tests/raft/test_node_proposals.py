@@ -102,7 +102,7 @@ def test_rejected_proposals_are_retried_in_order():
         log.proposals.put(number, b"%d" % number, 9)
     log.apply(log.take())
     taken = log.take(size=2)
-    log.proposals.requeue_dropped(taken)
+    log.proposals.requeue_dropped_commands(taken)
     assert log.take()[: len(taken)] == taken
     late = log.proposals.tick(10, leads=False)
     assert all(isinstance(error, OutcomeUnknownError) for _, error in late)
@@ -115,7 +115,7 @@ def test_timed_out_put_has_an_unknown_outcome_only_if_it_was_proposed():
     log.proposals.put("staged", b"2", 5)
     log.apply(log.take())
     taken = log.take()
-    log.proposals.requeue_dropped(taken)
+    log.proposals.requeue_dropped_commands(taken)
     assert [(t, type(e)) for t, e in log.proposals.tick(5, leads=False)] == [("staged", NoLeaderError)]
     log.proposals.put("late", b"3", 5)
     log.take()

@@ -8,9 +8,9 @@ from wetware.raft import testing as simulated
 from wetware.raft.core import ConfChange
 from wetware.raft.node import Options
 from wetware.raft.node.core.thrifty import (
-    MAX_TIMEOUT_SECONDS,
-    MIN_TIMEOUT_SECONDS,
-    PROBE_ENTRIES,
+    ENTRIES_PER_PROBE,
+    MAX_COMMIT_TIMEOUT_SECONDS,
+    MIN_COMMIT_TIMEOUT_SECONDS,
     PROBE_INTERVAL_SECONDS,
     ThriftyReplication,
 )
@@ -48,7 +48,7 @@ class Leader:
 
     def try_out(self, *quick):
         """Finish the trial, which started with the leader's first entry."""
-        for _ in range(PROBE_ENTRIES - 1):
+        for _ in range(ENTRIES_PER_PROBE - 1):
             assert set(self.entry(*quick)) == set(self.others)
 
 
@@ -74,14 +74,14 @@ def test_slow_commit_makes_the_leader_resume_all_followers_and_compare_their_lat
     leader.try_out(3)
     leader.node.raw.propose(b"x")
     assert leader.look() == {3: 1}
-    assert leader.thrifty.due == leader.now + MIN_TIMEOUT_SECONDS
-    assert leader.look(MIN_TIMEOUT_SECONDS / 2) == {}
-    assert leader.look(MIN_TIMEOUT_SECONDS / 2) == {2: 1}
+    assert leader.thrifty.due == leader.now + MIN_COMMIT_TIMEOUT_SECONDS
+    assert leader.look(MIN_COMMIT_TIMEOUT_SECONDS / 2) == {}
+    assert leader.look(MIN_COMMIT_TIMEOUT_SECONDS / 2) == {2: 1}
     assert not leader.node.raw.paused_followers
     leader.node.acknowledge(2)
     leader.look()
     assert leader.thrifty.due is None
-    for _ in range(PROBE_ENTRIES - 1):
+    for _ in range(ENTRIES_PER_PROBE - 1):
         assert set(leader.entry(2)) == {2, 3}
     assert leader.node.raw.paused_followers == {3}
 
@@ -89,13 +89,13 @@ def test_slow_commit_makes_the_leader_resume_all_followers_and_compare_their_lat
 def test_slow_commit_threshold_adapts_to_the_typical_latency():
     leader = Leader()
     leader.try_out(3)
-    assert leader.thrifty.late == MIN_TIMEOUT_SECONDS
+    assert leader.thrifty.late == MIN_COMMIT_TIMEOUT_SECONDS
     for _ in range(50):
         leader.entry(3, after=0.02)
     assert 0.02 < leader.thrifty.late < 0.021
     for after in (0.01, 0.03) * 20:
         leader.entry(3, after=after)
-    assert leader.thrifty.late == MAX_TIMEOUT_SECONDS
+    assert leader.thrifty.late == MAX_COMMIT_TIMEOUT_SECONDS
 
 
 def test_latency_comparison_keeps_the_faster_follower_and_pauses_the_slower_one():
@@ -103,7 +103,7 @@ def test_latency_comparison_keeps_the_faster_follower_and_pauses_the_slower_one(
     leader.try_out(3)
     leader.look(PROBE_INTERVAL_SECONDS)
     assert not leader.node.raw.paused_followers
-    for _ in range(PROBE_ENTRIES):
+    for _ in range(ENTRIES_PER_PROBE):
         assert set(leader.entry(2)) == {2, 3}
     assert leader.node.raw.paused_followers == {3}
 
@@ -118,7 +118,7 @@ def test_time_spent_as_a_follower_does_not_affect_the_slow_commit_threshold():
     leader.look()
     leader.node.acknowledge(2, 3)
     leader.look()
-    assert leader.thrifty.late == MIN_TIMEOUT_SECONDS
+    assert leader.thrifty.late == MIN_COMMIT_TIMEOUT_SECONDS
 
 
 def test_follower_that_forwards_proposals_is_not_paused():

@@ -4,7 +4,7 @@ import pytest
 
 from wetware.raft.core import ConfState, Message, MessageType, Snapshot
 from wetware.raft.core.errors import OverloadedError, ProtocolError
-from wetware.raft.node.core.codec import decode_snapshot_head, encode_snapshot_head
+from wetware.raft.node.core.codec import decode_snapshot_header, encode_snapshot_header
 from wetware.raft.node.core.transfer import IncomingTransfers, chunks
 
 DATA = bytes(range(256)) * 4
@@ -14,7 +14,7 @@ def head(sender=2, data=DATA):
     message = Message(
         MessageType.SNAP, to=1, from_=sender, term=7, snapshot=Snapshot(5, 6, ConfState((1, 2)), data)
     )
-    return decode_snapshot_head(encode_snapshot_head(message), 1)
+    return decode_snapshot_header(encode_snapshot_header(message), 1)
 
 
 def incoming(**more):

@@ -24,7 +24,14 @@ from wetware.raft.core.confchange import (
     enter_joint,
     leave_joint,
 )
-from wetware.raft.core.quorum import MAX_INDEX, Vote, joint_index, joint_vote, majority_index, majority_vote
+from wetware.raft.core.quorum import (
+    MAX_INDEX,
+    Vote,
+    joint_quorum_index,
+    joint_vote,
+    majority_index,
+    majority_vote,
+)
 from wetware.raft.core.tracker.tracker import Tracker
 
 OURS = sorted((Path(__file__).parent / "transcripts").glob("*.txt"))
@@ -171,10 +178,10 @@ def quorum_command(directive):
     def index_of(voter):
         return indexes.get(voter, 0)
 
-    index = joint_index(voters, outgoing, index_of) if joint else majority_index(voters, index_of)
-    assert index == joint_index(outgoing, voters, index_of)
+    index = joint_quorum_index(voters, outgoing, index_of) if joint else majority_index(voters, index_of)
+    assert index == joint_quorum_index(outgoing, voters, index_of)
     if not joint:
-        assert index == joint_index(voters, voters, index_of)
+        assert index == joint_quorum_index(voters, voters, index_of)
     return picture(everybody, indexes) + ("∞" if index == MAX_INDEX else str(index))
 
 

@@ -11,7 +11,7 @@ from wetware import Limits, Node
 from wetware.errors import LocalError
 from wetware.wasm.python import preloading
 from wetware.wasm.python.bundle import MAIN, BundleError, pack
-from wetware.wasm.python.preloading import IMPORTS_FILE, imports_file, read_imports_file
+from wetware.wasm.python.preloading import IMPORTS_FILE, encode_imports_file, read_imports_file
 
 PLAIN = """
 import os, random, socket, tempfile
@@ -33,7 +33,7 @@ def reached(address):
 @pytest.mark.parametrize("names", ["json", ["a b"], ["../x"], ["a..b"], ["1"], [""], [1], ["a\nb"]])
 def test_invalid_module_names_are_rejected(names):
     with pytest.raises(LocalError, match=r"imports must be a list|is not a module"):
-        imports_file(names)
+        encode_imports_file(names)
 
 
 def test_import_list_of_an_untrusted_archive_is_validated():

@@ -19,7 +19,7 @@ from wetware.services.blobs.client import Blobs
 from wetware.wasm import memory_image
 from wetware.wasm.dirty_pages import PAGE_BYTES, OwnedFile
 from wetware.wasm.isolation.messages import MessageError
-from wetware.wasm.isolation.worker_snapshot import WorkerSnapshot, new_file
+from wetware.wasm.isolation.worker_snapshot import WorkerSnapshot, create_snapshot_file
 from wetware.wasm.python.session_format import Description, InvalidSessionError, decode, encode
 from wetware.wasm.wasi2.file_tree import FileTree, SavedFile, Space
 
@@ -346,7 +346,7 @@ async def test_damaged_or_forged_saved_session_does_not_harm_the_node(node, tmp_
 async def test_compromised_worker_cannot_forge_saved_state(node):
     """The state that the worker describes is refused unless it lies within the worker's own file."""
     async with node.interpreter(isolation="process") as python:
-        program, file = python._process.fiber.program, new_file(Limits(memory="64MiB"))
+        program, file = python._process.fiber.program, create_snapshot_file(Limits(memory="64MiB"))
         for sizes in [(1 << 40, 8, 8), (8, 1 << 30, 8)]:
             with pytest.raises(MessageError):
                 WorkerSnapshot(program, file, struct.pack("<3Q", *sizes))

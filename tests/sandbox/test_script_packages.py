@@ -8,7 +8,7 @@ import pytest
 from tiny_wheels import make_wheel
 
 from wetware.cli.command_error import CommandError
-from wetware.cli.script_packages import with_packages
+from wetware.cli.script_packages import bundle_script_packages
 from wetware.sandbox import packages
 from wetware.sandbox.packages import script_with_packages
 from wetware.wasm.python.bundle import MAIN, BundleError, pack, unbundle
@@ -73,15 +73,15 @@ def test_script_dependencies_are_installed_only_for_single_file_python_programs(
     index("first", files={"first.py": ""})
     script, source = tmp_path / "app.py", HEAD.format('"first"')
     script.write_bytes(source.encode("utf-16"))  # as some shells save it
-    assert "first.py" in unbundle(with_packages(script, "app.py"))
-    assert "first.py" in unbundle(with_packages(pack({MAIN: source.encode()}), "stdin"))
+    assert "first.py" in unbundle(bundle_script_packages(script, "app.py"))
+    assert "first.py" in unbundle(bundle_script_packages(pack({MAIN: source.encode()}), "stdin"))
     module, built = tmp_path / "app.wat", pack({MAIN: source.encode(), "first.py": b""})
     module.write_text(source)
-    assert with_packages(module, "app.wat") is module
-    assert with_packages(built, "stdin") is built
+    assert bundle_script_packages(module, "app.wat") is module
+    assert bundle_script_packages(built, "stdin") is built
     script.write_text(HEAD.format('"./first"'))
     with pytest.raises(CommandError, match=r"^app\.py: its script metadata names '\./first'") as refused:
-        with_packages(script, "app.py")
+        bundle_script_packages(script, "app.py")
     assert refused.value.exit_code == 126
     assert "--no-fetch" in refused.value.hint
 

@@ -30,9 +30,9 @@ def pages():
 
 def test_later_session_reuses_unchanged_pages(pages):
     shared = SharedPages()
-    first = shared.deduplicate_runs(memory(pages), "ada")
+    first = shared.deduplicate_page_runs(memory(pages), "ada")
     changed = pages[: 2 * PAGE_BYTES] + bytes(PAGE_BYTES) + pages[3 * PAGE_BYTES :]
-    second = shared.deduplicate_runs(memory(changed), "ada")
+    second = shared.deduplicate_page_runs(memory(changed), "ada")
     assert content_of(first) == pages
     assert content_of(second) == changed
     assert [run.size for run in second if run.file is not first[0].file] == [PAGE_BYTES]
@@ -41,7 +41,7 @@ def test_later_session_reuses_unchanged_pages(pages):
 def test_saved_sessions_of_different_accounts_share_no_memory_pages(pages):
     """A session references whole files, so another account's files would expose pages that it never had."""
     shared = SharedPages()
-    of_ada = shared.deduplicate_runs(memory(pages), "ada")
-    of_bob = shared.deduplicate_runs(memory(pages[:PAGE_BYTES]), "bob")
+    of_ada = shared.deduplicate_page_runs(memory(pages), "ada")
+    of_bob = shared.deduplicate_page_runs(memory(pages[:PAGE_BYTES]), "bob")
     assert content_of(of_bob) == pages[:PAGE_BYTES]
     assert {run.file for run in of_ada}.isdisjoint(run.file for run in of_bob)

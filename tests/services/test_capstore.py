@@ -17,7 +17,7 @@ from wetware.schema.process_capnp import BytecodeCache, BytecodeCache_Server
 from wetware.services.capstore import Entry, Store
 from wetware.services.capstore.core.table import ENTRY_QUOTA
 from wetware.services.capstore.server import NodeStore
-from wetware.spawn.wire import new_request
+from wetware.spawn.wire import new_spawn_request
 
 CAP = 60
 
@@ -180,7 +180,7 @@ async def test_program_gets_the_store_it_was_granted(place):
     mine, other = place.client("mine").capability, place.client("other").capability
 
     def handed(cap_store, own):
-        asked = new_request(
+        asked = new_spawn_request(
             {"cap_store": cap_store}, SimpleNamespace(session=own), output="null", inherits=False
         )
         return asked.session.cap_store

@@ -9,7 +9,7 @@ from ipaddress import ip_address
 import pytest
 
 from wetware.errors import BrokenError, LocalError, RemoteError
-from wetware.services.outbound.core.addresses import parse_literal, special_range_of
+from wetware.services.outbound.core.addresses import parse_ip_literal, special_range_of
 from wetware.services.outbound.core.destinations import AllowList, Destination, NotPermittedError
 from wetware.services.outbound.core.hosts import normalize_host
 from wetware.services.outbound.dialer import Dialer
@@ -270,5 +270,5 @@ async def test_unresponsive_address_times_out():
 
 
 def test_brackets_are_accepted_only_for_ipv6():
-    assert parse_literal("[::1]") == ip_address("::1")
-    assert parse_literal("[127.0.0.1]") is None
+    assert parse_ip_literal("[::1]") == ip_address("::1")
+    assert parse_ip_literal("[127.0.0.1]") is None

@@ -50,7 +50,7 @@ def test_lost_messages_are_reported_at_their_position_in_the_queue():
     assert read(box) == (0, [b"4", b"5"])
     assert box.dropped == 2
     put(box, b"6")
-    box.record_lost(7)
+    box.record_lost_messages(7)
     put(box, b"7")
     assert read(box) == (0, [b"6"])
     assert read(box) == (7, [b"7"])
@@ -60,7 +60,7 @@ def test_adding_a_batch_is_equivalent_to_adding_each_message():
     box, woken = mailbox(4)
     box.put_all([], 0)
     assert not woken
-    box.record_lost(2)
+    box.record_lost_messages(2)
     box.put_all([Message(NODE, b"1"), Message(NODE, b"2")], 2)
     assert woken == [True]
     box.put_all([Message(NODE, b"3"), Message(NODE, b"4"), Message(NODE, b"5")], 3)
@@ -70,7 +70,7 @@ def test_adding_a_batch_is_equivalent_to_adding_each_message():
 
 def test_lost_messages_are_reported_even_if_no_message_follows_them():
     box, woken = mailbox()
-    box.record_lost(3)
+    box.record_lost_messages(3)
     assert woken
     assert read(box) == (3, [])
     assert box.is_empty
@@ -136,7 +136,7 @@ def test_every_message_is_delivered_or_counted_as_lost(steps, capacity):
             box.put_all([Message(NODE, content) for content in step], sum(map(len, step)))
             given_in += len(step)
         elif isinstance(step, int):
-            box.record_lost(step)
+            box.record_lost_messages(step)
             given_in += step
         else:
             gap, messages = box.take(*step)

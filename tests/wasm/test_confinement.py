@@ -11,7 +11,7 @@ import pytest
 from wetware.process.reasons import Limit
 from wetware.wasm.isolation.files import landlock_version
 from wetware.wasm.isolation.guest import _crash_reason
-from wetware.wasm.isolation.system_calls import filter_program
+from wetware.wasm.isolation.system_calls import build_seccomp_filter
 from wetware.wasm.limits import Limits
 
 ATTEMPTS = """
@@ -93,7 +93,7 @@ def test_no_file_can_be_opened_without_directories(tmp_path, port):
 @pytest.mark.parametrize("machine", ["x86_64", "aarch64"])
 @pytest.mark.parametrize("files", [False, True])
 def test_seccomp_filter_jumps_stay_in_bounds(machine, files):
-    program = filter_program(machine, 1, files=files)
+    program = build_seccomp_filter(machine, 1, files=files)
     code = [program[at : at + 8] for at in range(0, len(program), 8)]
     for place, instruction in enumerate(code):
         # a return has no jump target

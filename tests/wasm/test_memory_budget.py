@@ -8,7 +8,7 @@ from wetware import Limits, Node
 from wetware.errors import LimitError
 from wetware.process.reasons import Exited
 from wetware.wasm.loading.types import PAGE_SIZE, MemoryType, TableType
-from wetware.wasm.memory_budget import ELEMENT_BYTES, MemoryLimitError, memory_budget
+from wetware.wasm.memory_budget import TABLE_ELEMENT_BYTES, MemoryLimitError, memory_budget
 
 MB = 1 << 20
 
@@ -37,7 +37,7 @@ def grown(tables, cap):
     total = 0
     for table in tables:
         room = cap if table.maximum is None else min(cap, table.maximum)
-        total += max(table.minimum, room) * ELEMENT_BYTES
+        total += max(table.minimum, room) * TABLE_ELEMENT_BYTES
     return total
 
 
@@ -58,7 +58,7 @@ def test_budgets_for_memories_and_tables_add_up_to_the_memory_limit(memories, ta
 
 def test_growable_table_gets_a_sixteenth_of_the_memory_limit():
     budget = memory_budget([MemoryType(1)], [TableType("externref", 1)], 16 * MB)
-    assert budget.table_elements == MB // ELEMENT_BYTES
+    assert budget.table_elements == MB // TABLE_ELEMENT_BYTES
     assert budget.memory_bytes == 15 * MB
     budget = memory_budget([MemoryType(257)], [TableType("funcref", 5, 5)], 64 * MB)
     assert (budget.table_elements, budget.memory_bytes) == (5, 64 * MB - 40)
@@ -92,8 +92,8 @@ GROWS_EVERYTHING = b"""(module
 
 @pytest.mark.parametrize("limit", [1 * MB, 3 * MB + 12345, 8 * MB])
 async def test_process_grows_exactly_to_its_limit(limit):
-    elements = 1 + (limit // 16 // ELEMENT_BYTES - 1) // 64 * 64
-    pages = (limit - limit // 16 // ELEMENT_BYTES * ELEMENT_BYTES) // PAGE_SIZE
+    elements = 1 + (limit // 16 // TABLE_ELEMENT_BYTES - 1) // 64 * 64
+    pages = (limit - limit // 16 // TABLE_ELEMENT_BYTES * TABLE_ELEMENT_BYTES) // PAGE_SIZE
     async with Node(runners=1, cache=False) as node:
         process = await node.spawn(GROWS_EVERYTHING % (elements, pages), limits=Limits(memory=limit))
         assert await process.monitor() == Exited(0)

@@ -8,10 +8,10 @@ from wetware.errors import BrokenError, LimitError
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.compiled_cache import CompiledCache
 from wetware.wasm.python import module_code
-from wetware.wasm.python.module_code import ModuleCode, code_key
+from wetware.wasm.python.module_code import ModuleCode, code_cache_key
 
 FILES = {"a.py": b"a = 1", "b.py": b"b = 2", "c.py": "c = 'é'".encode()}
-KEY = code_key(Cid.of(b"program"), Cid.of(b"interpreter"))
+KEY = code_cache_key(Cid.of(b"program"), Cid.of(b"interpreter"))
 
 
 class Process:
@@ -123,7 +123,7 @@ async def test_cache_is_separate_per_program_and_interpreter(open_code, compiler
     await code.close()
     others = [(b"program", b"other"), (b"other", b"interpreter"), (b"interpreter", b"program")]
     for program, interpreter in others:
-        other = open_code(code_key(Cid.of(program), Cid.of(interpreter)))
+        other = open_code(code_cache_key(Cid.of(program), Cid.of(interpreter)))
         await Process().ask(other, "a.py")
         await other.close()
     assert compiler.sources == [b"a = 1"] * 4

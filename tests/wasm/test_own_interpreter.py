@@ -2,7 +2,7 @@
 
 import os
 
-from wetware.wasm.python.linked_interpreter import libraries_in, prune
+from wetware.wasm.python.linked_interpreter import find_native_modules, prune
 
 WASM = b"\0asm and more"
 
@@ -10,7 +10,7 @@ WASM = b"\0asm and more"
 def test_only_wasm_extension_modules_are_linked():
     machine = dict.fromkeys(["x.cpython-314-x86_64-linux-gnu.so", "y.abi3.so"], b"\x7fELF")
     libraries = {"fast/_fast.cpython-314-wasm32-wasi.so": WASM, "z.abi3.so": WASM}
-    assert libraries_in({"__main__.py": b"", "data.so": WASM, **machine, **libraries}) == libraries
+    assert find_native_modules({"__main__.py": b"", "data.so": WASM, **machine, **libraries}) == libraries
 
 
 def test_least_recently_used_interpreter_is_evicted(tmp_path):

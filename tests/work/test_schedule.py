@@ -104,10 +104,10 @@ def test_task_is_not_chosen_again_until_it_is_released_or_changes():
     jobs = schedule(job("a"), job("b"))
     (choice,) = jobs.next(0, 1, first)
     assert keys(jobs.next(0, 9, first)) == ["b"]
-    jobs.undo_choice(choice)
+    jobs.release_chosen_task(choice)
     assert jobs.next(0, 9, first) == [choice]
     jobs.put(job("a"), Job(begun=1), 5)  # another node has claimed and lost it
-    jobs.undo_choice(choice)
+    jobs.release_chosen_task(choice)
     assert [choice.version for choice in jobs.next(0, 9, first)] == [5]
 
 
@@ -140,7 +140,7 @@ def test_concurrency_limit_holds_across_nodes():
     assert jobs.next(0, 9, first) == []  # until the watch delivers the `QueueClaim` record
     jobs.on_queue_claim(job("").queue, 0.0, 8)  # another node was faster, and claimed d
     for choice in chosen:
-        jobs.undo_choice(choice)
+        jobs.release_chosen_task(choice)
     jobs.put(job("d"), Job(holder=7), 8)
     (choice,) = jobs.next(0, 9, first)
     assert (choice.place.key, choice.turn.version) == ("b", 8)

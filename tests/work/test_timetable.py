@@ -5,7 +5,7 @@ import datetime as dt
 import pytest
 
 from wetware.errors import LocalError
-from wetware.work.core.timetable import Timetable, standard_cron, start_timetable
+from wetware.work.core.timetable import Timetable, normalize_cron_expression, start_timetable
 
 
 def at(text):
@@ -55,7 +55,7 @@ def test_cron_fires_once_across_daylight_saving_changes(line):
 
 
 def test_aliases_and_weekend_ranges_become_standard_cron_expressions():
-    lines = [standard_cron(each) for each in ("@Daily", "0 9 * * sat-sun", "0 9 * * sun-sun")]
+    lines = [normalize_cron_expression(each) for each in ("@Daily", "0 9 * * sat-sun", "0 9 * * sun-sun")]
     assert lines == ["0 0 * * *", "0 9 * * sat-7", "0 9 * * sun-sun"]
 
 

@@ -16,7 +16,7 @@ from wetware.cluster.core.policy import TENANT_PREFIX_ROOT, AccountLimits, tenan
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError, RemoteError
 from wetware.kv.client import Store
-from wetware.kv.core.transaction import MAX_KEYS
+from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
 from wetware.sandbox.snapshots.session_index import SessionIndex
 from wetware.schema.accounts_capnp import Accounts_Server
 from wetware.work.core.records import WORK_PREFIX
@@ -144,8 +144,8 @@ class AccountsServer(Accounts_Server):
         if self._store.exists:  # first, or nodes would restart the services that are ended below
             service = self._store.service
             for records in (WORK_PREFIX, secret_store.RECORD_PREFIX, _USAGE_RECORD_PREFIX):
-                await _delete_all(Store(service.internal_handle(f"{records}{account}/")))
-            await _delete_all(Store(service.handle().narrowed(tenant_prefix(account))))
+                await _delete_all_keys(Store(service.internal_handle(f"{records}{account}/")))
+            await _delete_all_keys(Store(service.handle().narrowed(tenant_prefix(account))))
         guests.end_processes(account, "the account was purged")
         guests.remote_nodes.revoke(account, "the account that passed this capability on was purged")
         guests.cap_store.forget(account)
@@ -158,9 +158,9 @@ class AccountsServer(Accounts_Server):
         return {"count": await self._secrets.count_secrets_using_keys({*map(bytes, keys)})}
 
 
-async def _delete_all(store: Store) -> None:
+async def _delete_all_keys(store: Store) -> None:
     # List again until nothing is left: running work may write a result meanwhile.
-    while page := (await store.capability.list(prefix="", limit=MAX_KEYS)).items:
+    while page := (await store.capability.list(prefix="", limit=MAX_TRANSACTION_KEYS)).items:
         await store.delete(*(item.key for item in page))
 
 

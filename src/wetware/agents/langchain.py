@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 __all__ = ["python_tool"]
 
-_DESCRIPTION: Final = (
+_TOOL_DESCRIPTION: Final = (
     "Run Python code in a sandbox. Returns what it prints, and the value of its last expression. "
     "Variables, functions and files persist between calls."
 )
@@ -56,7 +56,7 @@ def python_tool(
         **spec: The inputs, grants and limits of the code; see `RunSpec`.
     """
     session = Session(keep=keep, **spec)
-    description = _DESCRIPTION
+    description = _TOOL_DESCRIPTION
     if functions:
         session.define({name: _as_function(each) for name, each in functions.items()})
         description += f" It may call {', '.join(functions)}."

@@ -11,7 +11,7 @@ import inspect
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, Self, Unpack
 
-from wetware.blocking import run_on_node
+from wetware.blocking import run_on_background_node
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -59,12 +59,12 @@ class Session:
         self._options: dict[str, Any] = {**spec, "idle": idle, "keep": keep, "capabilities": capabilities}
         self._lock = asyncio.Lock()
         self._closed = False
-        self._python = run_on_node(self._start)
+        self._python = run_on_background_node(self._start)
 
     async def _start(self, node: Node) -> Interpreter:
         return await node.interpreter(**self._options).__aenter__()
 
-    async def _restart(self, node: Node) -> str:
+    async def _restart_interpreter(self, node: Node) -> str:
         """Replace an interpreter that has ended, and return a restart notice for the language model."""
         reason = self._python.ended
         await self._python.close()
@@ -95,23 +95,23 @@ class Session:
 
         If the interpreter ended before or during this snippet, it is restarted, and `stderr` says so.
         """
-        return run_on_node(lambda node: self._run(node, source, given))
+        return run_on_background_node(lambda node: self._run(node, source, given))
 
     async def _run(self, node: Node, source: str, given: dict[str, Any]) -> Result:
         async with self._lock:  # otherwise parallel calls would each start an interpreter
-            before = await self._restart(node) if self._has_ended else ""
+            before = await self._restart_interpreter(node) if self._interpreter_has_ended else ""
             result = await self._python.run(source, **given)
-            after = await self._restart(node) if self._has_ended else ""
+            after = await self._restart_interpreter(node) if self._interpreter_has_ended else ""
         return replace(result, stderr_bytes=before.encode() + result.stderr_bytes + after.encode())
 
     @property
-    def _has_ended(self) -> bool:
+    def _interpreter_has_ended(self) -> bool:
         return not self._closed and not self._python.alive
 
     def close(self) -> None:
         """End the session."""
         self._closed = True
-        run_on_node(lambda _node: self._python.close())
+        run_on_background_node(lambda _node: self._python.close())
 
     def __enter__(self) -> Self:
         return self

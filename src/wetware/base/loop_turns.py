@@ -7,8 +7,8 @@ Invariants:
 2. The code that extends a turn decides for how long, and returns the remaining callbacks to the loop
    (`reschedule_on_loop`).
 3. A callback's exception goes to the loop's exception handler as usual, and does not stop other callbacks.
-4. Only the last callback of a turn may run newly ready callbacks (`run_ready`). The loop counts the ready
-   callbacks at the start of each turn, and would fail if one of them had been removed.
+4. Only the last callback of a turn may run newly ready callbacks (`run_first_ready_callback`). The loop
+   counts the ready callbacks at the start of each turn, and would fail if one of them had been removed.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ class TurnCallbacks:
         except Exception as error:  # noqa: BLE001 - reported to the loop's exception handler
             self._loop.call_exception_handler({"message": self._failure, "exception": error})
 
-    def run_ready(self) -> None:
+    def run_first_ready_callback(self) -> None:
         """Run the event loop's first ready callback now. `ready` must not be empty.
 
         Only the last callback of a loop iteration may call this (rule 4 in the module docstring).

@@ -21,7 +21,7 @@ __all__ = ["decode", "encode"]
 
 _SCALAR_TYPES = (str, int, float, bool, type(None))
 _SEQUENCE_TYPES = (list, tuple)
-_HEX_THRESHOLD: Final = 1 << 12_000
+_HEX_INTEGER_THRESHOLD: Final = 1 << 12_000
 """Python formats integers of up to 4,300 decimal digits."""
 
 
@@ -77,7 +77,7 @@ def _to_json_value(value: object) -> object:
 def _hex_encode_large_ints(packed: Any) -> Any:
     """Return a copy of JSON-compatible data in which very large integers are written in hexadecimal."""
     if isinstance(packed, int):
-        return {"$int": hex(packed)} if abs(packed) >= _HEX_THRESHOLD else packed
+        return {"$int": hex(packed)} if abs(packed) >= _HEX_INTEGER_THRESHOLD else packed
     if isinstance(packed, list):
         return [_hex_encode_large_ints(item) for item in packed]
     return (

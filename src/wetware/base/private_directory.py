@@ -90,14 +90,14 @@ def private_directory(path: Path, *, variable: str = "WW_CACHE", readable: bool 
     try:
         made = _create_directory(path)
         real = path.resolve(strict=True)
-        problem = _describe_problem(real, own=True, readable=readable)
+        problem = _describe_why_unsafe(real, own=True, readable=readable)
         if problem and made:
             raise UnsafeDirectoryError(
                 f"{problem}, and its file system ignores chown and chmod; "
                 f"set {variable} to a directory on another file system"
             )
         for above in real.parents:
-            problem = problem or _describe_problem(above, own=False, readable=True)
+            problem = problem or _describe_why_unsafe(above, own=False, readable=True)
     except OSError as error:
         raise UnsafeDirectoryError(f"{path} cannot be used: {error.strerror or error}; {other}") from None
     if problem:
@@ -145,7 +145,7 @@ def _create_directory(path: Path) -> bool:
     return True
 
 
-def _describe_problem(path: Path, *, own: bool, readable: bool) -> str:
+def _describe_why_unsafe(path: Path, *, own: bool, readable: bool) -> str:
     """Describe why a directory is unsafe and how to fix it. Return an empty string if it is safe."""
     found = path.lstat()
     me = getattr(os, "geteuid", None)

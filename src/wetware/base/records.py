@@ -29,7 +29,7 @@ __all__ = ["field", "record"]
 _MISSING: Final = object()
 
 
-class _Factory:
+class _DefaultFactory:
     """A default value that is created for each instance."""
 
     __slots__ = ("make",)
@@ -54,7 +54,7 @@ class _Fields:
             made: dict[str, Any] = {}
             # every record has this attribute
             for name, (default, kind, kw_only) in self._owner.__record_fields__.items():  # type: ignore[attr-defined]
-                if isinstance(default, _Factory):
+                if isinstance(default, _DefaultFactory):
                     made[name] = dataclasses.field(default_factory=default.make, kw_only=kw_only)
                 elif default is _MISSING:
                     made[name] = dataclasses.field(kw_only=kw_only)
@@ -66,7 +66,7 @@ class _Fields:
         return self._cached_fields
 
 
-class _Parameters:
+class _DataclassParams:
     """A stand-in for `__dataclass_params__`, with the one attribute that other code reads."""
 
     __slots__ = ("frozen",)
@@ -75,8 +75,8 @@ class _Parameters:
         self.frozen = frozen
 
 
-_FROZEN_PARAMS: Final = _Parameters(frozen=True)
-_MUTABLE_PARAMS: Final = _Parameters(frozen=False)
+_FROZEN_PARAMS: Final = _DataclassParams(frozen=True)
+_MUTABLE_PARAMS: Final = _DataclassParams(frozen=False)
 
 
 def _raise_frozen_error(self: object, name: str, *_value: object) -> None:
@@ -116,7 +116,7 @@ def _values_getter(names: list[str]) -> Callable[[Any], tuple[Any, ...]]:
     return lambda self: tuple([getattr(self, name) for name in names])
 
 
-def _initializer(made: type, fields: dict[str, tuple[Any, str, bool]]) -> Any:
+def _generate_init_method(made: type, fields: dict[str, tuple[Any, str, bool]]) -> Any:
     """Generate the `__init__` method of a record class."""
     names: dict[str, Any] = {f"_set_{name}": getattr(made, name).__set__ for name in fields}
     plain: list[str] = []
@@ -129,7 +129,7 @@ def _initializer(made: type, fields: dict[str, tuple[Any, str, bool]]) -> Any:
         else:
             names[f"_default_{name}"] = default
             parameter = f"{name}=_default_{name}"
-            if isinstance(default, _Factory):
+            if isinstance(default, _DefaultFactory):
                 value = f"_default_{name}.make() if {name} is _default_{name} else {name}"
         (keywords if kw_only else plain).append(parameter)
         lines.append(f" _set_{name}(self, {value})")
@@ -143,7 +143,7 @@ def _initializer(made: type, fields: dict[str, tuple[Any, str, bool]]) -> Any:
     return names["__init__"]
 
 
-class _Signature:
+class _LazyInitSignature:
     """A `__signature__` descriptor that generates the lazy `__init__` before `inspect` reads it."""
 
     __slots__ = ("_write",)
@@ -159,7 +159,7 @@ if not TYPE_CHECKING:
 
     def field(*, default_factory: Callable[[], Any]) -> Any:
         """Declare a field like `dataclasses.field`. Only `default_factory` is supported."""
-        return _Factory(default_factory)
+        return _DefaultFactory(default_factory)
 
     def record(
         cls: type | None = None, /, *, frozen: bool = False, slots: bool = False, kw_only: bool = False
@@ -183,14 +183,14 @@ def _build_record_class(cls: type, *, frozen: bool, kw_only: bool) -> type:
             fields[name] = content.pop(name, _MISSING), kind, kw_only
 
     def write() -> None:
-        setattr(made, "__init__", _initializer(made, fields))  # noqa: B010 - in the place of the one below
+        setattr(made, "__init__", _generate_init_method(made, fields))  # noqa: B010 - in the place of the one below
 
     def __init__(self: Any, /, *values: Any, **named: Any) -> None:  # noqa: N807 - which it is
         write()
         made.__init__(self, *values, **named)  # type: ignore[misc]  # the generated method
 
     if "__init__" not in content:
-        content["__init__"], content["__signature__"] = __init__, _Signature(write)
+        content["__init__"], content["__signature__"] = __init__, _LazyInitSignature(write)
     for attribute in ("__dict__", "__weakref__"):
         content.pop(attribute, None)
     content["__qualname__"] = cls.__qualname__

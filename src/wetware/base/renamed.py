@@ -15,7 +15,7 @@ from wetware.errors import LocalError
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-__all__ = ["FORMER_LEASH_RULES", "renamed_keywords", "renamed_settings", "with_current_names"]
+__all__ = ["FORMER_LEASH_RULES", "rename_former_keys", "renamed_keywords", "renamed_settings"]
 
 T = TypeVar("T")
 F = TypeVar("F", bound="Callable[..., Any]")
@@ -26,7 +26,7 @@ _CO_COROUTINE: Final = 0x80
 """`inspect.CO_COROUTINE`; importing `inspect` would add milliseconds to the start of every command."""
 
 
-def with_current_names(given: Mapping[str, T], former: Mapping[str, str]) -> dict[str, T]:
+def rename_former_keys(given: Mapping[str, T], former: Mapping[str, str]) -> dict[str, T]:
     """Return a copy of `given` in which each former key is renamed to its current name.
 
     Args:
@@ -53,7 +53,7 @@ def renamed_keywords(**former: str) -> Callable[[F], F]:
 
     def decorate(function: F) -> F:
         def call(*arguments: Any, **keywords: Any) -> Any:
-            return function(*arguments, **with_current_names(keywords, former))
+            return function(*arguments, **rename_former_keys(keywords, former))
 
         # Callers test with `iscoroutinefunction` whether to await, so a coroutine function has to stay one.
         async def call_async(*arguments: Any, **keywords: Any) -> Any:

@@ -30,8 +30,8 @@ MAX_VALUE_BYTES: Final = 4 << 20
 MAX_FILE_BYTES: Final = 16 << 20
 """The maximum total size of a run's files."""
 
-_PREFIX: Final = '{"token":"'
-_SEPARATOR: Final = '","source":"'
+_REQUEST_PREFIX: Final = '{"token":"'
+_REQUEST_SEPARATOR: Final = '","source":"'
 _TOKEN_LENGTH: Final = 32
 """The length of the token that marks the reply."""
 
@@ -51,10 +51,10 @@ def default_fields() -> dict[str, Any]:
 
 
 _DEFAULT_FIELDS: Final = default_fields()
-_SUFFIX: Final = "," + plain_data.encode(_DEFAULT_FIELDS)[1:].decode()
-_TOKEN_OFFSET: Final = len(_PREFIX)
+_REQUEST_SUFFIX: Final = "," + plain_data.encode(_DEFAULT_FIELDS)[1:].decode()
+_TOKEN_OFFSET: Final = len(_REQUEST_PREFIX)
 _TOKEN_END: Final = _TOKEN_OFFSET + _TOKEN_LENGTH
-_SOURCE_OFFSET: Final = _TOKEN_END + len(_SEPARATOR)
+_SOURCE_OFFSET: Final = _TOKEN_END + len(_REQUEST_SEPARATOR)
 _PERSISTENT_REQUEST_PREFIX: Final = '{"source":"'
 _PERSISTENT_REQUEST_SEPARATOR: Final = ',"name":"'
 _PERSISTENT_REQUEST_SUFFIX: Final = ',"stdin":{"$bytes":""},"values":{},"files":{}}'
@@ -81,7 +81,13 @@ def _decode_persistent_request(content: str) -> dict[str, Any] | None:
 def encode(token: str, source: str) -> bytes:
     """Encode the first request to a new interpreter. Raises `LocalError` if `source` cannot be sent."""
     return b"".join(
-        (_PREFIX.encode(), token.encode(), b'","source":', plain_data.encode(source), _SUFFIX.encode())
+        (
+            _REQUEST_PREFIX.encode(),
+            token.encode(),
+            b'","source":',
+            plain_data.encode(source),
+            _REQUEST_SUFFIX.encode(),
+        )
     )
 
 
@@ -89,9 +95,9 @@ def decode(content: str) -> dict[str, Any] | None:
     """Decode a request that this module has encoded. Return None if it has a different format."""
     if content.endswith(_PERSISTENT_REQUEST_SUFFIX):
         return _decode_persistent_request(content)
-    if not content.endswith(_SUFFIX) or not content.startswith(_SEPARATOR, _TOKEN_END):
+    if not content.endswith(_REQUEST_SUFFIX) or not content.startswith(_REQUEST_SEPARATOR, _TOKEN_END):
         return None
     source, end = scanstring(content, _SOURCE_OFFSET)
-    if end != len(content) - len(_SUFFIX):
+    if end != len(content) - len(_REQUEST_SUFFIX):
         return None
     return {"token": content[_TOKEN_OFFSET:_TOKEN_END], "source": source, **_DEFAULT_FIELDS}

@@ -76,7 +76,7 @@ async def busy_workload(folder: Path, *, quick: bool, say: Callable[[str], None]
                     continue
                 work = _TOTAL_ITERATIONS[program.language] // part
                 for count in processes:
-                    found = await _measure(spawn, pids, cores, count, work, rounds)
+                    found = await _measure_round_durations(spawn, pids, cores, count, work, rounds)
                     seconds = [median(found[each, work]) for each in cores]
                     faster = [ratio(found[1, work], found[each, work]) for each in cores]
                     spawning = median(found[cores[-1], 0]) * 1000
@@ -94,7 +94,7 @@ async def busy_workload(folder: Path, *, quick: bool, say: Callable[[str], None]
     return section
 
 
-async def _measure(
+async def _measure_round_durations(
     spawn: Spawn, pids: Sequence[int], cores: Sequence[int], count: int, work: int, rounds: int
 ) -> dict[tuple[int, int], list[float]]:
     """Return the duration of each round in seconds, keyed by CPU count and amount of work."""

@@ -35,7 +35,7 @@ __all__ = ["contention", "examples_directory"]
 _PACKAGE_DIRECTORY: Final = Path(__file__).resolve().parents[1]
 _SAMPLE_INTERVAL_SECONDS: Final = 0.005
 _NODE_COUNT: Final = 2
-_MAX_LOCATIONS: Final = 12
+_MAX_CODE_LOCATIONS: Final = 12
 """The number of code locations to list."""
 
 
@@ -89,7 +89,7 @@ async def contention(_folder: Path, *, quick: bool, say: Callable[[str], None]) 
             options.append(("--http", grant, "--volume", f"results={folder / f'results-{number}'}"))
         fleet = await stack.enter_async_context(started_nodes(options, notes))
         say(f"crawling {pages} pages")
-        seconds, threads, before = await _crawl(found, fleet, notes)
+        seconds, threads, before = await _run_crawler_benchmark(found, fleet, notes)
         await asyncio.sleep(1.2)  # each node writes its observations once a second
         observed = [
             _observations_since(*both) for both in zip(before, _read_observations(notes), strict=True)
@@ -137,7 +137,7 @@ def _observations_since(before: dict[str, Any], now: dict[str, Any]) -> dict[str
     return {"threads": now["threads"], "seen": seen, "late": late, "turns": now["turns"]}
 
 
-async def _crawl(
+async def _run_crawler_benchmark(
     found: Path, fleet: Fleet, notes: Sequence[Path]
 ) -> tuple[float, Sequence[Threads], list[dict[str, Any]]]:
     """Run the crawler benchmark.
@@ -213,7 +213,8 @@ def _longest_iterations_table(observed: Sequence[dict[str, Any]]) -> Table:
             before = longest.get(name, (0, 0.0, 0.0))
             longest[name] = before[0] + count, before[1] + seconds * 1000, max(before[2], most * 1000)
     rows: list[list[Cell]] = [
-        [name, *times] for name, times in sorted(longest.items(), key=lambda one: -one[1][2])[:_MAX_LOCATIONS]
+        [name, *times]
+        for name, times in sorted(longest.items(), key=lambda one: -one[1][2])[:_MAX_CODE_LOCATIONS]
     ]
     title = "Longest turns of the event loop, by processor time, since the nodes were started"
     return Table(title, ["what ran", "times", "in all, ms", "longest, ms"], rows)
@@ -228,7 +229,7 @@ def _code_location_table(observed: Sequence[dict[str, Any]], names: dict[int, st
             looks[_thread_kind(names[thread])] += count
     rows: list[list[Cell]] = [
         [name, place, round(count / looks[name] * 100, 1)]
-        for (name, place), count in seen.most_common(_MAX_LOCATIONS)
+        for (name, place), count in seen.most_common(_MAX_CODE_LOCATIONS)
     ]
     return Table(
         "Where they were seen, at work or asleep", ["thread", "function", "per cent of its time"], rows

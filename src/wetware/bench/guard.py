@@ -42,7 +42,7 @@ __all__ = [
 BASELINE_PATH: Final = Path(__file__).with_name("guard.json")
 TOLERANCE: Final = 1.1
 _INSTRUCTION_COUNT_PATTERN: Final = re.compile(rb"I\s+refs:\s+([\d,]+)")
-_TITLES: Final = {name: case[0] for name, case in (CASES | SANDBOX_CASES).items()}
+_CASE_TITLES: Final = {name: case[0] for name, case in (CASES | SANDBOX_CASES).items()}
 
 Counts = Mapping[str, Mapping[str, float]]
 
@@ -77,7 +77,7 @@ async def guard(_folder: Path, *, quick: bool, say: Callable[[str], None]) -> Se
     for name, ours in found.items():
         for what, count in ours.items():
             before = committed.get(name, {}).get(what)
-            rows.append([_TITLES[name], what, count, before, count / before if before else None])
+            rows.append([_CASE_TITLES[name], what, count, before, count / before if before else None])
     section.tables.append(Table("Counts", ["for each", "", "now", "committed", "now / committed"], rows))
     return section
 
@@ -85,7 +85,7 @@ async def guard(_folder: Path, *, quick: bool, say: Callable[[str], None]) -> Se
 def find_regressions(found: Counts, committed: Counts) -> list[str]:
     """Return a description of each count that has grown by more than the tolerance."""
     return [
-        f"{_TITLES[name]}: {what} {count:,.5g}, committed {committed[name][what]:,.5g}"
+        f"{_CASE_TITLES[name]}: {what} {count:,.5g}, committed {committed[name][what]:,.5g}"
         for name, ours in found.items()
         for what, count in ours.items()
         if what in committed.get(name, {}) and count > committed[name][what] * TOLERANCE

@@ -57,7 +57,7 @@ The context's value is a function that runs the workload a given number of times
 """
 
 
-class _Echo(Signer_Server):
+class _EchoServer(Signer_Server):
     async def sign(self, *, challenge: Any, context: Any) -> Any:  # noqa: ARG002 - as its schema has it
         return {"signed": challenge}
 
@@ -98,7 +98,7 @@ def _count_traffic(connection: Connection, traffic: Traffic) -> None:
 @asynccontextmanager
 async def _call_case(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
     """Make sequential calls within one process."""
-    async with Vat() as vat, Vat(_Echo()) as other:
+    async with Vat() as vat, Vat(_EchoServer()) as other:
         mine, _ = vat.connect_memory(other)
         echo = mine.bootstrap(Signer)
         await echo.sign(challenge=_PAYLOAD)
@@ -115,7 +115,7 @@ async def _call_case(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
 async def _concurrent_calls_case(_folder: Path, _traffic: Traffic) -> AsyncIterator[Run]:
     """Make concurrent calls over a socket."""
     left, right = socket.socketpair()
-    async with Vat() as vat, Vat(_Echo()) as other:
+    async with Vat() as vat, Vat(_EchoServer()) as other:
         ends = await asyncio.gather(vat.connect_socket(left), other.connect_socket(right))
         echo = ends[0].bootstrap(Signer)
         await echo.sign(challenge=_PAYLOAD)

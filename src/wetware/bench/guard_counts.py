@@ -24,9 +24,9 @@ from types import FrameType
 from typing import Any, Final
 
 from wetware.bench.guard_cases import CASES, Traffic
-from wetware.bench.guard_sandbox import sandbox_counts
+from wetware.bench.guard_sandbox import measure_sandbox_counts
 
-__all__ = ["RUNS_PER_COUNT", "counts_of"]
+__all__ = ["RUNS_PER_COUNT", "measure_case_counts"]
 
 RUNS_PER_COUNT: Final = 200
 """The number of runs for each count."""
@@ -38,7 +38,7 @@ _SYSTEM_CALL_NAMES: Final = frozenset(
 )
 
 
-async def counts_of(name: str) -> dict[str, float]:
+async def measure_case_counts(name: str) -> dict[str, float]:
     """Return the operation counts of one benchmark case, per run."""
     with tempfile.TemporaryDirectory() as folder:
         traffic = Traffic()
@@ -121,5 +121,5 @@ if __name__ == "__main__":
     if sys.argv[1:]:
         asyncio.run(_run_case(sys.argv[1], int(sys.argv[2])))
     else:
-        counts = {name: asyncio.run(counts_of(name)) for name in CASES}
-        sys.stdout.write(json.dumps(counts | asyncio.run(sandbox_counts())))
+        counts = {name: asyncio.run(measure_case_counts(name)) for name in CASES}
+        sys.stdout.write(json.dumps(counts | asyncio.run(measure_sandbox_counts())))

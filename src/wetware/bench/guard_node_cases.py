@@ -16,7 +16,7 @@ from wetware.client.remote import RemoteNode
 from wetware.cluster.core.policy import AccountLimits, Grant, Policy
 from wetware.cluster.keys.identity import PeerId
 from wetware.host.account_sessions import AccountSessions
-from wetware.kv.core.entries import apply, commit_entry, outcome_of
+from wetware.kv.core.entries import apply, encode_commit_entry, outcome_of
 from wetware.kv.core.keyspace import Keyspace
 from wetware.kv.internal_records import InternalRecords
 from wetware.kv.server import StoreService
@@ -44,11 +44,11 @@ __all__ = ["job_case", "remote_spawn_case"]
 _EMPTY_PROGRAM: Final = b'(module (memory (export "memory") 1) (func (export "_start")))'
 _ACCOUNT: Final = PeerId.from_public_key(bytes(32))
 _JOB_SLOTS: Final = 4
-_ITERATION_SECONDS: Final = 0.0001
+_LOOP_ITERATION_SECONDS: Final = 0.0001
 """How far the clock advances with each iteration of the event loop while jobs run."""
 
 
-class _Clock:
+class _ManualClock:
     """A clock that stands still until `now` is changed."""
 
     def __init__(self, now: float) -> None:
@@ -59,13 +59,13 @@ class _Clock:
 
 
 @asynccontextmanager
-async def _node_without_guests(folder: Path) -> AsyncIterator[tuple[Node, bytes, _Clock]]:
+async def _node_without_guests(folder: Path) -> AsyncIterator[tuple[Node, bytes, _ManualClock]]:
     """Yield a node that runs no guest code, a loaded program, and a manual event loop clock."""
     loop: Any = asyncio.get_running_loop()
     async with Node(features=False, cache=False, blob_dir=folder / "blobs") as node:
         await node.load(program := wat_to_wasm(_EMPTY_PROGRAM))
         cast("Any", node.guests.executor)._scheduler.start = lambda _fiber: Exited(0)  # noqa: SLF001 - see above
-        loop.time = _Clock(loop.time())
+        loop.time = _ManualClock(loop.time())
         try:
             yield node, program, loop.time
         finally:
@@ -116,7 +116,7 @@ class _MemoryEngine:
         loop = asyncio.get_running_loop()
         if not self._proposed:
             loop.call_soon(self._write)
-        self._proposed.append((commit_entry(transaction), applied := loop.create_future()))
+        self._proposed.append((encode_commit_entry(transaction), applied := loop.create_future()))
         return outcome_of(await applied)
 
     def _write(self) -> None:
@@ -162,7 +162,7 @@ async def job_case(folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
         async def run(count: int) -> None:
             running = asyncio.create_task(run_jobs(count))
             while not running.done():
-                clock.now += _ITERATION_SECONDS
+                clock.now += _LOOP_ITERATION_SECONDS
                 await asyncio.sleep(0)
             running.result()
 

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
     from wetware.sandbox.result import Result
 
-__all__ = ["SANDBOX_CASES", "sandbox_counts"]
+__all__ = ["SANDBOX_CASES", "measure_sandbox_counts"]
 
 ROUNDS: Final = 4
 
@@ -51,8 +51,10 @@ SANDBOX_CASES: Final = {
     ),
 }
 
-_PACKAGE: Final = Path(__file__).parent.parent
-_COUNTED_PACKAGES: Final = tuple(str(_PACKAGE / name) for name in ("sandbox", "spawn", "capnp", "base"))
+_PACKAGE_DIRECTORY: Final = Path(__file__).parent.parent
+_COUNTED_PACKAGES: Final = tuple(
+    str(_PACKAGE_DIRECTORY / name) for name in ("sandbox", "spawn", "capnp", "base")
+)
 _TIMING_DEPENDENT_FILES: Final = ("running.py", "session_streams.py", "loop_turns.py")
 _START_COUNTING_SNIPPET: Final = """\
 import itertools, sys
@@ -68,7 +70,7 @@ async def _echo(value: int) -> int:
     return value
 
 
-async def sandbox_counts() -> dict[str, dict[str, float]]:
+async def measure_sandbox_counts() -> dict[str, dict[str, float]]:
     """Measure the operation counts of each sandbox benchmark case."""
     from wetware.node import Node
 
@@ -79,34 +81,34 @@ async def sandbox_counts() -> dict[str, dict[str, float]]:
             if case.in_session:
                 async with node.interpreter(**options) as python:
                     host = await _count_host_instructions(python.run, case.source)
-                    guest = await _session_steps(python.run, case.source)
+                    guest = await _count_guest_steps(python.run, case.source)
             else:
                 host = await _count_host_instructions(node.run, case.source, **options)
                 result = await node.run(
                     f"{_START_COUNTING_SNIPPET}{case.source}\n{_READ_COUNT_SNIPPET}", **options
                 )
-                guest = _value_of(result)
+                guest = _result_value_or_raise(result)
             found[name] = {"guest steps": guest, "host code": host}
     return found
 
 
-def _value_of(result: Result) -> Any:
+def _result_value_or_raise(result: Result) -> Any:
     if not result.ok:
         raise RuntimeError(f"a snippet of the regression check failed ({result.reason}): {result.stderr}")
     return result.value
 
 
-async def _session_steps(run: Callable[[str], Awaitable[Result]], source: str) -> int:
+async def _count_guest_steps(run: Callable[[str], Awaitable[Result]], source: str) -> int:
     """Count the guest's steps for a snippet, including the handling of its request and its reply."""
 
     async def steps_for(*sources: str) -> int:
-        before: int = _value_of(await run(_READ_COUNT_SNIPPET))
+        before: int = _result_value_or_raise(await run(_READ_COUNT_SNIPPET))
         for each in sources:
-            _value_of(await run(each))
-        after: int = _value_of(await run(_READ_COUNT_SNIPPET))
+            _result_value_or_raise(await run(each))
+        after: int = _result_value_or_raise(await run(_READ_COUNT_SNIPPET))
         return after - before
 
-    _value_of(await run(_START_COUNTING_SNIPPET))
+    _result_value_or_raise(await run(_START_COUNTING_SNIPPET))
     with_snippet = min([await steps_for(source) for _ in range(ROUNDS)])
     return with_snippet - min([await steps_for() for _ in range(ROUNDS)])
 
@@ -125,14 +127,16 @@ async def _count_host_instructions(run: Callable[..., Awaitable[Result]], source
             executed.add((frame.f_code, frame.f_lasti))
         return trace
 
-    _value_of(await run(source, **options))  # loads the interpreter, which would take long under the trace
+    _result_value_or_raise(
+        await run(source, **options)
+    )  # loads the interpreter, which would take long under the trace
     counts = []
     for _ in range(ROUNDS):
         executed.clear()
         task = asyncio.ensure_future(run(source, **options))
         sys.settrace(trace)
         try:
-            _value_of(await task)
+            _result_value_or_raise(await task)
         finally:
             sys.settrace(None)
         counts.append(len(executed))

@@ -79,7 +79,7 @@ def _build_c(folder: Path) -> Program:
         return Program("C", None, guest, "", [f"C, native: no compiler; {install_command('ziglang')}"])
     options = ["-O2", "-ffp-contract=off", "-o", str(folder / "c"), str(PROGRAMS / "kernels.c"), "-lm"]
     _run([*compilers[0], *options])
-    version = _version([*(zig or compilers[0]), "version" if zig else "--version"])
+    version = _read_tool_version([*(zig or compilers[0]), "version" if zig else "--version"])
     return Program("C", [str(folder / "c")], guest, f"zig cc {version}" if zig else version)
 
 
@@ -91,7 +91,7 @@ def _build_go(folder: Path) -> Program:
     for name, target in (("go", {}), ("go.wasm", {"GOOS": "wasip1", "GOARCH": "wasm"})):
         command = [go, "build", "-ldflags=-s -w", "-o", str(folder / name), str(PROGRAMS / "kernels.go")]
         _run(command, {**settings, **target})
-    return Program("Go", [str(folder / "go")], folder / "go.wasm", _version([go, "version"]))
+    return Program("Go", [str(folder / "go")], folder / "go.wasm", _read_tool_version([go, "version"]))
 
 
 def _build_rust(folder: Path) -> Program:
@@ -101,13 +101,13 @@ def _build_rust(folder: Path) -> Program:
         return Program("Rust", None, guest, "", ["Rust, native: no rustc (https://rustup.rs)"])
     options = ["--edition", "2021", "-C", "opt-level=3", "-C", "strip=symbols"]
     _run([rustc, *options, "-o", str(folder / "rust"), str(PROGRAMS / "kernels.rs")])
-    return Program("Rust", [str(folder / "rust")], guest, _version([rustc, "--version"]))
+    return Program("Rust", [str(folder / "rust")], guest, _read_tool_version([rustc, "--version"]))
 
 
 def _build_python(_folder: Path) -> Program:
     source = PROGRAMS / "kernels.py"
     python = native_python()
-    return Program("Python", [python, "-I", str(source)], source, _version([python, "-V"]))
+    return Program("Python", [python, "-I", str(source)], source, _read_tool_version([python, "-V"]))
 
 
 def native_python() -> str:
@@ -140,7 +140,7 @@ def _run(command: Sequence[str], settings: Mapping[str, str] | None = None) -> s
     return done.stdout
 
 
-def _version(command: Sequence[str]) -> str:
+def _read_tool_version(command: Sequence[str]) -> str:
     return _run(command).partition("\n")[0].strip()
 
 
@@ -158,7 +158,7 @@ def guests_are_current() -> bool:
     return found == _source_hashes()
 
 
-def _make_guests(rustc: str = "/usr/bin/rustc") -> None:
+def _compile_packaged_guests(rustc: str = "/usr/bin/rustc") -> None:
     """Compile the packaged guest programs.
 
     The default compiler is Debian's rustc, which supports the WebAssembly target.
@@ -172,4 +172,4 @@ def _make_guests(rustc: str = "/usr/bin/rustc") -> None:
 
 
 if __name__ == "__main__":
-    _make_guests(*sys.argv[1:])
+    _compile_packaged_guests(*sys.argv[1:])

@@ -23,9 +23,9 @@ from typing import TypeVar
 
 __all__ = [
     "available_cpus",
+    "busy_machine_warning",
     "children",
     "cpu_time",
-    "load_warning",
     "machine_info",
     "median",
     "percentile",
@@ -130,7 +130,7 @@ def machine_info() -> dict[str, object]:
     }
 
 
-def load_warning(facts: Mapping[str, object]) -> str:
+def busy_machine_warning(facts: Mapping[str, object]) -> str:
     """Return a warning if the machine was busy with other work, otherwise an empty string."""
     load, count = (float(str(facts[name])) for name in ("load", "processors"))
     if load < count / 4:

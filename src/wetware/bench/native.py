@@ -39,7 +39,7 @@ KERNELS: Final = {  # name: description, size for compiled languages, size for P
     "json": ("JSON", 300, 60, 1),
     "sha256": ("SHA-256", 60_000, 400_000, 1),
 }
-_SIZES: Final = {("Go", "json"): 60}  # its library uses reflection
+_KERNEL_SIZE_OVERRIDES: Final = {("Go", "json"): 60}  # its library uses reflection
 _LIMITS: Final = Limits(memory=1 << 30)
 _NODE_VARIANTS: Final[dict[str, tuple[bool, Literal["shared", "process"]]]] = {
     "here": (False, "shared"),
@@ -76,8 +76,8 @@ async def compare_with_native(folder: Path, *, quick: bool, say: Callable[[str],
             except WetwareError as error:
                 section.left_out.append(f"{program.language}, here: {error}")
                 continue
-            ways = _variants(program, loaded)
-            rows, beside = await _compare(program.language, ways, rounds, part, say)
+            ways = _variant_runners(program, loaded)
+            rows, beside = await _compare_with_native(program.language, ways, rounds, part, say)
             columns = ["", *(f"{name}, ms" for name in ways), *(f"{name} / native" for name in beside)]
             section.tables.append(Table(f"{program.language}: processor time", columns, rows))
             for name in bars.keys() & beside.keys():
@@ -90,7 +90,7 @@ async def compare_with_native(folder: Path, *, quick: bool, say: Callable[[str],
     return section
 
 
-def _variants(program: Program, loaded: Sequence[tuple[Node, Loaded]]) -> dict[str, _Variant]:
+def _variant_runners(program: Program, loaded: Sequence[tuple[Node, Loaded]]) -> dict[str, _Variant]:
     ways: dict[str, _Variant] = {}
     if program.native is not None:
         ways["native"] = partial(_run_native, program.native)
@@ -103,14 +103,14 @@ def _variants(program: Program, loaded: Sequence[tuple[Node, Loaded]]) -> dict[s
     return ways
 
 
-async def _compare(
+async def _compare_with_native(
     language: str, ways: dict[str, _Variant], rounds: int, part: int, say: Callable[[str], None]
 ) -> tuple[list[list[Cell]], dict[str, list[float]]]:
     """Return one table row per program, and the run time of each variant relative to native code."""
     rows: list[list[Cell]] = []
     beside: dict[str, list[float]] = {name: [] for name in ways if "native" in ways and name != "native"}
     for kernel, (about, compiled, python, least) in KERNELS.items():
-        full = _SIZES.get((language, kernel), python if language == "Python" else compiled)
+        full = _KERNEL_SIZE_OVERRIDES.get((language, kernel), python if language == "Python" else compiled)
         size = full // (2 if kernel == "matrix" and part > 1 else part)
         times: dict[str, list[float]] = {name: [] for name in ways}
         results = set()

@@ -23,7 +23,7 @@ from typing import Any, Final
 __all__ = ["SAMPLE_INTERVAL_SECONDS", "Observer"]
 
 SAMPLE_INTERVAL_SECONDS: Final = 0.05
-_PACKAGE: Final = f"{Path(__file__).resolve().parents[1]}/"
+_PACKAGE_PATH_PREFIX: Final = f"{Path(__file__).resolve().parents[1]}/"
 
 
 class Observer:
@@ -77,7 +77,7 @@ class Observer:
                 continue
             self._seen[thread.native_id, _code_location(frame)] += 1
             if self._loop is None and thread is threading.main_thread():
-                self._loop = _loop_of(frame)
+                self._loop = _find_loop_in_stack(frame)
         if self._loop is not None:
             asked = time.perf_counter()
             self._loop.call_soon_threadsafe(lambda: self._late.append(time.perf_counter() - asked))
@@ -104,15 +104,15 @@ def _code_location(frame: FrameType) -> str:
     """
     inner = frame.f_code.co_name
     caller: FrameType | None = frame
-    while caller is not None and not caller.f_code.co_filename.startswith(_PACKAGE):
+    while caller is not None and not caller.f_code.co_filename.startswith(_PACKAGE_PATH_PREFIX):
         caller = caller.f_back
     if caller is None or inner == "select":
         return inner
-    path = caller.f_code.co_filename.removeprefix(_PACKAGE)
+    path = caller.f_code.co_filename.removeprefix(_PACKAGE_PATH_PREFIX)
     return f"{path}: {caller.f_code.co_qualname}"
 
 
-def _loop_of(frame: FrameType) -> asyncio.AbstractEventLoop | None:
+def _find_loop_in_stack(frame: FrameType) -> asyncio.AbstractEventLoop | None:
     """Return the event loop in this frame's call stack, if any."""
     below: FrameType | None = frame
     while below is not None:

@@ -9,7 +9,7 @@ from typing import Final
 
 from wetware.base.installing import install_command
 from wetware.bench.figures import render_svg
-from wetware.bench.measuring import load_warning
+from wetware.bench.measuring import busy_machine_warning
 from wetware.bench.results import Cell, Section, Table, format_cell
 
 __all__ = ["page"]
@@ -33,9 +33,9 @@ def page(machine: Mapping[str, object], sections: Sequence[Section]) -> str:
     parts = [
         '<!doctype html><html lang="en"><meta charset="utf-8"><title>wetware: performance</title>',
         f"<style>{_STYLE}</style><h1>wetware: performance</h1>",
-        _facts_table(machine),
+        _render_facts_table(machine),
     ]
-    if disturbed := load_warning(machine):
+    if disturbed := busy_machine_warning(machine):
         parts.append(_text(disturbed, "failed"))
     pictures = {id(chart): render_svg(chart) for section in sections for chart in section.charts}
     if None in pictures.values():
@@ -47,9 +47,9 @@ def page(machine: Mapping[str, object], sections: Sequence[Section]) -> str:
             if picture := pictures[id(chart)]:
                 data = base64.b64encode(picture.encode()).decode()
                 parts.append(f'<img alt="{escape(chart.title)}" src="data:image/svg+xml;base64,{data}">')
-        parts += [_table(table) for table in section.tables]
+        parts += [_render_table(table) for table in section.tables]
         parts += [_text(f"Left out: {what}", "note") for what in section.left_out]
-        parts.append(f"<details><summary>Settings</summary>{_facts_table(section.settings)}</details>")
+        parts.append(f"<details><summary>Settings</summary>{_render_facts_table(section.settings)}</details>")
     return "\n".join([*parts, "</html>", ""])
 
 
@@ -57,17 +57,17 @@ def _text(text: str, kind: str = "") -> str:
     return f'<p class="{kind}">{escape(text)}</p>' if kind else f"<p>{escape(text)}</p>"
 
 
-def _facts_table(facts: Mapping[str, object]) -> str:
+def _render_facts_table(facts: Mapping[str, object]) -> str:
     rows = (f"<tr><th>{escape(name)}<td>{escape(str(value))}" for name, value in facts.items())
     return f"<table>{''.join(rows)}</table>"
 
 
-def _table(table: Table) -> str:
+def _render_table(table: Table) -> str:
     head = "".join(f"<th>{escape(column)}" for column in table.columns)
-    rows = ("<tr>" + "".join(map(_cell, row)) for row in table.rows)
+    rows = ("<tr>" + "".join(map(_render_cell, row)) for row in table.rows)
     return f"<table><caption>{escape(table.title)}</caption><tr>{head}{''.join(rows)}</table>"
 
 
-def _cell(cell: Cell) -> str:
+def _render_cell(cell: Cell) -> str:
     kind = "" if isinstance(cell, str) else ' class="number"'
     return f"<td{kind}>{escape(format_cell(cell))}"

@@ -18,7 +18,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-__all__ = ["STATES", "ThreadTimes", "Threads", "runtime_address"]
+__all__ = ["STATES", "ThreadTimes", "Threads", "python_runtime_address"]
 
 STATES: Final = (
     "processor",
@@ -66,7 +66,7 @@ class Threads:
         self._futexes, self._polls, self._files = _SYSTEM_CALL_NUMBERS.get(
             platform.machine(), (set(), set(), set())
         )
-        self._runtime = runtime_address(pid)
+        self._runtime = python_runtime_address(pid)
         self._first: dict[int, tuple[float, float]] = {}
         self.times: dict[int, ThreadTimes] = {}
         self.looks = 0
@@ -86,9 +86,9 @@ class Threads:
             times.running, times.delayed = running / 1e9 - first[0], delayed / 1e9 - first[1]
             times.seen += 1
             if call[0] != "running":
-                times.asleep[self._state(call)] += 1
+                times.asleep[self._classify_system_call(call)] += 1
 
-    def _state(self, call: list[str]) -> str:
+    def _classify_system_call(self, call: list[str]) -> str:
         number = int(call[0])
         if number in self._futexes:
             inside = 0 <= int(call[1], 16) - self._runtime < _MAX_PY_RUNTIME_BYTES if self._runtime else False
@@ -96,7 +96,7 @@ class Threads:
         return "loop" if number in self._polls else "files" if number in self._files else "else"
 
 
-def runtime_address(pid: int) -> int:
+def python_runtime_address(pid: int) -> int:
     """Return the address of the interpreter's static data in another process that runs the same Python.
 
     Returns 0 if it is unknown.
@@ -105,14 +105,17 @@ def runtime_address(pid: int) -> int:
         here = ctypes.addressof(ctypes.c_char.in_dll(ctypes.pythonapi, "_PyRuntime"))
     except ValueError:  # Python was built without this symbol
         return 0
-    mine, other = _mappings(Path("/proc/self/maps")), _mappings(Path(f"/proc/{pid}/maps"))
+    mine, other = (
+        _mapped_file_addresses(Path("/proc/self/maps")),
+        _mapped_file_addresses(Path(f"/proc/{pid}/maps")),
+    )
     # The data may be in the anonymous mapping after the file's own, so use the last file that starts before
     # it.
     file = max((start, name) for name, start in mine.items() if start <= here)[1]
     return other[file] + here - mine[file] if file in other else 0
 
 
-def _mappings(path: Path) -> Mapping[str, int]:
+def _mapped_file_addresses(path: Path) -> Mapping[str, int]:
     """Return the start address of each mapped file."""
     found: dict[str, int] = {}
     for line in path.read_text(encoding="utf-8").splitlines():

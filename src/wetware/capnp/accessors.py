@@ -13,7 +13,7 @@ from wetware.capnp.wire import listtypes
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-__all__ = ["FORMATS", "Accessors", "accessors", "member_accessors"]
+__all__ = ["FORMATS", "Accessors", "accessors", "union_member_accessors"]
 
 FORMATS: Final = {
     "Int8": "b",
@@ -154,7 +154,7 @@ def data_accessors(name: str, kind: str, type_: Any, offset: int, default: Any) 
     return Accessors(read, read, write)
 
 
-def member_accessors(plain: Accessors, name: str, tag_at: int, tag: int) -> Accessors:
+def union_member_accessors(plain: Accessors, name: str, tag_at: int, tag: int) -> Accessors:
     """Return the accessors of a union member.
 
     Reading raises an error unless this member is the active one. Writing makes it the active one.

@@ -13,13 +13,13 @@ from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeVar
 
 from wetware.capnp import hooks
 from wetware.capnp.errors import refusal
-from wetware.capnp.rpc.stream import null_client_error, start_stream
+from wetware.capnp.rpc.stream import null_client_error, send_streaming_call
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
 
-__all__ = ["Client", "hook_of", "release", "set_server_hook", "unbatched"]
+__all__ = ["Client", "hook_of", "release", "set_server_hook_factory", "unbatched"]
 
 C = TypeVar("C", bound="Client")
 
@@ -68,7 +68,7 @@ class Client:
         hook = self._hook
         if hook is None:
             raise null_client_error(self)
-        return start_stream(hook, interface_id, method_id, content)
+        return send_streaming_call(hook, interface_id, method_id, content)
 
     def _release(self) -> None:
         """Release the capability (see `release`).
@@ -118,7 +118,7 @@ def unbatched(client: C) -> C:
     return client if hook is None else type(client)(_UnbatchedHook(hook))
 
 
-def no_server_hook(server: hooks.ServerBase) -> hooks.Hook:
+def raise_rpc_not_loaded(server: hooks.ServerBase) -> hooks.Hook:
     """Raise an error, because a server cannot become a capability until the RPC layer is loaded."""
     raise LocalError(
         f"cannot turn {type(server).__qualname__} into a capability: "
@@ -126,10 +126,10 @@ def no_server_hook(server: hooks.ServerBase) -> hooks.Hook:
     )
 
 
-_server_hook: list[Callable[[hooks.ServerBase], hooks.Hook]] = [no_server_hook]
+_server_hook: list[Callable[[hooks.ServerBase], hooks.Hook]] = [raise_rpc_not_loaded]
 
 
-def set_server_hook(make: Callable[[hooks.ServerBase], hooks.Hook]) -> None:
+def set_server_hook_factory(make: Callable[[hooks.ServerBase], hooks.Hook]) -> None:
     """Set the function that turns a server object into a hook (the target of a capability's calls).
 
     To preserve identity, the function must return the same hook for the same server.

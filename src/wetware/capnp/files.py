@@ -66,7 +66,7 @@ def read_file(
     opened: Any = file
     if isinstance(file, (str, PathLike)):
         opened = open(file, "rb")  # noqa: PTH123, SIM115 - as above; `iter_root_structs` closes it
-    messages = packed_messages(opened, limits) if packed else plain_messages(opened, limits)
+    messages = packed_messages(opened, limits) if packed else iter_unpacked_messages(opened, limits)
     return iter_root_structs(messages, kind, None if opened is file else opened)
 
 
@@ -80,7 +80,7 @@ def iter_root_structs(messages: Iterator[MessageReader], kind: type[R], close: A
             close.close()
 
 
-def plain_messages(file: Any, limits: Limits) -> Iterator[MessageReader]:
+def iter_unpacked_messages(file: Any, limits: Limits) -> Iterator[MessageReader]:
     """Yield the messages of an unpacked file."""
     while (message := read_message_from(file.read, limits=limits)) is not None:
         yield message

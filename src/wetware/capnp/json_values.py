@@ -12,7 +12,13 @@ from typing import TYPE_CHECKING, Any
 
 from wetware.capnp.client import Client
 from wetware.capnp.errors import DecodeError, EncodeError
-from wetware.capnp.values import StructReader, convert_with_limit, from_dict, items, schema_field_name
+from wetware.capnp.values import (
+    StructReader,
+    convert_with_traversal_limit,
+    from_dict,
+    items,
+    schema_field_name,
+)
 from wetware.capnp.wire.enums import CapnpEnum
 from wetware.capnp.wire.lists import ListReader, ScalarList
 from wetware.capnp.wire.message_reader import AnyPointerReader
@@ -35,7 +41,7 @@ def to_json(struct: StructReader, *, indent: int | None = None) -> str:
         EncodeError: it contains a capability or an AnyPointer.
         DecodeError, MessageLimitError: as for `to_dict`.
     """
-    return json.dumps(convert_with_limit(struct, to_json_value), ensure_ascii=False, indent=indent)
+    return json.dumps(convert_with_traversal_limit(struct, to_json_value), ensure_ascii=False, indent=indent)
 
 
 def to_json_value(value: Any, *, wide: bool = False) -> Any:

@@ -19,7 +19,7 @@ from struct import calcsize
 from typing import TYPE_CHECKING, Any
 
 from wetware.capnp import templates
-from wetware.capnp.accessors import FORMATS, LIST_TYPES, accessors, member_accessors
+from wetware.capnp.accessors import FORMATS, LIST_TYPES, accessors, union_member_accessors
 from wetware.capnp.pending import Pipeline
 from wetware.capnp.runtime import AnyPipeline, list_of_enum, list_of_interface, list_of_struct
 from wetware.capnp.templates import instantiate
@@ -188,7 +188,7 @@ class Field(Member):
             return
         made = accessors(self.name, *self.kind(), self.offset, self.default)
         if self.tag is not None:
-            made = member_accessors(made, self.name, discriminant_offset(self.owner), self.tag)
+            made = union_member_accessors(made, self.name, discriminant_offset(self.owner), self.tag)
         self.replace(self.owner, property(made.read, doc=self.doc))
         self.replace(self.owner.Builder, property(made.build, made.write, doc=self.doc))
 
@@ -225,20 +225,20 @@ def discriminant_offset(owner: Any) -> int:
     return offset
 
 
-def reader_of(cls: Any) -> Any:
+def reader_class_of(cls: Any) -> Any:
     """Return the reader class for a generated reader or builder class."""
     return cls if "_id" in vars(cls) else cls.__bases__[0]
 
 
 def field_aliases(cls: Any) -> frozenset[str]:
     """Return the aliases of a struct's fields."""
-    declared = reader_of(cls)._declared.items()
+    declared = reader_class_of(cls)._declared.items()
     return frozenset(name for name, one in declared if isinstance(one, Field) and one.name != name)
 
 
 def int64_fields(cls: Any) -> frozenset[str]:
     """Return the names of a struct's 64-bit integer fields, whose values are written as JSON strings."""
-    fields = fields_of(reader_of(cls)).items()
+    fields = fields_of(reader_class_of(cls)).items()
     return frozenset(name for name, one in fields if one.annotation()[0] in ("Int64", "UInt64"))
 
 
@@ -278,7 +278,7 @@ class InitFieldMethod(Member):
         field = reader._declared[self.field]
         kind, type_ = field.kind()
         if kind == "Group":
-            data, pointers = group_extent(type_)
+            data, pointers = group_field_positions(type_)
             made = instantiate(templates.init_group, kind=type_.Builder, data=data, pointers=pointers)
         elif kind == "Struct":
             made = instantiate(templates.init_struct, at=field.offset * 8, kind=type_.Builder)
@@ -291,7 +291,7 @@ class InitFieldMethod(Member):
         return made
 
 
-def group_extent(group: Any) -> tuple[tuple[tuple[int, int], ...], tuple[int, ...]]:
+def group_field_positions(group: Any) -> tuple[tuple[tuple[int, int], ...], tuple[int, ...]]:
     """Return the positions of a group's data fields and pointers, in the form that `runtime.reset` takes."""
     data: set[tuple[int, int]] = set()
     pointers: set[int] = set()
@@ -305,7 +305,7 @@ def group_extent(group: Any) -> tuple[tuple[tuple[int, int], ...], tuple[int, ..
         elif kind == "Bool":
             data.add((field.offset >> 3, -(1 << (field.offset & 7))))
         elif kind == "Group":
-            more, further = group_extent(resolve_name(group, type_))
+            more, further = group_field_positions(resolve_name(group, type_))
             data.update(more)
             pointers.update(further)
         elif not kind.startswith("Void"):

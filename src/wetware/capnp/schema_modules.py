@@ -47,7 +47,7 @@ def schema_module(importer: Mapping[str, Any], path: str, module: str, file_id: 
         found = try_import(name)
         if found is not None and is_generated_from(found, file_id):
             return found
-    found = find_by_path(importer.get("__file__"), folders, module, file_id)
+    found = find_module_by_path(importer.get("__file__"), folders, module, file_id)
     if found is None:
         name = importer["__name__"]
         raise SchemaError(
@@ -89,7 +89,9 @@ def try_import(name: str) -> ModuleType | None:
         return None
 
 
-def find_by_path(importer: str | None, folders: list[str], module: str, file_id: int) -> ModuleType | None:
+def find_module_by_path(
+    importer: str | None, folders: list[str], module: str, file_id: int
+) -> ModuleType | None:
     """Find a generated module from the schema's import path, if the module is not on `sys.path`."""
     from pathlib import Path  # imported late, so that commands start faster
 

@@ -30,7 +30,7 @@ from wetware.capnp.wire.enums import CapnpEnum
 from wetware.capnp.wire.framing import frame
 from wetware.capnp.wire.lists import ListReader
 from wetware.capnp.wire.message_reader import EMPTY_MESSAGE, AnyPointerReader, null_struct
-from wetware.capnp.wire.notation import enumerant, join_truncated, to_camel_case, value_text
+from wetware.capnp.wire.notation import enumerant, format_field_value, join_truncated, to_camel_case
 from wetware.capnp.wire.segments import Limits
 from wetware.capnp.wire.struct_builder import StructBuilder
 from wetware.errors import LocalError
@@ -38,7 +38,15 @@ from wetware.errors import LocalError
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-__all__ = ["StructReader", "convert_with_limit", "fill", "from_dict", "items", "schema_field_name", "to_dict"]
+__all__ = [
+    "StructReader",
+    "convert_with_traversal_limit",
+    "fill",
+    "from_dict",
+    "items",
+    "schema_field_name",
+    "to_dict",
+]
 
 R = TypeVar("R", bound="StructReader")
 T = TypeVar("T")
@@ -57,7 +65,8 @@ class StructReader(wire.StructReader):
     def __str__(self) -> str:
         kind = type(self)
         return join_truncated(
-            (f"{schema_field_name(kind, name)} = {value_text(value)}" for name, value in items(self)), "()"
+            (f"{schema_field_name(kind, name)} = {format_field_value(value)}" for name, value in items(self)),
+            "()",
         )
 
     def __repr__(self) -> str:
@@ -174,7 +183,7 @@ def schema_field_name(kind: type[StructReader], name: str) -> str:
 
 
 @cache_per_class
-def python_names(kind: type[StructReader]) -> dict[str, str]:
+def python_field_name_map(kind: type[StructReader]) -> dict[str, str]:
     """Map the Python and schema names of a struct's fields to their Python names."""
     names = fields(kind)
     second: frozenset[str] = getattr(kind, "_second_names", frozenset())
@@ -236,7 +245,7 @@ def comparable_fields(struct: StructReader) -> dict[str, Any]:
     return found
 
 
-def convert_with_limit(struct: StructReader, convert: Callable[[StructReader], T]) -> T:
+def convert_with_traversal_limit(struct: StructReader, convert: Callable[[StructReader], T]) -> T:
     """Convert a struct and everything that it points to, under a reduced traversal limit.
 
     Converting an ordinary message visits each word once, so the limit is based on the message's size. Without
@@ -267,7 +276,7 @@ def to_dict(struct: StructReader) -> dict[str, Any]:
         DecodeError: the message is corrupt.
         MessageLimitError: the dictionary would be many times as large as the message.
     """
-    return convert_with_limit(struct, to_plain_value)
+    return convert_with_traversal_limit(struct, to_plain_value)
 
 
 def to_plain_value(value: Any) -> Any:
@@ -304,7 +313,7 @@ def fill(struct: Any, values: Mapping[str, Any]) -> None:
     """Set the fields of a struct or group that is being built, as `from_dict` does."""
     kind = type(struct)
     reader = kind.__bases__[0]
-    names = python_names(reader)
+    names = python_field_name_map(reader)
     for key, value in values.items():
         name = names.get(key)
         if name is None and key in void_field_names(reader):
@@ -327,7 +336,7 @@ def fill(struct: Any, values: Mapping[str, Any]) -> None:
         elif value is not None or name in members(reader):
             if getattr(kind, name).fset is None:  # a group, which takes only a mapping
                 raise refusal(name, value)
-            write_converted(value, partial(setattr, struct, name), partial(getattr, struct, name))
+            write_field_with_conversion(value, partial(setattr, struct, name), partial(getattr, struct, name))
 
 
 def find_init_method(struct: Any, name: str) -> Any:
@@ -352,10 +361,12 @@ def fill_list(target: Any, values: Any) -> None:
         elif isinstance(value, (list, tuple)) and hasattr(target, "init"):
             fill_list(target.init(index, len(value)), value)
         else:
-            write_converted(value, partial(target.__setitem__, index), partial(target.__getitem__, index))
+            write_field_with_conversion(
+                value, partial(target.__setitem__, index), partial(target.__getitem__, index)
+            )
 
 
-def write_converted(value: Any, write: Callable[[Any], object], read: Callable[[], Any]) -> None:
+def write_field_with_conversion(value: Any, write: Callable[[Any], object], read: Callable[[], Any]) -> None:
     """Write a value to a field.
 
     If the value does not fit, try converting it to a number, bytes or an enum value.

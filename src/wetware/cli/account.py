@@ -23,13 +23,13 @@ if TYPE_CHECKING:
     from wetware.schema.accounts_capnp import Account, Accounts
     from wetware.schema.core_capnp import Session
 
-__all__ = ["account", "accounts_of", "ls", "purge", "whoami"]
+__all__ = ["account", "ls", "purge", "require_accounts_capability", "whoami"]
 
 _RESOURCES = ("processes", "blobs", "store", "jobs", "secrets")
 _BYTE_RESOURCES = {"blobs", "store", "jobs"}
 
 
-def accounts_of(session: Session) -> Accounts:
+def require_accounts_capability(session: Session) -> Accounts:
     """Return a session's accounts capability. Raises `LocalError` if the node is too old to have one."""
     from wetware.schema.accounts_capnp import Accounts
 
@@ -94,7 +94,7 @@ def whoami(*, id_only: bool, **options: Any) -> Report:
     async def query() -> Report:
         async with cluster_connection(**options) as client:
             entry, node = (
-                _account_fields((await accounts_of(client.session).whoami()).account),
+                _account_fields((await require_accounts_capability(client.session).whoami()).account),
                 str(client.node),
             )
         rows = [
@@ -138,10 +138,12 @@ def ls(*, on: str | None, **options: Any) -> Report:
     async def query() -> list[dict[str, Any]]:
         if on is None:  # which works without the grants `view` and `exec`
             async with cluster_connection(**options) as client:
-                return [*map(_account_fields, (await accounts_of(client.session).list()).accounts)]
+                return [
+                    *map(_account_fields, (await require_accounts_capability(client.session).list()).accounts)
+                ]
         async with fleet(**options) as cluster:
             node = await cluster.node(cluster.select_nodes([on], [])[0])
-            return [*map(_account_fields, (await accounts_of(node.session).list()).accounts)]
+            return [*map(_account_fields, (await require_accounts_capability(node.session).list()).accounts)]
 
     entries = asyncio.run(query())
     rows = [
@@ -175,7 +177,7 @@ def purge(*, who: str, yes: bool, **options: Any) -> Report:
         from wetware.cluster.keys.identity import PeerId
 
         async with cluster_connection(**options) as client:
-            entries = (await accounts_of(client.session).list()).accounts
+            entries = (await require_accounts_capability(client.session).list()).accounts
         try:
             return next((entry.id for entry in entries if who and entry.name == who), None) or str(
                 PeerId.parse(who)
@@ -190,13 +192,13 @@ def purge(*, who: str, yes: bool, **options: Any) -> Report:
     async def delete(target: str) -> Report:
         async with fleet(**options) as cluster:
             # Here first, without the timeout for each node: this deletes the records for the whole cluster.
-            await accounts_of(cluster.client.session).purge(id=target)
+            await require_accounts_capability(cluster.client.session).purge(id=target)
             others = [row for row in cluster.rows if row != cluster.here]
 
             async def query(node: Any) -> None:
-                await accounts_of(node.session).purge(id=target)
+                await require_accounts_capability(node.session).purge(id=target)
 
-            done, failed = await cluster.query_all(others, query)
+            done, failed = await cluster.query_nodes_concurrently(others, query)
         lines = [f"purged {target} on {pluralize(len(done) + 1, 'node', 'nodes')}"]
         lines += [f"not purged on {each.row.peer}: {each.why}; run the command again" for each in failed]
         lines.append("nodes that are stopped now keep its blobs: run the command again once they are back")

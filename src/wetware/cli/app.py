@@ -111,9 +111,9 @@ class LazyGroup(click.Group):
     ) -> tuple[str | None, click.Command | None, list[str]]:
         """Find the command. If the name is unknown, raise an error that suggests a similar one."""
         if args[0] not in self.table and not args[0].startswith("-") and not ctx.resilient_parsing:
-            from wetware.cli.suggestions import unknown_command
+            from wetware.cli.suggestions import unknown_command_error
 
-            raise unknown_command(args[0], ctx.command_path, self.table)
+            raise unknown_command_error(args[0], ctx.command_path, self.table)
         return super().resolve_command(ctx, args)
 
     def get_help_option(self, ctx: click.Context) -> click.Option | None:
@@ -244,7 +244,7 @@ def report(problem: Exception, *, as_json: bool) -> int:
     failure = as_command_error(problem)
     render.error(str(failure), hint=failure.hint)
     if as_json:
-        render.error_json(failure.to_json())
+        render.print_error_json(failure.to_json())
     return failure.exit_code
 
 

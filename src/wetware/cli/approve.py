@@ -150,10 +150,10 @@ def approve(
     """
     if question is not None and answer is None:
         raise click.UsageError(f"missing ANSWER: ww approve {question} yes, no, or a value")
-    return asyncio.run(_approve(question, answer, reason, options))
+    return asyncio.run(_list_or_answer_requests(question, answer, reason, options))
 
 
-async def _approve(
+async def _list_or_answer_requests(
     name: str | None, answer: str | None, reason: str | None, options: dict[str, Any]
 ) -> PendingApprovals | AnswerResult:
     async with open_approval_sources(**options) as source:

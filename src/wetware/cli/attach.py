@@ -13,10 +13,10 @@ if TYPE_CHECKING:
     from wetware.client.remote import RemoteProcess
     from wetware.process.reasons import ExitReason
 
-__all__ = ["announce_site", "drain", "feed", "follow", "kill"]
+__all__ = ["drain", "feed", "follow", "kill", "print_site_address"]
 
 
-async def announce_site(process: RemoteProcess) -> None:
+async def print_site_address(process: RemoteProcess) -> None:
     """Print a web application's address once it is ready."""
     from wetware.cli.render import note
     from wetware.errors import WetwareError

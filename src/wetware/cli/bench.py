@@ -46,7 +46,7 @@ class BenchResult:
 
     def output_blocks(self) -> Sequence[Block]:
         """Return the tables of measurements."""
-        from wetware.bench.measuring import load_warning
+        from wetware.bench.measuring import busy_machine_warning
         from wetware.bench.results import format_cell
 
         blocks: list[Block] = []
@@ -58,7 +58,7 @@ class BenchResult:
             notes += [f"skipped: {what}" for what in section.left_out]
             if notes:
                 blocks.append(Text("\n".join(notes)))
-        disturbed = load_warning(cast("dict[str, object]", self.study["machine"]))
+        disturbed = busy_machine_warning(cast("dict[str, object]", self.study["machine"]))
         return [*blocks, Text("\n".join(filter(None, [disturbed, f"report: {self.page}"])))]
 
     def to_json(self) -> dict[str, object]:

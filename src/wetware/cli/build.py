@@ -130,7 +130,7 @@ def build(*, source: str, output: str | None, find_links: tuple[str, ...]) -> Bu
     started = time.perf_counter()
     found = find_source(Path(source))
     path = Path(output) if output is not None else Path(f"{found.name}.{_output_suffix(found)}")
-    _check_output(path, found)
+    _check_output_path(path, found)
     wheels: Sequence[Wheel] = ()
     if found.language == "python":
         content, wheels = _build_python(Path(source), [Path(each) for each in find_links], note)
@@ -142,7 +142,7 @@ def build(*, source: str, output: str | None, find_links: tuple[str, ...]) -> Bu
         with WaitIndicator() as waiting:
             message = f"compiling {found.name} ({found.language}); the first build is the slowest"
             waiting.begin(message, after=1.0)
-            content = _compile(found)
+            content = _compile_to_wasm(found)
     _write(path, content)
     from wetware.wasm.loading.cid import Cid
 
@@ -223,7 +223,7 @@ def _find_source_in_folder(path: Path) -> Source:
     return candidates[0][0]
 
 
-def _check_output(path: Path, source: Source) -> None:
+def _check_output_path(path: Path, source: Source) -> None:
     if path.is_dir():
         raise click.UsageError(f"{path} is a folder, but -o expects a file")
     if not path.absolute().parent.is_dir():
@@ -247,7 +247,7 @@ def _build_python(
     return built.content, built.wheels
 
 
-def _compile(source: Source) -> bytes:
+def _compile_to_wasm(source: Source) -> bytes:
     from wetware.wasm.loading.loader import NotRunnableError
     from wetware.wasm.loading.module import read_module
     from wetware.wasm.loading.runnable import PROVIDED_IMPORTS, check_runnable

@@ -76,7 +76,7 @@ async def _provide(provider: Provider, options: dict[str, Any], interrupts: Inte
     async with cluster_connection(reconnect=True, **options) as client:
         # Without a connection, the capability cannot be withdrawn, so cancel immediately.
         interrupts.on_first = lambda: interrupts.cancel() if client.connection.is_closed else stop.set()
-        serving = asyncio.create_task(_serve(provider, client, options["timeout"]))
+        serving = asyncio.create_task(_provide_until_cancelled(provider, client, options["timeout"]))
         stopping = asyncio.create_task(stop.wait())
         try:
             await asyncio.wait({serving, stopping}, return_when=asyncio.FIRST_COMPLETED)
@@ -90,7 +90,7 @@ async def _provide(provider: Provider, options: dict[str, Any], interrupts: Inte
             await asyncio.gather(serving, stopping, return_exceptions=True)
 
 
-async def _serve(provider: Provider, client: ClusterClient, timeout_seconds: float) -> None:
+async def _provide_until_cancelled(provider: Provider, client: ClusterClient, timeout_seconds: float) -> None:
     """Provide the capability until cancelled, failing over between nodes."""
     from wetware.cli.render import note
     from wetware.client.remote import RemoteNode

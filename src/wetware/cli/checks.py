@@ -132,7 +132,7 @@ def _check_guard_pages() -> Outcome:
     )
 
 
-def _check_cache() -> Outcome:
+def _check_cache_disk_space() -> Outcome:
     from wetware.wasm.loading.compiled_cache import CompiledCache
 
     directory = CompiledCache().directory
@@ -215,9 +215,9 @@ def _check_memory_maps() -> Outcome:
 
 
 def _check_python() -> Outcome:
-    from wetware.wasm.python.runner import how_to_install_builder, is_cached
+    from wetware.wasm.python.runner import how_to_install_builder, is_interpreter_cached
 
-    if is_cached():
+    if is_interpreter_cached():
         return "ok", "the interpreter for Python programs is built", ""
     if todo := how_to_install_builder():
         return "missing", "the interpreter for Python programs is not built, and its builder is missing", todo
@@ -252,7 +252,7 @@ CHECKS: Final[dict[str, Callable[[], Outcome] | None]] = {
     "isolation": _check_isolation,
     "checks of memory": _check_guard_pages,
     "compiled modules": _check_compiled_modules,
-    "cache": _check_cache,
+    "cache": _check_cache_disk_space,
     "keys": _check_keys,
     "network": _check_network,
     "clock": _check_clock,

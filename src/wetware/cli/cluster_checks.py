@@ -25,18 +25,18 @@ _BLOCKING_PROBLEM_KINDS: Final = ("crash_loop", "unavailable", "blocked", "overd
 
 async def _check_store(health: ClusterHealth) -> Outcome:
     status = await health.store()
-    if problems := health.store_problems(status):
+    if problems := health.kv_store_problems(status):
         return "wrong", "; ".join(each["detail"] for each in problems), "ww kv status"
     return "ok", "no problems", ""
 
 
-def _require_view(health: ClusterHealth) -> None:
+def _require_view_grant(health: ClusterHealth) -> None:
     if not health.fleet.client.session.view:
         raise LocalError("this account needs the grant 'view' to list the nodes")
 
 
 async def _check_clocks(health: ClusterHealth) -> Outcome:
-    _require_view(health)
+    _require_view_grant(health)
     # Clients compute due times too, so this machine's clock is compared as well.
     offsets = {health.name(peer): bounds for peer, bounds in (await health.clock_offsets()).items()}
     unchecked = len(health.fleet.rows) - len(offsets)
@@ -55,7 +55,7 @@ async def _check_clocks(health: ClusterHealth) -> Outcome:
 
 
 async def _check_versions(health: ClusterHealth) -> Outcome:
-    _require_view(health)
+    _require_view_grant(health)
     nodes = defaultdict(list)
     for row in health.fleet.rows:
         nodes[row.version or "an older version"].append(health.name(row.peer))
@@ -65,7 +65,7 @@ async def _check_versions(health: ClusterHealth) -> Outcome:
     return "missing", found, "upgrade the older nodes"
 
 
-async def _check_work(health: ClusterHealth) -> Outcome:
+async def _check_for_stuck_work(health: ClusterHealth) -> Outcome:
     stuck, others = [], []
     for each in (await health.work())["rows"]:
         title = f"{each['title']}, account {each['owner']}" if each["owner"] else each["title"]
@@ -81,7 +81,7 @@ CLUSTER_CHECKS: Final[dict[str, Callable[[ClusterHealth], Awaitable[Outcome]]]] 
     "store": _check_store,
     "node clocks": _check_clocks,
     "node versions": _check_versions,
-    "work": _check_work,
+    "work": _check_for_stuck_work,
 }
 
 

@@ -205,18 +205,18 @@ def rotate(*, step: str | None, force: bool, **options: Any) -> KeyCommandResult
     else:
         changed = KeyRing(ring.keys[:1])
         done = f"the key {changed.keys[0].id.hex()} is now the only key\nnext: copy it to every machine"
-        if not force and not _check_secrets(ring.keys[1:], options):
+        if not force and not _check_dropped_keys_unused(ring.keys[1:], options):
             done += "\nno node runs here, so secrets were not checked; use --peer to check"
     save_ring(path, changed, replace=True)
     return _key_command_result(path, changed, done)
 
 
-def _check_secrets(dropped: Sequence[ClusterKey], options: dict[str, Any]) -> bool:
+def _check_dropped_keys_unused(dropped: Sequence[ClusterKey], options: dict[str, Any]) -> bool:
     """Raise `CommandError` if a secret is still encrypted with a dropped key.
 
     Returns False if the check was skipped because no node is available.
     """
-    from wetware.cli.account import accounts_of
+    from wetware.cli.account import require_accounts_capability
     from wetware.cluster.net.runtime_directory import RuntimeDirectory
 
     if not options["peers"] and not RuntimeDirectory().entries(options["ns"]):
@@ -224,7 +224,11 @@ def _check_secrets(dropped: Sequence[ClusterKey], options: dict[str, Any]) -> bo
 
     async def count() -> int:
         async with cluster_connection(**options) as client:
-            return (await accounts_of(client.session).secrets_needing(keys=[key.id for key in dropped])).count
+            return (
+                await require_accounts_capability(client.session).secrets_needing(
+                    keys=[key.id for key in dropped]
+                )
+            ).count
 
     try:
         needing = asyncio.run(count())

@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from wetware.cli.app import json_option
-from wetware.cli.attach import announce_site, drain, feed, follow, kill
+from wetware.cli.attach import drain, feed, follow, kill, print_site_address
 from wetware.cli.cluster_run_results import DetachedProcesses, ExitedProcesses
 from wetware.cli.command_error import CommandError
 from wetware.cli.completing import complete_node
@@ -36,12 +36,12 @@ from wetware.cli.options import (
     PROGRAM_TYPE,
     VOLUME_TYPE,
     environment_options,
+    limit_arguments_from_options,
     limit_options,
-    limits_of,
     pop_environment_options,
     stdin_option,
 )
-from wetware.cli.script_packages import with_packages
+from wetware.cli.script_packages import bundle_script_packages
 from wetware.cli.serving import pop_serving_options, serving_options
 from wetware.cli.uploaded_directories import UploadedDirectories
 from wetware.errors import LimitError
@@ -68,7 +68,7 @@ SPAWN_TIMEOUT_SECONDS = 600.0
 
 A dead node is noticed sooner, when its connection drops.
 """
-NOTICE_DELAY_SECONDS = 1.0
+WAIT_NOTICE_DELAY_SECONDS = 1.0
 """Delay before the user is told why the command is waiting."""
 
 
@@ -201,7 +201,7 @@ class _RunOptions:
             raise click.UsageError(
                 "--serve and --stdin cannot be used together: a web application has no input"
             )
-        self.limits = limits_of(given)
+        self.limits = limit_arguments_from_options(given)
 
     async def program(self) -> ProgramSource | Cid:
         """Read and hash the program, so that all nodes can share the result.
@@ -221,7 +221,7 @@ class _RunOptions:
             return cid
         source: bytes | Path = read_program(sys.stdin.buffer) if self.file == "-" else Path(self.file)
         if self.fetch:
-            source = await asyncio.to_thread(with_packages, source, self.name)
+            source = await asyncio.to_thread(bundle_script_packages, source, self.name)
         with translate_load_errors(self.name, lambda: INSPECT_HINT):
             return ProgramSource(await program_bytes(source))
 
@@ -244,14 +244,14 @@ async def _run(
         if isinstance(program, Cid):
             await find_cache_with_program(cluster, program)
         await job.directories.read()
-        missing = await job.directories.missing_fractions(cluster, job.volumes) if on is None else None
+        missing = await job.directories.missing_data_fractions(cluster, job.volumes) if on is None else None
         rows = choose_nodes(cluster, on, spread, where, missing)
         started = time.perf_counter()
         processes = await _spawn_all(cluster, rows, job, program)
         entry = cluster.client.connection
         if job.detach:
             if job.serve is not None:
-                await asyncio.gather(*(announce_site(process) for process in processes))
+                await asyncio.gather(*(print_site_address(process) for process in processes))
             short = [f"{p.pid}@{cluster.short[row.peer]}" for p, row in zip(processes, rows, strict=True)]
             return DetachedProcesses(cid, [process.address for process in processes], short)
 
@@ -261,7 +261,7 @@ async def _run(
         killing: list[asyncio.Future[None]] = []
         interrupts.on_first = kill_all
         if job.serve is not None:
-            killing += [asyncio.ensure_future(announce_site(process)) for process in processes]
+            killing += [asyncio.ensure_future(print_site_address(process)) for process in processes]
             interrupts.on_first = lambda: killing.extend(
                 asyncio.ensure_future(drain(process)) for process in processes
             )
@@ -303,7 +303,7 @@ async def _spawn_all(
     from wetware.cli.render import note
 
     async def notify() -> None:
-        await asyncio.sleep(NOTICE_DELAY_SECONDS)
+        await asyncio.sleep(WAIT_NOTICE_DELAY_SECONDS)
         note(f"waiting for {job.name} to be sent and compiled; each node caches the result")
 
     notifying = asyncio.create_task(notify())
@@ -362,7 +362,7 @@ async def _spawn(
             stdout="capture" if job.detach else "pipe",
             stderr="capture" if job.detach else "pipe",
             dirs={
-                **{each.guest: await _volume(node, each) for each in job.volumes},
+                **{each.guest: await _open_granted_volume(node, each) for each in job.volumes},
                 **await job.directories.upload_to(node, label),
             },
             executor="all" if job.granted == "all" else job.granted is not None,
@@ -380,7 +380,7 @@ async def _spawn(
     return process
 
 
-async def _volume(node: RemoteNode, wanted: VolumeGrant) -> Volume:
+async def _open_granted_volume(node: RemoteNode, wanted: VolumeGrant) -> Volume:
     volume = node.volume(wanted.volume)
     for name in wanted.inside:
         volume = (await volume.directory(name=name)).volume

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "ADDRESS",
-    "LISTEN_ADDRESS",
+    "LISTEN_ADDRESS_TYPE",
     "client_options",
     "cluster_connection",
     "cluster_key_option",
@@ -29,7 +29,7 @@ __all__ = [
 F = TypeVar("F", bound="Callable[..., Any]")
 
 
-class _Address(TextParamType):
+class _AddressParamType(TextParamType):
     name = "host:port"
 
     def __init__(self, default_port: int | None = None) -> None:
@@ -46,8 +46,8 @@ class _Address(TextParamType):
         return text
 
 
-ADDRESS: Final = _Address()
-LISTEN_ADDRESS: Final = _Address(default_port=0)
+ADDRESS: Final = _AddressParamType()
+LISTEN_ADDRESS_TYPE: Final = _AddressParamType(default_port=0)
 
 ns_option = click.option(
     "--ns",

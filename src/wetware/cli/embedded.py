@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     from wetware.serving.site import Site
     from wetware.wasm.streams.shared_output import SharedOutput
 
-__all__ = ["RunRequest", "RunResult", "hint_for", "run_embedded"]
+__all__ = ["RunRequest", "RunResult", "run_embedded", "unrunnable_program_hint"]
 
 _SOURCE_SUFFIXES = frozenset({".c", ".cc", ".cpp", ".cxx", ".go", ".rs", ".zig"})
 _PROJECT_FILES = ("go.mod", "Cargo.toml")
@@ -202,7 +202,7 @@ async def _load_and_run(
         clean=outputs.escape_filter, load_seconds=request.compile_time, command=_runs_single_module(request)
     ) as node:
         started = time.perf_counter()
-        with translate_load_errors(request.name, lambda: hint_for(request)):
+        with translate_load_errors(request.name, lambda: unrunnable_program_hint(request)):
             program = await node.load(request.program, on_slow=lambda: on_slow(lambda: node.compile_progress))
         loaded = time.perf_counter()
         on_loaded()
@@ -276,7 +276,7 @@ def _missing_grant_hint(request: RunRequest, process: Process, program: Program,
     return "the program requested its session, which has no executor: add --grant executor"
 
 
-def hint_for(request: RunRequest) -> str:
+def unrunnable_program_hint(request: RunRequest) -> str:
     """Return a hint on how to fix a program that cannot run, or "" if the error message already has one."""
     program = request.program
     if not isinstance(program, bytes):

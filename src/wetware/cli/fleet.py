@@ -127,7 +127,7 @@ class Fleet:
                 self._nodes[row.peer] = known
         return known
 
-    async def query_all(
+    async def query_nodes_concurrently(
         self, rows: Iterable[NodeRow], question: Callable[[RemoteNode], Awaitable[T]]
     ) -> tuple[dict[str, T], list[UnreachableNode]]:
         """Query several nodes concurrently. Return the responses by peer id, and the unreachable nodes.
@@ -175,7 +175,7 @@ class Fleet:
             both = {(info.pid, info.created): info for info in (*living, *await node.ended())}
             return [both[key] for key in sorted(both)]
 
-        return await self.query_all(rows, query)
+        return await self.query_nodes_concurrently(rows, query)
 
     async def reconnecting_process(self, target: Target) -> ReconnectingProcess:
         """Like `process`, but return a handle that fails over to another node if the connection is lost."""

@@ -194,7 +194,11 @@ def show(*, name: str, wait: bool, **options: Any) -> Outcome:
         if (result := await functions.result(name)) is not None:
             stdout, stderr = result.stdout, result.stderr
             value = result.value_repr or ("" if result.value is None else repr(result.value))
-            fields |= {"value": _as_json(result.value), "value_repr": value, "files": sorted(result.files)}
+            fields |= {
+                "value": _json_value_or_none(result.value),
+                "value_repr": value,
+                "files": sorted(result.files),
+            }
         texts = [
             Text(text.removesuffix("\n")) for text in (stdout, stderr, value and f"value: {value}") if text
         ]
@@ -208,7 +212,7 @@ def show(*, name: str, wait: bool, **options: Any) -> Outcome:
     return _call_with_client(call, options)
 
 
-def _as_json(value: object) -> object:
+def _json_value_or_none(value: object) -> object:
     """Return the value if it is JSON-serializable, otherwise None."""
     try:
         json.dumps(value, allow_nan=False)

@@ -28,10 +28,10 @@ __all__ = ["ClusterHealth", "problem_report"]
 
 T = TypeVar("T")
 
-MAX_REMEMBERED_NAMES: Final = 10_000
+MAX_REMEMBERED_NODE_NAMES: Final = 10_000
 _NO_LEADER_MESSAGE: Final = "the store has no leader"
 # A quoted peer id is text to paste into a policy, and must not be replaced with a name.
-_PEER_ID: Final = re.compile(rf'(?<!"){PEER_ID_PREFIX}\w{{44}}')
+_PEER_ID_PATTERN: Final = re.compile(rf'(?<!"){PEER_ID_PREFIX}\w{{44}}')
 
 
 def problem_report(kind: str, title: str, detail: str, *target: str) -> dict[str, Any]:
@@ -57,17 +57,17 @@ class ClusterHealth:
         self.fleet = fleet
         self.account = str(fleet.client.key.peer)
         self._names: dict[str, str] = {}
-        self._learn_names()
+        self._update_node_names()
 
     # --- names
     async def refresh(self) -> None:
         """Update the list of nodes."""
         await self._within_timeout(self.fleet.refresh_nodes())
-        self._learn_names()
+        self._update_node_names()
 
-    def _learn_names(self) -> None:
+    def _update_node_names(self) -> None:
         # Names of nodes that have left are retained, because attempts and errors still refer to them.
-        if len(self._names) > MAX_REMEMBERED_NAMES:
+        if len(self._names) > MAX_REMEMBERED_NODE_NAMES:
             self._names.clear()
         claimed = {row.peer: next(iter(row.candidate.values("name")), "") for row in self.fleet.rows}
         count = Counter(claimed.values())
@@ -78,16 +78,16 @@ class ClusterHealth:
         """Return a node's `name` metadata if it is unique, or else a prefix of its peer id."""
         return self._names.get(peer) or peer.removeprefix(PEER_ID_PREFIX)[:6]
 
-    def with_names(self, text: str) -> str:
+    def replace_ids_with_names(self, text: str) -> str:
         """Replace the peer ids of known nodes in a message with their names."""
-        return _PEER_ID.sub(lambda match: self._names.get(match[0], match[0]), text)
+        return _PEER_ID_PATTERN.sub(lambda match: self._names.get(match[0], match[0]), text)
 
     # --- work
     async def call_monitor(self, call: Callable[[Monitor], Awaitable[T]]) -> T:
         """Make an idempotent call to a node's `Monitor`."""
-        return await self._call_with_fallback(partial(_call_monitor, call))
+        return await self._call_with_node_fallback(partial(_call_monitor, call))
 
-    async def _call_with_fallback(self, call: Callable[[RemoteNode], Awaitable[T]]) -> T:
+    async def _call_with_node_fallback(self, call: Callable[[RemoteNode], Awaitable[T]]) -> T:
         """Make an idempotent call to the connected node. If that node is too old, use a newer node."""
         client = self.fleet.client
 
@@ -113,31 +113,33 @@ class ClusterHealth:
 
     async def work(self) -> dict[str, Any]:
         """Return the totals and problems of the jobs, services and functions visible to this account."""
-        return self._report((await self.call_monitor(lambda monitor: monitor.overview())).json)
+        return self._parse_monitor_report((await self.call_monitor(lambda monitor: monitor.overview())).json)
 
     async def page(self, **query: Any) -> dict[str, Any]:
         """Return one page of a list. The arguments are those of `Monitor.list`."""
-        return self._report((await self.call_monitor(lambda monitor: monitor.list(**query))).json)
+        return self._parse_monitor_report(
+            (await self.call_monitor(lambda monitor: monitor.list(**query))).json
+        )
 
-    def _report(self, text: str) -> dict[str, Any]:
+    def _parse_monitor_report(self, text: str) -> dict[str, Any]:
         report: dict[str, Any] = json.loads(text)
         for row in report["rows"]:
             own = row["account"] == self.account
             row["owner"] = "" if own else row["owner"] or row["account"].removeprefix(PEER_ID_PREFIX)[:6]
-            row["detail"] = self.with_names(row.get("detail", ""))
+            row["detail"] = self.replace_ids_with_names(row.get("detail", ""))
             row["node"] = self.name(row.get("node", ""))
         return report
 
     # --- the key-value store
     async def store(self) -> Status:
         """Return the status of the key-value store. Raises `WetwareError` if the account may not see it."""
-        status = await self._call_with_fallback(lambda node: read_status(node.store))
+        status = await self._call_with_node_fallback(lambda node: read_status(node.store))
         for row in status.nodes:
             if row["peer"] and row["name"]:
                 self._names.setdefault(row["peer"], row["name"])
         return status
 
-    def store_problems(self, status: Status) -> list[dict[str, Any]]:
+    def kv_store_problems(self, status: Status) -> list[dict[str, Any]]:
         """Return the problems that the key-value store reports, with causes listed before their effects."""
         found = []
         leaderless = [text for text in status.problems if text.startswith(_NO_LEADER_MESSAGE)]
@@ -145,7 +147,7 @@ class ClusterHealth:
             if text not in leaderless:
                 # Only the node that reports is named, because remedies contain peer ids to copy.
                 node, colon, rest = text.partition(": ")
-                detail = f"{self.name(node)}{colon}{rest}" if _PEER_ID.fullmatch(node) else text
+                detail = f"{self.name(node)}{colon}{rest}" if _PEER_ID_PATTERN.fullmatch(node) else text
                 found.append(problem_report("store", "The key-value store needs attention", detail, "store"))
         voters = [row for row in status.nodes if row["role"] in ("leader", "voter")]
         lost = [self.name(row["peer"]) or row["member"] for row in voters if not row["reachable"]]
@@ -174,7 +176,9 @@ class ClusterHealth:
             reported = (await monitor.clock()).time
             return reported - time.time(), reported - sent
 
-        return (await self.fleet.query_all(self.fleet.rows, partial(_call_monitor, measure)))[0]
+        return (await self.fleet.query_nodes_concurrently(self.fleet.rows, partial(_call_monitor, measure)))[
+            0
+        ]
 
     # --- everything
     async def overview(self) -> dict[str, Any]:
@@ -188,7 +192,7 @@ class ClusterHealth:
         granted = {extra.name for extra in self.fleet.client.session.extra}
         try:
             status = await self.store()
-            problems += self.store_problems(status)
+            problems += self.kv_store_problems(status)
             listed = {row.peer for row in self.fleet.rows}
             gone = [row for row in status.nodes if row["member"] and row["peer"] not in listed]
             lost = [self.name(row["peer"]) or row["member"] for row in gone]

@@ -52,10 +52,10 @@ def _context(context: click.Context, names: Sequence[str]) -> click.Context:
         group = context.command
         command = group.get_command(context, name) if isinstance(group, click.Group) else None
         if command is None:
-            from wetware.cli.suggestions import unknown_command
+            from wetware.cli.suggestions import unknown_command_error
 
             known = group.list_commands(context) if isinstance(group, click.Group) else ()
-            raise unknown_command(name, context.command_path, known)
+            raise unknown_command_error(name, context.command_path, known)
         context = click.Context(command, parent=context, info_name=name)
     return context
 

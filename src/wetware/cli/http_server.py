@@ -32,7 +32,7 @@ MAX_HEADER_BYTES: Final = 16 * 1024
 MAX_BODY_BYTES: Final = 64 * 1024
 TIMEOUT_SECONDS: Final = 10.0
 """How long a client may take to send a request, or to read a response."""
-_READ_BYTES: Final = 16 * 1024
+_READ_CHUNK_BYTES: Final = 16 * 1024
 
 _log = logging.getLogger(__name__)
 
@@ -127,7 +127,7 @@ class HttpServer:
                     request = await _read_request(http, reader)
             except h11.RemoteProtocolError as error:
                 text = f"{error}\n".encode()
-                await _send(http, writer, Response(error.error_status_hint, text))
+                await _send_response(http, writer, Response(error.error_status_hint, text))
                 return
             if request is None:
                 return
@@ -136,7 +136,7 @@ class HttpServer:
             except Exception:  # noqa: BLE001 - invariant 3
                 _log.exception("a request for %s failed", request.path)
                 response = Response(500, b"internal error; see the log\n")
-            await _send(http, writer, response, with_body=request.method != "HEAD")
+            await _send_response(http, writer, response, with_body=request.method != "HEAD")
             if (http.our_state, http.their_state) != (h11.DONE, h11.DONE):
                 return
             http.start_next_cycle()
@@ -152,7 +152,7 @@ async def _read_request(http: h11.Connection, reader: asyncio.StreamReader) -> R
     while True:
         event = http.next_event()
         if event is h11.NEED_DATA:
-            http.receive_data(await reader.read(_READ_BYTES))
+            http.receive_data(await reader.read(_READ_CHUNK_BYTES))
         elif isinstance(event, h11.Request):
             head = event
         elif isinstance(event, h11.Data):
@@ -169,7 +169,7 @@ async def _read_request(http: h11.Connection, reader: asyncio.StreamReader) -> R
             return None
 
 
-async def _send(
+async def _send_response(
     http: h11.Connection, writer: asyncio.StreamWriter, response: Response, *, with_body: bool = True
 ) -> None:
     """Send a response."""

@@ -100,9 +100,9 @@ class Inspection:
             groups = [(group, " ".join(names)) for group, names in self.requests.items()]
             blocks.append(Table("WASI imports", ("what", "functions"), groups))
         if self.imports:
-            blocks.append(_table("other imports", ("module", "name", "type"), self.imports))
+            blocks.append(_truncated_table("other imports", ("module", "name", "type"), self.imports))
         if self.exports:
-            blocks.append(_table("exports", ("name", "type"), self.exports))
+            blocks.append(_truncated_table("exports", ("name", "type"), self.exports))
         return blocks
 
     def to_json(self) -> dict[str, object]:
@@ -125,7 +125,7 @@ class Inspection:
         }
 
 
-def _table(title: str, columns: Sequence[str], rows: Sequence[Sequence[str]]) -> Table:
+def _truncated_table(title: str, columns: Sequence[str], rows: Sequence[Sequence[str]]) -> Table:
     shown = list(rows[:_MAX_ROWS])
     if len(rows) > _MAX_ROWS:
         shown.append([f"… and {len(rows) - _MAX_ROWS} more (--json has all)", *[""] * (len(columns) - 1)])
@@ -203,7 +203,7 @@ def inspect_bytes(name: str, content: bytes) -> Inspection:
         problems=[str(problem) for problem in check_runnable(info, PROVIDED_IMPORTS)],
         memory=needs.minimum_memory,
         requests=group_wasi_imports(needs.wasi),
-        imports=_other_imports(info),
+        imports=_non_wasi_imports(info),
         exports=[(export.name, f"{export.kind} {export.type or ''}".rstrip()) for export in info.exports],
     )
 
@@ -249,7 +249,7 @@ def _wat_to_wasm(text: bytes) -> bytes:
     return wat_to_wasm(text)
 
 
-def _other_imports(info: ModuleInfo) -> list[tuple[str, str, str]]:
+def _non_wasi_imports(info: ModuleInfo) -> list[tuple[str, str, str]]:
     from wetware.wasm.wasi.abi import MODULE_NAME
 
     return [

@@ -151,7 +151,9 @@ class TransactionResult:
         """Return the new version on success, or the keys' current versions if a version check failed."""
         if self.committed:
             return [Text(str(self.committed.revision))]
-        return [_table("nothing was written; current versions of the expected keys", self.committed.found)]
+        return [
+            _items_table("nothing was written; current versions of the expected keys", self.committed.found)
+        ]
 
     def to_json(self) -> dict[str, object]:
         """Return whether the keys were written, the version, and the current versions of expected keys."""
@@ -229,7 +231,7 @@ class Items:
 
     def output_blocks(self) -> Sequence[Block]:
         """Return a table of the keys and their versions."""
-        return [_table("keys", self.items)]
+        return [_items_table("keys", self.items)]
 
     def to_json(self) -> dict[str, object]:
         """Return the items with their values."""
@@ -238,12 +240,12 @@ class Items:
         }
 
 
-def _table(title: str, items: Sequence[Item]) -> Table:
-    rows = [(item.key, str(item.version), _preview(item.value)) for item in items]
+def _items_table(title: str, items: Sequence[Item]) -> Table:
+    rows = [(item.key, str(item.version), _value_preview(item.value)) for item in items]
     return Table(title, ("key", "version", "value"), rows)
 
 
-def _preview(value: bytes, width: int = 60) -> str:
+def _value_preview(value: bytes, width: int = 60) -> str:
     text = value[: 4 * width].decode(errors="replace").partition("\n")[0]
     return text if len(text) <= width and len(text.encode()) == len(value) else f"{text[:width]} …"
 
@@ -287,7 +289,7 @@ def watch(
             return json.dumps({"version": event.version, "key": event.key, **fields}, ensure_ascii=False)
         if event.value is None:
             return f"{event.version}  - {event.key}"
-        return f"{event.version}  {event.key} = {_preview(event.value)}"
+        return f"{event.version}  {event.key} = {_value_preview(event.value)}"
 
     left = count
 
@@ -357,7 +359,7 @@ def recover(**options: Any) -> RecoveryResult:
     return RecoveryResult(asyncio.run(request()))
 
 
-def _parse_pairs(texts: Sequence[str], what: str) -> dict[str, str]:
+def _parse_key_value_pairs(texts: Sequence[str], what: str) -> dict[str, str]:
     found = {}
     for text in texts:
         key, equals, value = text.partition("=")
@@ -391,10 +393,10 @@ def txn(
     """
     if not (expect or put or rm):
         raise click.UsageError("the transaction is empty: pass --put, --rm or --expect (stdin is not read)")
-    versions = _parse_pairs(expect, "VERSION")
+    versions = _parse_key_value_pairs(expect, "VERSION")
     try:
         expected = {key: click.IntRange(0, _MAX_VERSION)(version) for key, version in versions.items()}
     except click.BadParameter:
         raise click.UsageError("invalid VERSION in --expect: use a number from `ww kv ls`, or 0") from None
-    values = {key: os.fsencode(value) for key, value in _parse_pairs(put, "VALUE").items()}
+    values = {key: os.fsencode(value) for key, value in _parse_key_value_pairs(put, "VALUE").items()}
     return _commit(options, expect=expected, put=values, delete=rm)

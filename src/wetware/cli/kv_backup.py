@@ -83,7 +83,7 @@ def backup(*, file: Path, allow_missing_blobs: bool, **options: Any) -> BackupRe
     An existing FILE is replaced once the new backup is complete. If FILE is -, the backup goes to stdout.
     Needs the grant `backup`.
     """
-    from wetware.kv.backup.client import backups_of, take_backup
+    from wetware.kv.backup.client import backup_capability_of, take_backup
 
     to_stdout = str(file) == "-"
     if to_stdout and (sys.stdout.isatty() or click.get_current_context().meta.get(JSON_FLAG_KEY)):
@@ -94,7 +94,7 @@ def backup(*, file: Path, allow_missing_blobs: bool, **options: Any) -> BackupRe
 
     async def run() -> Summary:
         async with cluster_connection(**options) as client:
-            backups = backups_of(client.session)
+            backups = backup_capability_of(client.session)
             return await take_backup(backups, target, allow_missing=allow_missing_blobs, report=report)
 
     with _progress("backing up") as report, contextlib.ExitStack() as stack:
@@ -124,14 +124,19 @@ def restore(*, file: Path, skip_versions: int | None, **options: Any) -> BackupR
     Keys keep their versions, and later writes get higher versions and fencing tokens. If FILE is -, the
     backup is read from stdin. Needs the grant `backup`.
     """
-    from wetware.kv.backup.client import VERSIONS_SKIPPED_ON_RESTORE, backups_of, open_backup, restore_backup
+    from wetware.kv.backup.client import (
+        VERSIONS_SKIPPED_ON_RESTORE,
+        backup_capability_of,
+        open_backup,
+        restore_backup,
+    )
 
     warnings: list[str] = []
 
     async def run() -> int:
         async with cluster_connection(**options) as client:
             gap = skip_versions or VERSIONS_SKIPPED_ON_RESTORE
-            backups = backups_of(client.session)
+            backups = backup_capability_of(client.session)
             return await restore_backup(backups, reader, gap=gap, report=report, warn=warnings.append)
 
     source = Path("/dev/stdin") if str(file) == "-" else file

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from wetware.services.http.capability import Http
     from wetware.services.tcp.capability import Tcp
 
-__all__ = ["apply_leash_file", "describe_objects", "leash_option"]
+__all__ = ["apply_leash_file", "describe_granted_objects", "leash_option"]
 
 RULE_KEYS: Final = ("only", "max_calls", "ask", "until", "record", "dry_run")
 
@@ -116,7 +116,7 @@ def _import_file(path: Path) -> ModuleType:
     return module
 
 
-def describe_objects(objects: Mapping[str, tuple[Leash, object]]) -> list[str]:
+def describe_granted_objects(objects: Mapping[str, tuple[Leash, object]]) -> list[str]:
     """Describe the call signatures of the granted objects, as text for a language model."""
     from wetware.spawn.host_objects import exported
 
@@ -130,14 +130,14 @@ def describe_objects(objects: Mapping[str, tuple[Leash, object]]) -> list[str]:
 
 
 def _make_leash(thing: object, table: Any, where: str, folder: Path, name: str) -> Leash:
-    from wetware.base.renamed import FORMER_LEASH_RULES, with_current_names
+    from wetware.base.renamed import FORMER_LEASH_RULES, rename_former_keys
     from wetware.errors import LocalError
     from wetware.leashes.leash import leash
 
     if not isinstance(table, dict):
         raise click.UsageError(f"{where} must be a table")
     try:
-        table = with_current_names(table, FORMER_LEASH_RULES)
+        table = rename_former_keys(table, FORMER_LEASH_RULES)
     except LocalError as error:
         raise click.UsageError(f"{where}: {error}") from None
     if unknown := sorted(set(table) - set(RULE_KEYS)):

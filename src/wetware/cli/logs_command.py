@@ -64,7 +64,9 @@ def logs(
             process = await cluster.reconnecting_process(meant)
             async with asyncio.TaskGroup() as tasks:
                 for stderr in (False, True):
-                    tasks.create_task(_show(process, stderr=stderr, follow=follow, raw=raw_output))
+                    tasks.create_task(
+                        _print_process_log(process, stderr=stderr, follow=follow, raw=raw_output)
+                    )
         return LogsResult()
 
     try:
@@ -73,7 +75,7 @@ def logs(
         raise group.exceptions[0] from None
 
 
-async def _show(process: ReconnectingProcess, *, stderr: bool, follow: bool, raw: bool) -> None:
+async def _print_process_log(process: ReconnectingProcess, *, stderr: bool, follow: bool, raw: bool) -> None:
     stream = (sys.stderr if stderr else sys.stdout).buffer
     clean = None if raw else escape_filter_for(stream)
     at = 0

@@ -2,7 +2,7 @@
 
 Invariants:
 
-1. Each cause is printed at most once per `REPEAT_INTERVAL_SECONDS`.
+1. Each cause is printed at most once per `ERROR_REPEAT_INTERVAL_SECONDS`.
 2. No traceback reaches the user, unless WW_DEBUG is set.
 3. The open file limit is raised to the hard limit, because the default is sized for shells, not servers.
 """
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 __all__ = ["LoopErrorHandler", "raise_open_file_limit"]
 
-REPEAT_INTERVAL_SECONDS: Final = 60.0
+ERROR_REPEAT_INTERVAL_SECONDS: Final = 60.0
 
 
 def raise_open_file_limit() -> int:
@@ -69,6 +69,6 @@ class LoopErrorHandler:
             what = problem.__class__.__name__ + f": {problem}" if problem else context.get("message", "")
             message = f"internal error ({what}): please report it with the output of WW_DEBUG=1"
         now = self._clock()
-        if now - self._last_printed.get(message, float("-inf")) >= REPEAT_INTERVAL_SECONDS:
+        if now - self._last_printed.get(message, float("-inf")) >= ERROR_REPEAT_INTERVAL_SECONDS:
             self._last_printed[message] = now
             self._log(message)

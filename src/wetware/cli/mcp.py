@@ -9,9 +9,9 @@ from typing import Any
 import click
 
 from wetware.base.installing import install_command
-from wetware.cli.leash_file import apply_leash_file, describe_objects, leash_option
+from wetware.cli.leash_file import apply_leash_file, describe_granted_objects, leash_option
 from wetware.cli.network import network_options, pop_network_options
-from wetware.cli.options import Grant, dir_option, limit_options, limits_of
+from wetware.cli.options import Grant, dir_option, limit_arguments_from_options, limit_options
 from wetware.cli.results import SilentResult
 from wetware.errors import LocalError
 
@@ -56,13 +56,15 @@ def mcp(
 
         async with Node(standby=1) as node:
             dirs = [Directory(grant.host, grant.guest, writable=grant.writable) for grant in dir]
-            limits = Limits.of(limits_of(options))
+            limits = Limits.of(limit_arguments_from_options(options))
             given: Any = {"packages": package, "dirs": dirs, "limits": limits, "http": http, "tcp": tcp}
             if imports:
                 given["imports"] = imports
             if objects:
                 given["capabilities"] = {name: leash for name, (leash, _) in objects.items()}
-            await server(node, network, describe_objects(objects), keep=keep, **given).run_stdio_async()
+            await server(
+                node, network, describe_granted_objects(objects), keep=keep, **given
+            ).run_stdio_async()
 
     asyncio.run(serve())
     return SilentResult()

@@ -91,7 +91,7 @@ class _MetricsServer(HttpServer):
 
     async def __aenter__(self) -> Self:
         await super().__aenter__()
-        self._probe = asyncio.create_task(self._measure_lag(), name="event loop lag")
+        self._probe = asyncio.create_task(self._measure_event_loop_lag(), name="event loop lag")
         return self
 
     async def __aexit__(self, *_: object) -> None:
@@ -99,8 +99,10 @@ class _MetricsServer(HttpServer):
         await asyncio.wait([self._probe])
         await super().__aexit__()
 
-    async def _measure_lag(self) -> None:
-        await self._gather()  # starts the counters, so that they include events before the first scrape
+    async def _measure_event_loop_lag(self) -> None:
+        await (
+            self._gather_metrics()
+        )  # starts the counters, so that they include events before the first scrape
         loop = asyncio.get_running_loop()
         while True:
             due = loop.time() + LAG_PROBE_INTERVAL_SECONDS
@@ -129,7 +131,7 @@ class _MetricsServer(HttpServer):
             Metric("blob_space_max_bytes", "Maximum disk space of blobs.", space.max_bytes),
         ]
 
-    async def _gather(self) -> list[Metric]:
+    async def _gather_metrics(self) -> list[Metric]:
         features = [extension.metrics for extension in self._node.guests.extensions]
         metrics: list[Metric] = []
         failures = 0
@@ -146,7 +148,7 @@ class _MetricsServer(HttpServer):
             return Response(HTTPStatus.METHOD_NOT_ALLOWED, headers={"allow": "GET, HEAD"})
         match request.path:
             case "/metrics":
-                body = generate_latest(_Scrape(await self._gather())) + generate_latest(self._runtime)
+                body = generate_latest(_Scrape(await self._gather_metrics())) + generate_latest(self._runtime)
                 return Response(body=body, content_type=_CONTENT_TYPE)
             case "/healthz":
                 return Response(body=b"ok\n")

@@ -19,7 +19,7 @@ from wetware.cli.toolchains import find_go, go_install_hint
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-__all__ = ["NewProject", "go_sdk", "new", "project_files"]
+__all__ = ["NewProject", "go_sdk_directory", "new", "project_files"]
 
 _TEMPLATES: Final = Path(__file__).parent / "templates"
 _TEMPLATE_SUFFIX: Final = ".txt"  # keeps tools from treating the templates as wetware's sources
@@ -139,7 +139,7 @@ def project_files(language: str, name: str, built: str = "") -> dict[str, bytes]
         for path in sorted(root.rglob(f"*{_TEMPLATE_SUFFIX}"))
     }
     if language == "go":
-        sdk = go_sdk()
+        sdk = go_sdk_directory()
         for path in sorted(sdk.rglob("*")):
             if path.suffix in {".go", ".md"} or path.name in {"go.mod", "go.sum"}:
                 files[f"ww/{path.relative_to(sdk).as_posix()}"] = path.read_bytes()
@@ -148,7 +148,7 @@ def project_files(language: str, name: str, built: str = "") -> dict[str, bytes]
     return files
 
 
-def go_sdk() -> Path:
+def go_sdk_directory() -> Path:
     """Return the folder of the SDK's Go module, in the installed package or in the repository.
 
     Raises:

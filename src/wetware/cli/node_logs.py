@@ -62,10 +62,10 @@ class NodeLog:
         self.path = directory / f"{peer}.log"
         self._open()
         if said := "\n".join(names):
-            _names_path(self.path).touch(mode=0o600)
-            _names_path(self.path).write_text(said, encoding="utf-8")
-        for old in _newest_first(directory)[MAX_LOGS:]:
-            for path in (old, _rotated_path(old), _names_path(old)):
+            _node_names_path(self.path).touch(mode=0o600)
+            _node_names_path(self.path).write_text(said, encoding="utf-8")
+        for old in _list_logs_newest_first(directory)[MAX_LOGS:]:
+            for path in (old, _rotated_path(old), _node_names_path(old)):
                 path.unlink(missing_ok=True)
 
     def _open(self) -> None:
@@ -91,11 +91,11 @@ def find_log(name: str) -> Path:
         CommandError: no log matches (127), or several do.
     """
     directory = log_directory()
-    known = _newest_first(directory)
+    known = _list_logs_newest_first(directory)
     paths = [path for path in known if path.stem.startswith((name, PEER_ID_PREFIX + name))]
     for path in known:
         with contextlib.suppress(OSError):  # earlier versions wrote no names file
-            if name in _names_path(path).read_text(encoding="utf-8").split("\n"):
+            if name in _node_names_path(path).read_text(encoding="utf-8").split("\n"):
                 return path
     if len(paths) > 1:
         raise CommandError(
@@ -139,11 +139,11 @@ def _rotated_path(path: Path) -> Path:
     return path.with_name(path.name + ".1")
 
 
-def _names_path(path: Path) -> Path:
+def _node_names_path(path: Path) -> Path:
     return path.with_suffix(".names")
 
 
-def _newest_first(directory: Path) -> list[Path]:
+def _list_logs_newest_first(directory: Path) -> list[Path]:
     found = []
     for path in directory.glob("*.log") if directory.is_dir() else ():
         with contextlib.suppress(OSError):  # another node has just removed it

@@ -29,13 +29,13 @@ __all__ = [
     "VolumeGrant",
     "dir_option",
     "environment",
-    "environment_file",
     "environment_options",
+    "limit_arguments_from_options",
     "limit_options",
-    "limits_of",
-    "parse_grant",
+    "parse_directory_grant",
     "parse_volume",
     "pop_environment_options",
+    "read_environment_file",
     "stdin_option",
 ]
 
@@ -57,7 +57,7 @@ class Grant:
     writable: bool
 
 
-def parse_grant(text: str) -> Grant:
+def parse_directory_grant(text: str) -> Grant:
     r"""Parse `HOST[:GUEST][:ro|:rw]`. The default is read-only, and GUEST defaults to HOST as written.
 
     A colon in a name is written `\:`.
@@ -132,7 +132,7 @@ def environment(pairs: Sequence[str]) -> dict[str, str]:
     return given
 
 
-def environment_file(path: str) -> dict[str, str]:
+def read_environment_file(path: str) -> dict[str, str]:
     """Read environment variables from a file in the format of Docker's `--env-file`.
 
     Each line is `NAME=VALUE` or a bare `NAME`, as in `environment`. Everything after the first `=` is the
@@ -188,7 +188,7 @@ class TextParamType(_ParamType):
         raise NotImplementedError
 
 
-class _Size(TextParamType):
+class _SizeParamType(TextParamType):
     name = "size"
 
     def read(self, text: str) -> int:
@@ -196,7 +196,7 @@ class _Size(TextParamType):
         return parse_size(text)
 
 
-class _Duration(TextParamType):
+class _DurationParamType(TextParamType):
     name = "duration"
 
     def read(self, text: str) -> float:
@@ -204,12 +204,12 @@ class _Duration(TextParamType):
         return parse_duration(text)
 
 
-class _Grant(TextParamType):
+class _GrantParamType(TextParamType):
     name = "host[:guest][:rw]"
 
     def read(self, text: str) -> Grant:
         """Return the granted directory."""
-        return parse_grant(text)
+        return parse_directory_grant(text)
 
     def shell_complete(
         self,
@@ -223,7 +223,7 @@ class _Grant(TextParamType):
         return [] if ":" in incomplete else [CompletionItem(incomplete, type="dir")]
 
 
-class _Volume(TextParamType):
+class _VolumeParamType(TextParamType):
     name = "volume[:guest][:rw]"
 
     def read(self, text: str) -> VolumeGrant:
@@ -231,7 +231,7 @@ class _Volume(TextParamType):
         return parse_volume(text)
 
 
-class _Environment(TextParamType):
+class _EnvironmentParamType(TextParamType):
     name = "name[=value]"
 
     def read(self, text: str) -> dict[str, str]:
@@ -239,12 +239,12 @@ class _Environment(TextParamType):
         return environment([text])
 
 
-class _EnvironmentFile(TextParamType):
+class _EnvironmentFileParamType(TextParamType):
     name = "file"
 
     def read(self, text: str) -> dict[str, str]:
         """Return the environment variables that the file defines."""
-        return environment_file(text)
+        return read_environment_file(text)
 
     def shell_complete(
         self,
@@ -258,11 +258,11 @@ class _EnvironmentFile(TextParamType):
         return [CompletionItem(incomplete, type="file")]
 
 
-SIZE_TYPE = _Size()
-DURATION_TYPE = _Duration()
-GRANT_TYPE = _Grant()
-VOLUME_TYPE = _Volume()
-ENVIRONMENT_TYPE = _Environment()
+SIZE_TYPE = _SizeParamType()
+DURATION_TYPE = _DurationParamType()
+GRANT_TYPE = _GrantParamType()
+VOLUME_TYPE = _VolumeParamType()
+ENVIRONMENT_TYPE = _EnvironmentParamType()
 PROGRAM_TYPE = (
     click.Path()
 )  # the shell completes files; the loader checks the path, and has the better messages
@@ -276,7 +276,7 @@ _ENVIRONMENT_OPTIONS = (
     ),
     click.option(
         "--env-file",
-        type=_EnvironmentFile(),
+        type=_EnvironmentFileParamType(),
         multiple=True,
         help="Read variables from a file, one per line as for --env, which takes precedence. Repeatable.",
     ),
@@ -353,12 +353,12 @@ def pop_environment_options(options: dict[str, Any]) -> dict[str, str]:
 
 
 def limit_options(command: F) -> F:
-    """Add the options for a process's resource limits to a command. `limits_of` reads their values."""
+    """Add the resource limit options to a command. `limit_arguments_from_options` reads them."""
     for option in reversed(_LIMIT_OPTIONS):
         command = option(command)
     return command
 
 
-def limits_of(given: dict[str, Any]) -> dict[str, Any]:
+def limit_arguments_from_options(given: dict[str, Any]) -> dict[str, Any]:
     """Return the limit options that were given, as keyword arguments for `wetware.Limits`."""
     return {name.removeprefix("max_"): value for name, value in given.items() if value is not None}

@@ -12,7 +12,7 @@ from pathlib import Path
 __all__ = ["run_fast_path"]
 
 _MIN_CID_LENGTH = 60
-_OPTION_PREFIXES = ("WW_RUN_", "_WW_")
+_OPTION_VARIABLE_PREFIXES = ("WW_RUN_", "_WW_")
 """Prefixes of the variables that set options or request shell completion."""
 
 
@@ -23,12 +23,12 @@ def run_fast_path(arguments: list[str]) -> int | None:
     file = arguments[1]
     if not file or file[0] == "-" or (len(file) >= _MIN_CID_LENGTH and file.isalnum()):
         return None
-    if any(name.startswith(_OPTION_PREFIXES) for name in os.environ):
+    if any(name.startswith(_OPTION_VARIABLE_PREFIXES) for name in os.environ):
         return None
     try:
-        from wetware.wasm.quick_asyncio import import_without_tls
+        from wetware.wasm.quick_asyncio import import_asyncio_without_tls
 
-        import_without_tls()
+        import_asyncio_without_tls()
         from wetware.cli.embedded import RunRequest
         from wetware.cli.render import show
         from wetware.cli.running import run_to_completion

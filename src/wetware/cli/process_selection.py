@@ -52,10 +52,12 @@ class Filter:
             if not equals:
                 raise click.UsageError(f"invalid filter {text!r}: use KEY=VALUE, such as state=paused")
             _check_key(key)
-            if key == "state" and not any(_matches(state, value) for state in _STATES):
+            if key == "state" and not any(_matches_exact_or_prefix(state, value) for state in _STATES):
                 raise click.UsageError(f"unknown state {value!r}: use one of {', '.join(_STATES)}")
             self._wanted.setdefault(key, []).append(value)
-        self.wants_ended = any(_matches(EXITED, value) for value in self._wanted.get("state", ()))
+        self.wants_ended = any(
+            _matches_exact_or_prefix(EXITED, value) for value in self._wanted.get("state", ())
+        )
 
     def matches(self, facts: Mapping[str, object], row: NodeRow) -> bool:
         """Return whether a process matches the filter.
@@ -66,7 +68,8 @@ class Filter:
         """
         return all(
             any(
-                _matches(as_text(facts[key]), value) or (key == "node" and node_matches_name(row, value))
+                _matches_exact_or_prefix(as_text(facts[key]), value)
+                or (key == "node" and node_matches_name(row, value))
                 for value in values
             )
             for key, values in self._wanted.items()
@@ -120,7 +123,7 @@ def as_text(value: object) -> str:
     return "" if value is None else str(value)
 
 
-def _matches(text: str, value: str) -> bool:
+def _matches_exact_or_prefix(text: str, value: str) -> bool:
     return text.startswith(value[:-1]) if value.endswith("*") else text == value
 
 

@@ -51,7 +51,7 @@ async def find_cache_with_program(cluster: Fleet, cid: Cid) -> BytecodeCache:
         cache = (await node.ask(node.executor.bytecode_cache())).cache
         return cache if (await node.ask(cache.has(cid=cid.binary))).has else None
 
-    found, unreachable = await cluster.query_all(cluster.rows, query)
+    found, unreachable = await cluster.query_nodes_concurrently(cluster.rows, query)
     for row in (cluster.here, *cluster.rows):
         if cache := found.get(row.peer):
             return cache

@@ -211,7 +211,7 @@ def ps(
         raise click.UsageError("use only one of --quiet, --tree and --format")
     wanted = Filter(filters)
     shape = None if template is None else Template(template)
-    listing = asyncio.run(_list(ended or wanted.wants_ended, on, where, options))
+    listing = asyncio.run(_list_processes(ended or wanted.wants_ended, on, where, options))
     for item in listing.silent:
         note(f"{listing.short[item.row.peer]} ({item.row.host}) cannot be reached: {item.why}")
     for service in listing.failing:
@@ -231,7 +231,7 @@ def ps(
     return replace(listing, found=found, tree=tree, line=line if quiet or shape else None)
 
 
-async def _list(
+async def _list_processes(
     ended: bool, on: tuple[str, ...], where: tuple[str, ...], options: dict[str, Any]
 ) -> ProcessListing:
     from wetware.cli.fleet import fleet

@@ -129,7 +129,7 @@ async def _subscribe(
             subscribed = True
             async for message in messages:
                 if as_json:
-                    destination.write(json.dumps(_as_json(message)).encode() + b"\n")
+                    destination.write(json.dumps(_message_as_json(message)).encode() + b"\n")
                 else:
                     if message.lost:
                         note(f"{pluralize(message.lost, 'message is', 'messages are')} missing here")
@@ -143,7 +143,7 @@ async def _subscribe(
     return MessageCount(name, received)
 
 
-def _as_json(message: ReceivedMessage) -> dict[str, object]:
+def _message_as_json(message: ReceivedMessage) -> dict[str, object]:
     content: dict[str, object]
     try:
         content = {"content": message.content.decode()}

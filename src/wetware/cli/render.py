@@ -24,11 +24,11 @@ if TYPE_CHECKING:
 
 __all__ = [
     "error",
-    "error_json",
     "escape_controls",
-    "event_json",
     "is_rich",
     "note",
+    "print_error_json",
+    "print_event_json",
     "show",
     "show_transient_line",
 ]
@@ -59,25 +59,29 @@ def show(result: Result, *, as_json: bool) -> None:
         BrokenPipeError: the reader closed the stream.
     """
     try:
-        _show(result, as_json=as_json)
+        _print_result(result, as_json=as_json)
     except BrokenPipeError:
         raise
     except OSError as problem:
         raise CommandError(f"the result cannot be written: {problem.strerror}") from None
 
 
-def _show(result: Result, *, as_json: bool) -> None:
+def _print_result(result: Result, *, as_json: bool) -> None:
     stream = sys.stdout if result.stream == "stdout" else sys.stderr
     if as_json:
         # On stderr the JSON follows the guest's output. Keep it on one line, so that callers can parse the
         # last line.
-        print(_json(result.to_json(), indent=2 if stream is sys.stdout else None), file=stream, flush=True)
+        print(
+            _format_json(result.to_json(), indent=2 if stream is sys.stdout else None),
+            file=stream,
+            flush=True,
+        )
         return
     blocks = result.output_blocks()
     if not blocks:
         return
     if is_rich(stream):
-        _show_rich(blocks, stream)
+        _print_rich_blocks(blocks, stream)
     else:
         _write(stream, "\n\n".join(_format_plain(block, short=stream.isatty()) for block in blocks))
 
@@ -85,26 +89,26 @@ def _show(result: Result, *, as_json: bool) -> None:
 def error(message: str, *, hint: str = "") -> None:
     """Print an error, and its remedy, on stderr."""
     start = message[:1].lower() + message[1:] if message[:2].istitle() else message
-    _stderr_line("error: ", "bold red", start.rstrip("."))
+    _print_stderr_line("error: ", "bold red", start.rstrip("."))
     if hint:
-        _stderr_line("hint: ", "bold", hint)
+        _print_stderr_line("hint: ", "bold", hint)
 
 
-def error_json(content: dict[str, object]) -> None:
+def print_error_json(content: dict[str, object]) -> None:
     """Print an error as one line of JSON on stderr."""
     with contextlib.suppress(OSError):
-        _write(sys.stderr, _json(content))
+        _write(sys.stderr, _format_json(content))
 
 
-def event_json(content: dict[str, object]) -> None:
+def print_event_json(content: dict[str, object]) -> None:
     """Print an event as one line of JSON on stdout. If stdout is closed, the event is dropped."""
     with contextlib.suppress(OSError):
-        _write(sys.stdout, _json(content))
+        _write(sys.stdout, _format_json(content))
 
 
 def note(message: str) -> None:
     """Print a status message on stderr."""
-    _stderr_line("", "", message)
+    _print_stderr_line("", "", message)
 
 
 def show_transient_line(message: str) -> None:
@@ -114,7 +118,7 @@ def show_transient_line(message: str) -> None:
         sys.stderr.flush()
 
 
-def _stderr_line(label: str, style: str, message: str) -> None:
+def _print_stderr_line(label: str, style: str, message: str) -> None:
     with contextlib.suppress(OSError):  # if stderr is not writable, the exit code must suffice
         if is_rich(sys.stderr) and style:
             from rich.console import Console
@@ -126,7 +130,7 @@ def _stderr_line(label: str, style: str, message: str) -> None:
             _write(sys.stderr, f"ww: {label}{escape_controls(message)}")
 
 
-def _json(content: dict[str, object], indent: int | None = None) -> str:
+def _format_json(content: dict[str, object], indent: int | None = None) -> str:
     import json
 
     return json.dumps(content, indent=indent)
@@ -160,7 +164,7 @@ def _format_plain(block: Block, *, short: bool = False) -> str:
     return "\n".join([escape_controls(block.title), *[f"  {line}" for line in lines]])
 
 
-def _show_rich(blocks: Sequence[Block], stream: TextIO) -> None:
+def _print_rich_blocks(blocks: Sequence[Block], stream: TextIO) -> None:
     from rich import box
     from rich.console import Console
     from rich.table import Table as Grid

@@ -20,8 +20,8 @@ from wetware.cli.options import (
     Grant,
     dir_option,
     environment_options,
+    limit_arguments_from_options,
     limit_options,
-    limits_of,
     pop_environment_options,
     stdin_option,
 )
@@ -120,9 +120,9 @@ def run(
         raise click.UsageError("--serve and --stdin cannot be used together: a web application has no input")
     cid = cid_of(file)
     if cid is None and http is None and tcp is None and serve is None and not objects:
-        from wetware.wasm.quick_asyncio import import_without_tls
+        from wetware.wasm.quick_asyncio import import_asyncio_without_tls
 
-        import_without_tls()
+        import_asyncio_without_tls()
     from wetware.cli.embedded import RunRequest
     from wetware.cli.running import run_to_completion
 
@@ -134,13 +134,13 @@ def run(
         arguments=arguments,
         environment=pop_environment_options(options),
         grants=dir,
-        limits=limits_of(options),
+        limits=limit_arguments_from_options(options),
         stdin=stdin,
         isolated=isolated,
         raw_output=raw_output,
         executor="all" if granted == "all" else granted is not None,
         cap_store=cap_store,
-        trace=trace_line if trace else None,
+        trace=print_rpc_trace_line if trace else None,
         http=http,
         tcp=tcp,
         capabilities={name: leash for name, (leash, _) in objects.items()},
@@ -183,7 +183,7 @@ def write_summary(file: TextIO | None, content: dict[str, object]) -> None:
             raise CommandError(f"cannot write the summary to {file.name}: {problem.strerror}") from None
 
 
-def trace_line(line: str) -> None:
+def print_rpc_trace_line(line: str) -> None:
     """Print one RPC message of the program, with its sender."""
     sender, _, message = line.partition(" ")
     # Error texts come from the program, and a terminal would interpret escape sequences in them.
@@ -205,10 +205,10 @@ def read_program(stream: BinaryIO) -> bytes:
         raise click.UsageError(f"the program on stdin is too large (maximum {MAX_PIPED_PROGRAM_BYTES} bytes)")
     from wetware.wasm.loading.module import ModuleKind, kind_of
 
-    return _python_program(program) if kind_of(program) is ModuleKind.OTHER else program
+    return _bundle_if_python_source(program) if kind_of(program) is ModuleKind.OTHER else program
 
 
-def _python_program(content: bytes) -> bytes:
+def _bundle_if_python_source(content: bytes) -> bytes:
     """Bundle source text as a Python program. Return other content unchanged, for the loader to reject."""
     from wetware.base.text import strip_bom
     from wetware.wasm.loading.file_types import SNIFF_BYTES, may_be_python

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from wetware.cli import embedded
 from wetware.cli.logs import show_warnings
-from wetware.cli.script_packages import with_packages
+from wetware.cli.script_packages import bundle_script_packages
 from wetware.cli.waiting import WaitIndicator
 
 if TYPE_CHECKING:
@@ -23,7 +23,10 @@ __all__ = ["run_to_completion"]
 def run_to_completion(request: RunRequest) -> RunResult:
     """Run a program, explaining any long wait to the user. Raises the same errors as `run_embedded`."""
     show_warnings()
-    if request.fetch and (program := with_packages(request.program, request.name)) is not request.program:
+    if (
+        request.fetch
+        and (program := bundle_script_packages(request.program, request.name)) is not request.program
+    ):
         from dataclasses import replace
 
         request = replace(request, program=program)
@@ -42,9 +45,9 @@ def run_to_completion(request: RunRequest) -> RunResult:
 def _slow_load_reason(program: Path | bytes, name: str) -> str:
     """Return why loading the program is slow, or "" if there is no specific reason."""
     if isinstance(program, Path) and (program.suffix in {".py", ".pyz"} or program.is_dir()):
-        from wetware.wasm.python.runner import is_building
+        from wetware.wasm.python.runner import is_interpreter_building
 
-        if not is_building():
+        if not is_interpreter_building():
             return ""
         return (
             "building the interpreter for Python programs; this takes about a minute, and the result is "

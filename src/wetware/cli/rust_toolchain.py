@@ -30,7 +30,7 @@ __all__ = ["RustToolchain", "compile_rust", "find_rust", "rust_install_hint"]
 _TARGETS: Final = ("wasm32-wasip1", "wasm32-wasi")
 _SYSTEM_BIN: Final = "/usr/bin"
 _OFFLINE_HINT: Final = "cargo needs to download each crate once: try again when its registry is reachable"
-_HINTS: Final = {
+_HINTS_BY_ERROR_TEXT: Final = {
     "failed to download": _OFFLINE_HINT,
     "failed to fetch": _OFFLINE_HINT,
     "Could not resolve host": _OFFLINE_HINT,
@@ -100,7 +100,9 @@ def compile_rust(source: Path | None, folder: Path, output: Path) -> None:
         _compile(rust, source, folder, output)
     except CommandError as problem:
         if not problem.hint:
-            problem.hint = next((hint for sign, hint in _HINTS.items() if sign in str(problem)), "")
+            problem.hint = next(
+                (hint for sign, hint in _HINTS_BY_ERROR_TEXT.items() if sign in str(problem)), ""
+            )
         raise
 
 

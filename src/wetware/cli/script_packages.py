@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
-__all__ = ["with_packages"]
+__all__ = ["bundle_script_packages"]
 
 
-def with_packages(program: Path | bytes, name: str) -> Path | bytes:
+def bundle_script_packages(program: Path | bytes, name: str) -> Path | bytes:
     """Bundle a Python file with the packages that its `# /// script` header lists.
 
     Any other program is returned unchanged.

@@ -17,12 +17,12 @@ from wetware.cli.exit_codes import ExitCode
 from wetware.cli.nodes import MIN_SHORT_NAME_LENGTH, PEER_ID_PREFIX, where_option
 from wetware.cli.options import (
     PROGRAM_TYPE,
+    limit_arguments_from_options,
     limit_options,
-    limits_of,
 )
 from wetware.cli.removal import Removal
 from wetware.cli.results import AbbreviatedCell, Block, SilentResult, Table, Text
-from wetware.cli.script_packages import with_packages
+from wetware.cli.script_packages import bundle_script_packages
 from wetware.cli.serving import pop_serving_options, serving_options
 from wetware.cli.work_options import pop_resource_options, resource_options, secret_option
 
@@ -118,7 +118,7 @@ async def _service(name: str, options: Mapping[str, Any]) -> AsyncIterator[tuple
 _CONNECTION_OPTIONS = ("peers", "ns", "cluster_key", "timeout")
 
 
-def _json(state: ServiceState) -> dict[str, object]:
+def _service_state_json(state: ServiceState) -> dict[str, object]:
     return {**asdict(state), "ready": state.ready, "state": str(state)}
 
 
@@ -175,13 +175,15 @@ class ServiceResult(SilentResult):
 
     def to_json(self) -> dict[str, object]:
         """Return the service with its replicas."""
-        return _json(self.state)
+        return _service_state_json(self.state)
 
 
 async def _build_service_spec(client: ClusterClient, file: str, given: dict[str, Any]) -> dict[str, Any]:
     """Convert the options to the arguments of `Service.run` and `Service.update`."""
     path = Path(file)
-    program = path if given.pop("no_fetch") else await asyncio.to_thread(with_packages, path, path.name)
+    program = (
+        path if given.pop("no_fetch") else await asyncio.to_thread(bundle_script_packages, path, path.name)
+    )
     spec: dict[str, Any] = {
         "program": program,
         "fetch_packages": False,  # done above, with progress messages
@@ -193,7 +195,7 @@ async def _build_service_spec(client: ClusterClient, file: str, given: dict[str,
     }
     if (serve := pop_serving_options(given)) is not None:
         spec["serve"] = serve
-    return {**spec, "limits": limits_of(given)}
+    return {**spec, "limits": limit_arguments_from_options(given)}
 
 
 def _change_and_wait(name: str, change: Callable[..., Any], given: dict[str, Any]) -> ServiceResult:
@@ -347,12 +349,12 @@ def logs(*, name: str, copy: int | None, **options: Any) -> Output:
     async def fetch() -> Output:
         async with _service(name, options) as (client, handle):
             copies = [each for each in (await handle.state()).copies if copy in (None, each.number)]
-            return Output({each.number: await _output_of(client, each) for each in copies})
+            return Output({each.number: await _last_replica_output(client, each) for each in copies})
 
     return asyncio.run(fetch())
 
 
-async def _output_of(client: ClusterClient, copy: CopyState) -> str:
+async def _last_replica_output(client: ClusterClient, copy: CopyState) -> str:
     from wetware.errors import WetwareError
     from wetware.work.node.last_output import last_output
 

@@ -91,7 +91,7 @@ def _saved_sessions(blobs: Path | None) -> Iterator[SessionIndex]:
         ) from None
 
 
-def _row(found: SessionEntry) -> dict[str, object]:
+def _session_fields(found: SessionEntry) -> dict[str, object]:
     return {
         "name": found.name,
         "cid": str(found.cid),
@@ -124,7 +124,7 @@ class SessionList:
 
     def to_json(self) -> dict[str, object]:
         """Return the list of saved sessions as JSON."""
-        return {"sessions": [_row(row) for row in self.rows]}
+        return {"sessions": [_session_fields(row) for row in self.rows]}
 
 
 @click.command(short_help="List the saved sessions.", epilog="Example: ww session ls")
@@ -170,7 +170,7 @@ class SessionDetails:
         """Return the fields, with sizes in bytes and times in seconds."""
         found = self.description
         return {
-            **_row(self.session),
+            **_session_fields(self.session),
             "memory": found.memory,
             "max_memory": found.limits.memory,
             "cpu": found.cpu_ns / 1e9,

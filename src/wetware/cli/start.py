@@ -27,14 +27,14 @@ from wetware.cli.app import JSON_FLAG_KEY, json_option
 from wetware.cli.command_error import CommandError
 from wetware.cli.connection_options import (
     ADDRESS,
-    LISTEN_ADDRESS,
+    LISTEN_ADDRESS_TYPE,
     cluster_key_option,
     find_cluster_key_file,
     ns_option,
 )
 from wetware.cli.network import network_options, pop_network_options
 from wetware.cli.options import DURATION_TYPE, SIZE_TYPE, TextParamType
-from wetware.cli.render import event_json, note
+from wetware.cli.render import note, print_event_json
 from wetware.cli.results import SilentResult
 from wetware.cli.service_manager import notify_service_manager
 from wetware.errors import LocalError
@@ -58,7 +58,7 @@ DRAIN_TIMEOUT_SECONDS = 10.0
 _KEY_POLL_INTERVAL_SECONDS = 2.0
 """How often to check the cluster key file for changes."""
 
-_SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
+_STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,7 +85,7 @@ class Log:
         """Log an event, as the message `words` or as JSON with the fields `facts`."""
         time = dt.datetime.now(dt.UTC).isoformat(timespec="milliseconds")
         if self.as_json:
-            event_json({"time": time, "event": event, **facts})
+            print_event_json({"time": time, "event": event, **facts})
         else:
             note(words if self.background is None else f"{time} {words}")
         if self.background is not None:
@@ -125,14 +125,14 @@ class _MetaParamType(TextParamType):
 )
 @click.option(
     "--listen",
-    type=LISTEN_ADDRESS,
+    type=LISTEN_ADDRESS_TYPE,
     metavar="HOST:PORT",
     help="The address to listen on; by default loopback, or all interfaces with a cluster key. Port 0 picks "
     "a free port.",
 )
 @click.option(
     "--advertise",
-    type=LISTEN_ADDRESS,
+    type=LISTEN_ADDRESS_TYPE,
     metavar="HOST[:PORT]",
     help="The address to advertise to other nodes.",
 )
@@ -197,7 +197,7 @@ class _MetaParamType(TextParamType):
 )
 @click.option(
     "--metrics",
-    type=LISTEN_ADDRESS,
+    type=LISTEN_ADDRESS_TYPE,
     metavar="HOST:PORT",
     help="Serve /metrics (for Prometheus), /healthz and /readyz at this address.",
 )
@@ -401,7 +401,7 @@ def _handle_signals(stop: asyncio.Future[signal.Signals], grace: float) -> Any:
         stop.set_result(number)
         loop.call_later(grace + DRAIN_TIMEOUT_SECONDS, os._exit, 128 + number)
 
-    handled = [number for number in _SIGNALS if signal.getsignal(number) is not signal.SIG_IGN]
+    handled = [number for number in _STOP_SIGNALS if signal.getsignal(number) is not signal.SIG_IGN]
     before = {number: signal.getsignal(number) for number in handled}
     for number in handled:
         loop.add_signal_handler(number, receive, number)

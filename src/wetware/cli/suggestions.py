@@ -14,7 +14,7 @@ from wetware.cli.exit_codes import ExitCode
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-__all__ = ["unknown_command", "usage_error"]
+__all__ = ["unknown_command_error", "usage_error"]
 
 _PROGRAM_SUFFIXES: Final = frozenset({".wasm", ".wat", ".py", ".pyz"})
 _MIN_SIMILARITY: Final = 0.65
@@ -36,7 +36,7 @@ _SYNONYMS: Final = {
 """Maps other tools' command names, and subcommands typed at the top level, to `ww` commands."""
 
 
-def unknown_command(name: str, path: str, known: Iterable[str]) -> CommandError:
+def unknown_command_error(name: str, path: str, known: Iterable[str]) -> CommandError:
     """Return the error for an unknown command, with suggestions.
 
     Args:

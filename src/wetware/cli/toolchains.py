@@ -62,7 +62,7 @@ def compile_c(sources: Sequence[Path], folder: Path, output: Path) -> None:
     mode = "c++" if any(source.suffix in _CPP_SUFFIXES for source in sources) else "cc"
     run_compiler(
         [
-            *_zig(),
+            *_require_zig_command(),
             mode,
             *_TARGET_ARGUMENTS,
             "-O2",
@@ -80,7 +80,7 @@ def compile_c(sources: Sequence[Path], folder: Path, output: Path) -> None:
 def compile_zig(source: Path, folder: Path, output: Path) -> None:
     """Compile a Zig program from the file with its `main`."""
     options = [*_TARGET_ARGUMENTS, "-O", "ReleaseSmall", "-fstrip", "-lc", f"-femit-bin={output}"]
-    run_compiler([*_zig(), "build-exe", str(source), *options], folder)
+    run_compiler([*_require_zig_command(), "build-exe", str(source), *options], folder)
 
 
 def compile_go(what: str, folder: Path, output: Path) -> None:
@@ -111,7 +111,7 @@ def zig_install_hint() -> str:
     return f"install one with: {install_command('ziglang')}"
 
 
-def _zig() -> list[str]:
+def _require_zig_command() -> list[str]:
     if found := find_zig():
         return found
     raise CommandError("no compiler for C and Zig was found", hint=zig_install_hint())

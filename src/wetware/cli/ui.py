@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import click
 
-from wetware.cli.connection_options import LISTEN_ADDRESS, client_options, cluster_connection
+from wetware.cli.connection_options import LISTEN_ADDRESS_TYPE, client_options, cluster_connection
 from wetware.cli.render import note
 from wetware.cli.results import SilentResult
 from wetware.errors import LocalError
@@ -44,7 +44,7 @@ class UiResult(SilentResult):
 @click.command(short_help="Show the cluster in a browser.", epilog="Example: ww ui --open")
 @click.option(
     "--listen",
-    type=LISTEN_ADDRESS,
+    type=LISTEN_ADDRESS_TYPE,
     metavar="HOST:PORT",
     default="127.0.0.1:0",
     help="The loopback address to listen on; by default a free port.",

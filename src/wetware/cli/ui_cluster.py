@@ -27,7 +27,7 @@ PROCESS_ACTIONS: Final = ("kill", "pause", "resume")
 MAX_TEXT_LENGTH: Final = 300
 MAX_LOG_BYTES: Final = 64 * 1024
 MAX_LOG_READS: Final = 32
-MIN_SAMPLE_SECONDS: Final = 1.0
+MIN_CPU_SAMPLE_SECONDS: Final = 1.0
 
 
 class ClusterViews:
@@ -46,7 +46,9 @@ class ClusterViews:
         found, unreachable = await fleet.processes(rows)
         now = time.monotonic()
         (then, before), self._previous = self._previous, (now, found)
-        usages = compute_cpu_usage(rows, before, found, max(now - then, MIN_SAMPLE_SECONDS)) if before else []
+        usages = (
+            compute_cpu_usage(rows, before, found, max(now - then, MIN_CPU_SAMPLE_SECONDS)) if before else []
+        )
         share = {(usage.row.peer, usage.info.pid): usage.share for usage in usages}
         errors = {each.row.peer: each.why for each in unreachable}
         processes = [
@@ -95,7 +97,7 @@ class ClusterViews:
             {**row, "name": self._health.name(row["peer"]) or row["member"] or row["name"]}
             for row in status.nodes
         ]
-        return {"store": status.store, "members": members, "problems": self._health.store_problems(status)}
+        return {"store": status.store, "members": members, "problems": self._health.kv_store_problems(status)}
 
     async def blobs(self) -> dict[str, Any]:
         """Return the blobs of all nodes, named ones first."""
@@ -103,7 +105,7 @@ class ClusterViews:
         async def list_blobs(node: RemoteNode) -> list[Blob]:
             return await blobs_of(node.session).list()
 
-        found, _ = await self._fleet.query_all(self._fleet.rows, list_blobs)
+        found, _ = await self._fleet.query_nodes_concurrently(self._fleet.rows, list_blobs)
         blobs: dict[str, dict[str, Any]] = {}
         for peer, stored in found.items():
             for blob in stored:

@@ -42,7 +42,7 @@ class ProgramViews:
         """Return the open requests, the sources that did not respond, and the leashes."""
         self._found = await self._sockets.rescan()
         requests, *leashes = await asyncio.gather(
-            self._requests.list(), *(_leashes(name, each) for name, each in self._found.items())
+            self._requests.list(), *(_list_program_leashes(name, each) for name, each in self._found.items())
         )
         now = time.time()
         return {
@@ -85,7 +85,7 @@ class ProgramViews:
         await asyncio.gather(*(each.leashes.revoke(id=leash) for each in connections))
 
 
-async def _leashes(program: str, socket: ControlConnection) -> list[dict[str, Any]]:
+async def _list_program_leashes(program: str, socket: ControlConnection) -> list[dict[str, Any]]:
     try:
         async with asyncio.timeout(LIST_TIMEOUT_SECONDS):
             found = (await socket.leashes.list()).leashes

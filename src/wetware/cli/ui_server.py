@@ -8,7 +8,7 @@ Invariants:
    (DNS rebinding), and so are changes from another `Origin`.
 3. Text from programs and nodes is sent as JSON and inserted as text (`page/dom.js`). Their HTML and SVG are
    served only with a policy that sandboxes them, and blocks scripts and network access.
-4. However many tabs are open, the overview and the process list are fetched once per `CACHE_SECONDS`.
+4. However many tabs are open, the overview and the process list are fetched once per `QUERY_CACHE_SECONDS`.
 """
 
 from __future__ import annotations
@@ -37,14 +37,14 @@ if TYPE_CHECKING:
 
 __all__ = ["Page"]
 
-CACHE_SECONDS: Final = 1.0
+QUERY_CACHE_SECONDS: Final = 1.0
 _CONTENT_TYPES: Final = {".html": "text/html", ".css": "text/css", ".js": "text/javascript"}
 _PAGE_HEADERS: Final = {
     "content-security-policy": "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; "
     "img-src 'self' data:; frame-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
     "referrer-policy": "no-referrer",
 }
-_UNTRUSTED_HEADERS: Final = {
+_UNTRUSTED_CONTENT_HEADERS: Final = {
     # `sandbox` also applies if the address is opened in a tab of its own, outside the sandboxed frame.
     "content-security-policy": "sandbox; default-src 'none'; style-src 'unsafe-inline'; img-src data:; "
     "base-uri 'none'; form-action 'none'; frame-ancestors 'self'",
@@ -74,12 +74,12 @@ class _CachedQuery:
 
     async def get(self) -> dict[str, Any]:
         now = time.monotonic()
-        if self._task is None or (self._task.done() and now - self._started > CACHE_SECONDS):
+        if self._task is None or (self._task.done() and now - self._started > QUERY_CACHE_SECONDS):
             self._task, self._started = asyncio.create_task(self._query()), now
         return await asyncio.shield(self._task)  # one tab that closes must not cancel it for the others
 
 
-class _Views:
+class _ClusterViews:
     def __init__(self, fleet: Fleet, content_url: Callable[[Mapping[str, str]], str]) -> None:
         self.health = ClusterHealth(fleet)
         self.cluster = ClusterViews(self.health)
@@ -106,7 +106,9 @@ class Page:
         *,
         approvals_only: bool = False,
     ) -> None:
-        self._connected = None if cluster is None or approvals_only else _Views(cluster, self._content_url)
+        self._connected = (
+            None if cluster is None or approvals_only else _ClusterViews(cluster, self._content_url)
+        )
         self._programs = programs
         self._approvals_only = approvals_only
         self._token = token.encode()
@@ -126,13 +128,13 @@ class Page:
             if (request.method, request.path) == ("GET", "/content"):
                 return await self._content(request)
             self._authorize(request)
-            return _json(HTTPStatus.OK, await self._route(request))
+            return _json_response(HTTPStatus.OK, await self._route(request))
         except _HttpError as error:
-            return _json(error.status, {"error": str(error)})
+            return _json_response(error.status, {"error": str(error)})
         except NotFoundError as error:
-            return _json(HTTPStatus.NOT_FOUND, {"error": str(error)})
+            return _json_response(HTTPStatus.NOT_FOUND, {"error": str(error)})
         except WetwareError as error:
-            return _json(HTTPStatus.BAD_GATEWAY, {"error": str(error)})
+            return _json_response(HTTPStatus.BAD_GATEWAY, {"error": str(error)})
 
     def _authorize(self, request: Request) -> None:
         given = request.headers.get("authorization", "").removeprefix("Bearer ")
@@ -149,7 +151,7 @@ class Page:
             raise _HttpError(HTTPStatus.FORBIDDEN, "this page only lists and answers approval requests")
 
     @property
-    def _views(self) -> _Views:
+    def _require_cluster_views(self) -> _ClusterViews:
         self._require_full_access()
         if self._connected is None:
             raise _HttpError(HTTPStatus.CONFLICT, "no cluster was running when `ww ui` started")
@@ -170,17 +172,17 @@ class Page:
                 query = {
                     name: fields.get(name, "") for name in ("kind", "account", "name", "state", "search")
                 }
-                return await self._views.health.page(**query, offset=int(offset))
+                return await self._require_cluster_views.health.page(**query, offset=int(offset))
             case "GET", "/detail":
-                return await self._views.work.describe(WorkItemRef.parse(fields))
+                return await self._require_cluster_views.work.describe(WorkItemRef.parse(fields))
             case "GET", "/work":
-                return await self._views.work.summary()
+                return await self._require_cluster_views.work.summary()
             case "GET", "/store":
-                return await self._views.cluster.store()
+                return await self._require_cluster_views.cluster.store()
             case "GET", "/blobs":
-                return await self._views.cluster.blobs()
+                return await self._require_cluster_views.cluster.blobs()
             case "GET", "/output":
-                return await self._views.cluster.output(unquote(request.query))
+                return await self._require_cluster_views.cluster.output(unquote(request.query))
             case "POST", "/act":
                 return await self._run_action(request)
         raise _HttpError(HTTPStatus.NOT_FOUND, "not found")
@@ -202,23 +204,28 @@ class Page:
         return {"cluster": self._connected is not None, **state, **await self._read_programs()}
 
     # --- pictures and files of results
-    def _signature(self, query: str) -> str:
+    def _sign_query(self, query: str) -> str:
         return hmac.new(self._token, query.encode(), "sha256").hexdigest()
 
     def _content_url(self, fields: Mapping[str, str]) -> str:
         query = urlencode(fields, errors="surrogatepass")
-        return f"/content?{query}&signature={self._signature(query)}"
+        return f"/content?{query}&signature={self._sign_query(query)}"
 
     async def _content(self, request: Request) -> Response:
         query, _, signature = request.query.rpartition("&signature=")
-        if not hmac.compare_digest(signature.encode(), self._signature(query).encode()):
+        if not hmac.compare_digest(signature.encode(), self._sign_query(query).encode()):
             raise _HttpError(HTTPStatus.UNAUTHORIZED, "invalid signature: use the links on the page")
         fields = dict(parse_qsl(query, errors="surrogatepass"))
-        body = await self._views.work.content(fields)
+        body = await self._require_cluster_views.work.content(fields)
         if "type" in fields:
-            return Response(HTTPStatus.OK, body, f"{fields['type']}; charset=utf-8", _UNTRUSTED_HEADERS)
+            return Response(
+                HTTPStatus.OK, body, f"{fields['type']}; charset=utf-8", _UNTRUSTED_CONTENT_HEADERS
+            )
         name = quote(fields["file"].rpartition("/")[2], safe="", errors="replace")
-        headers = {**_UNTRUSTED_HEADERS, "content-disposition": f"attachment; filename*=UTF-8''{name}"}
+        headers = {
+            **_UNTRUSTED_CONTENT_HEADERS,
+            "content-disposition": f"attachment; filename*=UTF-8''{name}",
+        }
         return Response(HTTPStatus.OK, body, "application/octet-stream", headers)
 
     # --- actions
@@ -249,13 +256,13 @@ class Page:
         if self._programs is not None and what == "take back":
             return self._programs.revoke(str(fields["leash"]))
         if what == "answer function":
-            return self._views.work.answer(
+            return self._require_cluster_views.work.answer(
                 WorkItemRef.parse(fields), str(fields["address"]), str(fields["text"])
             )
         if what in WORK_ACTIONS:
-            return self._views.work.act(what, WorkItemRef.parse(fields))
+            return self._require_cluster_views.work.act(what, WorkItemRef.parse(fields))
         if what in PROCESS_ACTIONS:
-            return self._views.cluster.act(what, parse_target(fields["process"]))
+            return self._require_cluster_views.cluster.act(what, parse_target(fields["process"]))
         raise ValueError(what)
 
 
@@ -270,5 +277,5 @@ def _static_files() -> dict[str, Response]:
     return {"/": files.pop("/index.html"), **files}
 
 
-def _json(status: HTTPStatus, content: dict[str, Any]) -> Response:
+def _json_response(status: HTTPStatus, content: dict[str, Any]) -> Response:
     return Response(status, json.dumps(content).encode(), "application/json")

@@ -56,7 +56,7 @@ MAX_LISTED_ATTACHMENTS: Final = 200
 _IMAGE_TYPES: Final = ("image/png", "image/jpeg", "image/gif")
 _SCRIPTABLE_MEDIA_TYPES: Final = ("image/svg+xml", "text/html")
 """Types that can contain scripts. The page shows them only in a sandboxed frame."""
-_TYPE_BY_SUFFIX: Final = dict(
+_MEDIA_TYPE_BY_SUFFIX: Final = dict(
     zip(
         (".png", ".jpg", ".gif", ".svg", ".html", ".jpeg"),
         (*_IMAGE_TYPES, *_SCRIPTABLE_MEDIA_TYPES, "image/jpeg"),
@@ -126,53 +126,65 @@ class WorkViews:
         self._content_url = content_url
         self._last_result: tuple[tuple[WorkItemRef, int], JobResult] | None = None
 
-    def _access(self, subject: WorkItemRef) -> Access:
+    def _account_access_for(self, subject: WorkItemRef) -> Access:
         if subject.account in ("", self._health.account):
             return ClientAccess(self._health.fleet.client)
         return _OperatorAccess(self._health, subject.account)
 
     def _queue(self, subject: WorkItemRef) -> Jobs:
-        return Jobs(self._access(subject), FUNCTIONS_QUEUE if subject.kind == "function" else subject.queue)
+        return Jobs(
+            self._account_access_for(subject),
+            FUNCTIONS_QUEUE if subject.kind == "function" else subject.queue,
+        )
 
-    async def _record(self, subject: WorkItemRef, kind: str) -> Item | None:
+    async def _read_work_record(self, subject: WorkItemRef, kind: str) -> Item | None:
         key = f"{self._queue(subject).name}/{kind}{subject.name}"
-        return await self._access(subject).with_records(lambda records: records.get(key))
+        return await self._account_access_for(subject).with_records(lambda records: records.get(key))
 
     async def describe(self, subject: WorkItemRef) -> dict[str, Any]:
         """Return the details of a job, function, service or schedule. Raises `NotFoundError`."""
         views = {
-            "job": self._job,
+            "job": self._describe_job,
             "function": self._function,
             "service": self._service,
-            "schedule": self._schedule,
+            "schedule": self._describe_schedule,
         }
         if subject.kind not in views:
             raise NotFoundError(f"unknown kind {subject.kind[:40]!r}: use one of {', '.join(views)}")
         return await views[subject.kind](subject)
 
     def _describe_waiting_reason(self, waiting: WaitingReason) -> dict[str, Any]:
-        return {"text": self._health.with_names(str(waiting)), "since": _finite_seconds(waiting.since)}
+        return {
+            "text": self._health.replace_ids_with_names(str(waiting)),
+            "since": _finite_seconds(waiting.since),
+        }
 
-    def _attempts(self, attempts: Iterable[Attempt]) -> list[dict[str, Any]]:
+    def _describe_attempts(self, attempts: Iterable[Attempt]) -> list[dict[str, Any]]:
         return [
             {
                 "number": attempt.number,
                 "node": self._health.name(str(attempt.node)),
                 "started": _finite_seconds(attempt.started),
                 "ended": _finite_seconds(attempt.ended),
-                "error": self._health.with_names(str(attempt.error)),
+                "error": self._health.replace_ids_with_names(str(attempt.error)),
             }
             for attempt in attempts
         ]
 
     # --- results
     async def _result(self, subject: WorkItemRef) -> JobResult | None:
-        record = await self._record(subject, RESULT_PREFIX if subject.kind == "function" else DONE_PREFIX)
+        record = await self._read_work_record(
+            subject, RESULT_PREFIX if subject.kind == "function" else DONE_PREFIX
+        )
         if record is None:
             return None
         # Without this cache, each refresh and each picture would fetch a result of many megabytes again.
         if self._last_result is None or self._last_result[0] != (subject, record.version):
-            source = Functions(self._access(subject)) if subject.kind == "function" else self._queue(subject)
+            source = (
+                Functions(self._account_access_for(subject))
+                if subject.kind == "function"
+                else self._queue(subject)
+            )
             if (result := await source.result(subject.name)) is None:
                 return None
             self._last_result = (subject, result.version), result
@@ -199,11 +211,11 @@ class WorkViews:
                 )
         for name in sorted(result.files)[:MAX_LISTED_ATTACHMENTS]:
             files.append({"name": name, "size": len(result.files[name]), "url": url(file=name)})
-            if media_type := _TYPE_BY_SUFFIX.get(PurePosixPath(name).suffix.lower(), ""):
+            if media_type := _MEDIA_TYPE_BY_SUFFIX.get(PurePosixPath(name).suffix.lower(), ""):
                 pictures.append({"name": name, **preview(media_type, file=name)})
         return {
             "state": "done" if result.ok else "cancelled" if isinstance(result.reason, Killed) else "failed",
-            "reason": self._health.with_names(str(result.reason)),
+            "reason": self._health.replace_ids_with_names(str(result.reason)),
             "stdout": result.stdout,
             "stderr": result.stderr,
             "value": result.value_repr or ("" if result.value is None else _format_value(result.value)),
@@ -228,18 +240,18 @@ class WorkViews:
         return content.encode(errors="replace") if isinstance(content, str) else content
 
     # --- the views
-    async def _job(self, subject: WorkItemRef) -> dict[str, Any]:
+    async def _describe_job(self, subject: WorkItemRef) -> dict[str, Any]:
         state = await self._queue(subject).state(subject.name)
         if state is None:
             raise NotFoundError(f"queue {subject.queue!r} has no job {subject.name!r}")
         view: dict[str, Any] = {
             "state": state.state,
             "reasons": [self._describe_waiting_reason(each) for each in state.waiting],
-            "attempts": self._attempts(state.attempts),
+            "attempts": self._describe_attempts(state.attempts),
         }
         if (result := await self._result(subject)) is not None:
             return view | self._describe_result(subject, result) | {"item": _format_value(result.item)}
-        if (record := await self._record(subject, JOB_PREFIX)) is not None:
+        if (record := await self._read_work_record(subject, JOB_PREFIX)) is not None:
             try:
                 job = Job.read(record.value)
             except LocalError:  # `reasons` has the error
@@ -252,13 +264,15 @@ class WorkViews:
 
     async def _function(self, subject: WorkItemRef) -> dict[str, Any]:
         # The function is read first: if it ends meanwhile, its result is found next.
-        record = await self._record(subject, FUNCTION_PREFIX)
+        record = await self._read_work_record(subject, FUNCTION_PREFIX)
         if record is None:
             if (result := await self._result(subject)) is None:
                 raise NotFoundError(f"there is no function {subject.name!r}")
-            return self._describe_result(subject, result) | {"attempts": self._attempts(result.attempts)}
-        function, access = Function.read(record.value), self._access(subject)
-        stored = await self._record(subject, DEFINITION_PREFIX)
+            return self._describe_result(subject, result) | {
+                "attempts": self._describe_attempts(result.attempts)
+            }
+        function, access = Function.read(record.value), self._account_access_for(subject)
+        stored = await self._read_work_record(subject, DEFINITION_PREFIX)
         given = FunctionDefinition() if stored is None else FunctionDefinition.read(stored.value)
         stdout, stderr = await Functions(access).output(subject.name) or ("", "")
 
@@ -276,7 +290,7 @@ class WorkViews:
             "due": _finite_seconds(function.due),
             "lines": [str(line) for line in function.lines],
             "stays": [str(each) for each in function.stays],
-            "warnings": [self._health.with_names(str(each)) for each in function.warnings],
+            "warnings": [self._health.replace_ids_with_names(str(each)) for each in function.warnings],
             "waits": [
                 {
                     "key": w.id,
@@ -300,7 +314,7 @@ class WorkViews:
         }
 
     async def _service(self, subject: WorkItemRef) -> dict[str, Any]:
-        state, health = await Service(self._access(subject), subject.name).state(), self._health
+        state, health = await Service(self._account_access_for(subject), subject.name).state(), self._health
         replicas = [
             asdict(each) | {"node": health.name(each.process.partition("@")[2])} for each in state.copies
         ]
@@ -309,18 +323,18 @@ class WorkViews:
             "desired": state.wished,
             "version": state.version,
             "where": state.where,
-            "trouble": health.with_names(state.trouble),
-            "reasons": [{"text": health.with_names(text), "since": 0} for text in state.waiting],
+            "trouble": health.replace_ids_with_names(state.trouble),
+            "reasons": [{"text": health.replace_ids_with_names(text), "since": 0} for text in state.waiting],
             "replicas": replicas,
         }
 
-    async def _schedule_times(self, subject: WorkItemRef) -> Timetable:
+    async def _read_timetable(self, subject: WorkItemRef) -> Timetable:
         if (schedule := (await self._queue(subject).schedules()).get(subject.name)) is None:
             raise NotFoundError(f"queue {subject.queue!r} has no schedule {subject.name!r}")
         return schedule
 
-    async def _schedule(self, subject: WorkItemRef) -> dict[str, Any]:
-        schedule = await self._schedule_times(subject)
+    async def _describe_schedule(self, subject: WorkItemRef) -> dict[str, Any]:
+        schedule = await self._read_timetable(subject)
         return {
             "every": _finite_seconds(schedule.every),
             "cron": f"{schedule.cron} ({schedule.zone})",
@@ -362,7 +376,7 @@ class WorkViews:
             value = json.loads(text)
         except (ValueError, RecursionError):
             value = text
-        await Functions(self._access(subject)).answer(address, value)
+        await Functions(self._account_access_for(subject)).answer(address, value)
 
     async def act(self, action: str, subject: WorkItemRef) -> None:
         """Apply one of `WORK_ACTIONS` to a work item.
@@ -380,11 +394,11 @@ class WorkViews:
             case "job", "remove":
                 await queue.remove(name)
             case "function", "cancel":
-                changed = await Functions(self._access(subject)).cancel(name)
+                changed = await Functions(self._account_access_for(subject)).cancel(name)
             case "function", "remove":
-                await Functions(self._access(subject)).remove(name)
+                await Functions(self._account_access_for(subject)).remove(name)
             case "schedule", "run now":
-                schedule = await self._schedule_times(subject)
+                schedule = await self._read_timetable(subject)
                 key = f"{name} {dt.datetime.now(dt.UTC):%Y-%m-%dT%H:%M:%SZ}"
                 if not await queue.add({key: schedule.item}, priority=schedule.priority):
                     raise LocalError(

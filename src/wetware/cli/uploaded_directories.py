@@ -49,7 +49,7 @@ class UploadedDirectories:
             for guest, grant in self._grants.items():
                 self._sent[guest] = await SentDirectory.from_path(grant.host)
 
-    async def missing_fractions(
+    async def missing_data_fractions(
         self, cluster: Fleet, volumes: Sequence[VolumeGrant]
     ) -> dict[str, float] | None:
         """Return, by peer id, the fraction of the directories' data that each node does not have yet.
@@ -60,10 +60,12 @@ class UploadedDirectories:
         if not volumes and not self._sent:
             return None
 
-        from wetware.client.sent_directories import missing_fraction_at
+        from wetware.client.sent_directories import missing_data_fraction_on_node
 
         dirs = {each.guest: each.volume for each in volumes} | self._sent
-        found, _ = await cluster.query_all(cluster.rows, partial(missing_fraction_at, dirs))
+        found, _ = await cluster.query_nodes_concurrently(
+            cluster.rows, partial(missing_data_fraction_on_node, dirs)
+        )
         return {peer: part for peer, part in found.items() if part is not None}
 
     async def upload_to(self, node: RemoteNode, name: str) -> dict[str, Volume]:

@@ -60,7 +60,7 @@ class WaitIndicator:
         """
         if self._thread is None:
             self._thread = threading.Thread(
-                target=self._report, args=(what, after, progress), name="ww-waiting"
+                target=self._show_message_after_delay, args=(what, after, progress), name="ww-waiting"
             )
             self._thread.start()
 
@@ -76,7 +76,7 @@ class WaitIndicator:
         if done and self._reported and seconds > LONG_WAIT_SECONDS:
             note(f"done in {seconds:.0f} s")
 
-    def _report(
+    def _show_message_after_delay(
         self, what: str | Callable[[], str], after: float, progress: Callable[[], float | None]
     ) -> None:
         if self._ended.wait(after):

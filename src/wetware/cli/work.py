@@ -74,7 +74,7 @@ queue_argument = click.argument("queue")
 
 
 @contextlib.asynccontextmanager
-async def _jobs(queue: str, options: dict[str, Any]) -> AsyncIterator[Jobs]:
+async def _open_job_queue(queue: str, options: dict[str, Any]) -> AsyncIterator[Jobs]:
     async with cluster_connection(reconnect=True, **options) as client:
         yield await client.jobs(queue)
 
@@ -84,7 +84,7 @@ async def _warn_if_queue_is_missing(client: ClusterClient, queue: str) -> None:
         note(f"there is no queue {queue!r}; `ww job ls` lists the queues")
 
 
-def _progress(count: Counter[str]) -> str:
+def _percent_finished(count: Counter[str]) -> str:
     """Return the percentage of jobs that have finished."""
     return f"{100 * (count['done'] + count['failed']) // count.total()} %" if count.total() else ""
 
@@ -105,7 +105,7 @@ class QueueList:
         """Return a table of the queues."""
         states = ("waiting", "running", "done", "failed")
         rows = [
-            (name, *(str(count[state]) for state in states), _progress(count))
+            (name, *(str(count[state]) for state in states), _percent_finished(count))
             for name, count in self.queues.items()
         ]
         return [Table("queues", ("queue", *states, "progress"), rows)]
@@ -125,7 +125,7 @@ def describe_waiting(job: JobState) -> str:
     return "; ".join(reasons)
 
 
-def _describe_times(times: Timetable) -> str:
+def _describe_timetable(times: Timetable) -> str:
     return f"every {format_duration(times.every)}" if times.every else f"{times.cron} ({times.zone})"
 
 
@@ -158,7 +158,8 @@ class JobList:
         if not self.schedules:
             return [jobs]
         times = [
-            (key, _describe_times(each), format_timestamp(each.due)) for key, each in self.schedules.items()
+            (key, _describe_timetable(each), format_timestamp(each.due))
+            for key, each in self.schedules.items()
         ]
         held = [
             Text(f"{each.task} waits: {each}")
@@ -181,7 +182,7 @@ class JobList:
                 for job in self.jobs
             ],
             "schedules": [
-                {"key": key, "times": _describe_times(each), "next": each.due}
+                {"key": key, "times": _describe_timetable(each), "next": each.due}
                 for key, each in self.schedules.items()
             ],
         }
@@ -310,7 +311,7 @@ def retry(*, queue: str, keys: tuple[str, ...], **options: Any) -> RetryResult:
     """Retry the failed jobs with these keys, or all failed jobs. This resets their attempt counts."""
 
     async def fetch() -> RetryResult:
-        async with _jobs(queue, options) as jobs:
+        async with _open_job_queue(queue, options) as jobs:
             return RetryResult(await jobs.retry(*keys))
 
     return asyncio.run(fetch())

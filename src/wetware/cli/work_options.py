@@ -17,8 +17,8 @@ from wetware.cli.options import (
     GRANT_TYPE,
     VOLUME_TYPE,
     environment_options,
+    limit_arguments_from_options,
     limit_options,
-    limits_of,
     pop_environment_options,
 )
 
@@ -157,5 +157,9 @@ async def source_spec(client: ClusterClient, given: dict[str, Any]) -> dict[str,
     `given` must not contain any other options.
     """
     spec = {"files": read_file_options(given.pop("files")), "packages": list(given.pop("packages"))}
-    found = {**spec, **await pop_resource_options(client, given), "limits": limits_of(given)}
+    found = {
+        **spec,
+        **await pop_resource_options(client, given),
+        "limits": limit_arguments_from_options(given),
+    }
     return {name: value for name, value in found.items() if value}

@@ -187,7 +187,7 @@ class Roaming:
         if last is not None and isinstance(last.reason, NodeLost):
             self._avoid_node(last.node.peer)
         left = matching(await self._cluster.nodes(), self._where)
-        missing = await self._missing_fractions(left) if self._spawn.get("dirs") else {}
+        missing = await self._missing_data_fractions(left) if self._spawn.get("dirs") else {}
         failed: list[str] = []
         refusals: tuple[type[WetwareError], ...] = (BrokenError, LimitError)
         if self._spawn.get("serve") is not None:  # each node grants its own addresses
@@ -213,7 +213,7 @@ class Roaming:
                 return self.process
         raise BrokenError(f"could not run on any of {len(failed)} nodes: {'; '.join(failed[:8])}")
 
-    async def _missing_fractions(self, left: list[Candidate]) -> dict[str, float]:
+    async def _missing_data_fractions(self, left: list[Candidate]) -> dict[str, float]:
         """Return the fraction of the program's files that each node lacks.
 
         Nodes that do not grant the program's volumes are removed from the candidates in `left`.
@@ -221,7 +221,7 @@ class Roaming:
         Raises:
             NoNodeError: no node grants the volumes.
         """
-        from wetware.client.sent_directories import hashed_directories, missing_fraction_at
+        from wetware.client.sent_directories import hashed_directories, missing_data_fraction_on_node
 
         dirs = self._spawn["dirs"] = await hashed_directories(self._spawn["dirs"])
         asking = asyncio.Semaphore(MAX_CONCURRENT_QUERIES)
@@ -229,7 +229,7 @@ class Roaming:
         async def query(peer: str) -> float | None:
             async with asking:
                 try:
-                    return await missing_fraction_at(dirs, await self._cluster.at(peer))
+                    return await missing_data_fraction_on_node(dirs, await self._cluster.at(peer))
                 except (BrokenError, RemoteError):
                     return 1.0  # the error resurfaces if a start is attempted there
 

@@ -127,7 +127,7 @@ class NodeSearch:
     async def _find(self, lost: PeerId | None) -> NodeLogin:
         backoff = ExponentialBackoff(0.05, 1.0)
         while True:
-            tries = self._candidates(lost)
+            tries = self._candidate_addresses(lost)
             if not tries:
                 raise UnreachableError(
                     f"no node of the namespace {self._ns!r} is running on this machine (searched "
@@ -135,7 +135,7 @@ class NodeSearch:
                 )
             for address, _, _ in tries:
                 self._attempt_errors.setdefault(str(address), f"{address} has not answered yet")
-            found, errors = await self._first_login(tries)
+            found, errors = await self._first_successful_login(tries)
             if found is not None:
                 return found
             for error in errors:
@@ -156,14 +156,14 @@ class NodeSearch:
         """
         own = KeyRing([self._directory.key()])
         addresses = self._members.get(peer, ())
-        found, errors = await self._first_login(
+        found, errors = await self._first_successful_login(
             [(address, peer, ring) for address in addresses for ring in self._key_rings(address, own)]
         )
         if found is None:
             raise errors[-1] if errors else UnreachableError(f"no known address for {peer}")
         return found
 
-    async def _first_login(
+    async def _first_successful_login(
         self, tries: list[tuple[Address, PeerId | None, KeyRing]]
     ) -> tuple[NodeLogin | None, list[WetwareError]]:
         """Return the first successful login, and the errors of the earlier attempts."""
@@ -175,7 +175,7 @@ class NodeSearch:
         )
         return found, errors
 
-    def _candidates(self, lost: PeerId | None) -> list[tuple[Address, PeerId | None, KeyRing]]:
+    def _candidate_addresses(self, lost: PeerId | None) -> list[tuple[Address, PeerId | None, KeyRing]]:
         """Return the addresses to try, each with its expected peer id and keys."""
         own = KeyRing([self._directory.key()])
         tries: list[tuple[Address, PeerId | None, KeyRing]]

@@ -14,10 +14,10 @@ from wetware.wasm.limits import Limits
 if TYPE_CHECKING:
     from wetware.client.remote import RemoteNode, RemoteSpawnSpec
 
-__all__ = ["check_limits", "check_revision"]
+__all__ = ["check_protocol_revision", "check_total_limits_supported"]
 
 
-def check_revision(node: RemoteNode, spec: RemoteSpawnSpec) -> None:
+def check_protocol_revision(node: RemoteNode, spec: RemoteSpawnSpec) -> None:
     """Raise `LocalError` if the request needs protocol revision 1, which the node does not support."""
     if node.session.local.revision:
         return
@@ -30,7 +30,7 @@ def check_revision(node: RemoteNode, spec: RemoteSpawnSpec) -> None:
             )
 
 
-async def check_limits(node: RemoteNode, limits: object) -> None:
+async def check_total_limits_supported(node: RemoteNode, limits: object) -> None:
     """Raise `LocalError` for `total_*` limits if the node is too old to enforce them."""
     if not isinstance(limits, Limits) or limits.budget is None:
         return

@@ -32,7 +32,7 @@ from wetware.base.renamed import renamed_keywords
 from wetware.capnp.client import Client
 from wetware.capnp.pending import await_or_undo
 from wetware.capnp.rpc.exceptions import MAX_REASON_LENGTH, DisconnectedError, UnimplementedError
-from wetware.client.old_nodes import check_limits, check_revision
+from wetware.client.old_nodes import check_protocol_revision, check_total_limits_supported
 from wetware.client.remote_process import RemoteProcess, Started
 from wetware.client.remote_site import RemoteSite
 from wetware.client.slow_requests import wait_while_alive
@@ -44,14 +44,14 @@ from wetware.schema.process_capnp import Process as ProcessClient
 from wetware.schema.process_capnp import Process_Server
 from wetware.schema.serve_capnp import Addresses, Serving
 from wetware.services.capstore.store import Store, store_of
-from wetware.services.outbound.grants import NETWORK, with_network
+from wetware.services.outbound.grants import NETWORK, with_network_capabilities
 from wetware.spawn.approval_waits import approval_notifier_for
 from wetware.spawn.arguments import check_arguments
 from wetware.spawn.old_nodes import reject_old_node
 from wetware.spawn.process import client_of
-from wetware.spawn.process_info import info_of
+from wetware.spawn.process_info import process_info_from_wire
 from wetware.spawn.spec import SERVE_GRANT, VOLUME_PREFIX, SpawnSpec
-from wetware.spawn.wire import new_request
+from wetware.spawn.wire import new_spawn_request
 from wetware.wasm.limits import Limits
 from wetware.wasm.loading.cid import Cid
 from wetware.work_methods import RemoteWorkMethods
@@ -285,15 +285,17 @@ class RemoteNode(RemoteWorkMethods):
             from wetware.client.sent_directories import with_sent_directories
 
             spec["dirs"] = await with_sent_directories(spec["dirs"], self)
-        check_revision(self, spec)
-        capabilities = with_network(spec.get("capabilities"), spec.pop("http", None), spec.pop("tcp", None))
+        check_protocol_revision(self, spec)
+        capabilities = with_network_capabilities(
+            spec.get("capabilities"), spec.pop("http", None), spec.pop("tcp", None)
+        )
         site = None if spec.get("serve") is None else await self._reserve(spec["serve"])
         capabilities |= approval_notifier_for(capabilities.values())
         spec["capabilities"] = capabilities if site is None else {**capabilities, SERVE_GRANT: site}
         link = spec.pop("link", None)  # linked afterwards, since the other process may be on any node
         if spec.get("name") is None and isinstance(program, str | os.PathLike):
             spec["name"] = Path(program).name or None  # shown in tracebacks and listings
-        request = new_request(spec, self, output="null", inherits=False)
+        request = new_spawn_request(spec, self, output="null", inherits=False)
         state = getattr(program, "state", None)
         if state is not None:  # a saved session
             request.state = state
@@ -302,7 +304,7 @@ class RemoteNode(RemoteWorkMethods):
             request.program.cid = cid.binary
             if source is not None:
                 request.source = source
-        await check_limits(self, spec.get("limits"))
+        await check_total_limits_supported(self, spec.get("limits"))
         soon = soon and spec.get("usage") is None  # `Usage` needs the process's capability
         request.soon = soon
         answer = self.executor.spawn(request=request)
@@ -314,7 +316,9 @@ class RemoteNode(RemoteWorkMethods):
             if soon and begun.end.info.cid:
                 from wetware.sandbox.running import EndedRun  # imports the engine
 
-                return EndedRun(info_of(begun.end.info), bytes(begun.end.stdout), bytes(begun.end.stderr))
+                return EndedRun(
+                    process_info_from_wire(begun.end.info), bytes(begun.end.stdout), bytes(begun.end.stderr)
+                )
             if begun.has_started:
                 spawned = RemoteProcess(self, promised, Started.read(begun.started, self.peer))
             else:  # an older node
@@ -414,12 +418,12 @@ class RemoteNode(RemoteWorkMethods):
 
     async def ps(self) -> list[ProcessInfo]:
         """Return the live processes that the session can see, ordered by pid."""
-        return [info_of(info) for info in (await self.ask(self.executor.ps())).procs]
+        return [process_info_from_wire(info) for info in (await self.ask(self.executor.ps())).procs]
 
     async def ended(self) -> list[ProcessInfo]:
         """Return recently exited detached processes, ordered by pid. Older nodes report none."""
         try:
-            return [info_of(info) for info in (await self.ask(self.executor.ended())).procs]
+            return [process_info_from_wire(info) for info in (await self.ask(self.executor.ended())).procs]
         except UnimplementedError:
             return []
 
@@ -509,7 +513,9 @@ class RemoteNode(RemoteWorkMethods):
 
     async def _process(self, capability: ProcessClient) -> RemoteProcess:
         """Wrap a process capability, which may still be a promise. This takes one round trip."""
-        return RemoteProcess(self, capability, info_of((await self.ask(capability.info())).info))
+        return RemoteProcess(
+            self, capability, process_info_from_wire((await self.ask(capability.info())).info)
+        )
 
     def __repr__(self) -> str:
         return f"<RemoteNode {self.name}>"

@@ -20,7 +20,7 @@ from wetware.capnp.rpc.exceptions import DisconnectedError
 from wetware.errors import ClosedError
 from wetware.process.reasons import NodeLost
 from wetware.spawn.process import ProcessHandle
-from wetware.spawn.process_info import info_of, reason_of
+from wetware.spawn.process_info import process_info_from_wire, reason_of
 from wetware.spawn.usage import RemoteUsage
 from wetware.wasm.loading.cid import Cid
 
@@ -133,7 +133,7 @@ class RemoteProcess(ProcessHandle):
 
     async def info(self) -> ProcessInfo:
         """Return a snapshot of the process's state and usage."""
-        info = info_of((await self.node.ask(self.capability.info())).info)
+        info = process_info_from_wire((await self.node.ask(self.capability.info())).info)
         if self._share is not None:
             self._share.apply_totals(info.usage)
         return info

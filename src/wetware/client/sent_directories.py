@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from wetware.schema.core_capnp import Volume
     from wetware.services.blobs.local_files import LocalBlob
 
-__all__ = ["SentDirectory", "hashed_directories", "missing_fraction_at", "with_sent_directories"]
+__all__ = ["SentDirectory", "hashed_directories", "missing_data_fraction_on_node", "with_sent_directories"]
 
 
 class SentDirectory:
@@ -73,7 +73,7 @@ class SentDirectory:
         """
         return await self._distribution.send_to(partial(self._request_volume, node), on_progress)
 
-    async def missing_fraction(self, node: RemoteNode) -> float:
+    async def missing_data_fraction(self, node: RemoteNode) -> float:
         """Return the fraction of the directory that a node lacks, from 0 to 1."""
         size = self.blob.manifest.size
         try:
@@ -124,7 +124,7 @@ async def with_sent_directories(dirs: Any, node: RemoteNode) -> dict[str, Any]:
     }
 
 
-async def missing_fraction_at(dirs: Mapping[str, Any], node: RemoteNode) -> float | None:
+async def missing_data_fraction_on_node(dirs: Mapping[str, Any], node: RemoteNode) -> float | None:
     """Return the fraction (0 to 1) of the files in a spawn's `dirs` that a node does not have yet.
 
     Args:
@@ -142,5 +142,5 @@ async def missing_fraction_at(dirs: Mapping[str, Any], node: RemoteNode) -> floa
     except LocalError:
         return None
     size = sum(each.blob.manifest.size for each in sent)
-    parts = [await each.missing_fraction(node) * each.blob.manifest.size for each in sent]
+    parts = [await each.missing_data_fraction(node) * each.blob.manifest.size for each in sent]
     return sum(parts) / size if size else 0.0

@@ -192,7 +192,7 @@ class Supervisor:
                 while self._outcome is None:
                     happened = await self._next(loop)
                     for instruction in happened(loop.time()):
-                        self._execute(instruction, tasks)
+                        self._execute_instruction(instruction, tasks)
                     self._complete = self._core.all_running and self._events.empty()
                     if self._complete:
                         self._unexpected_error = None
@@ -217,7 +217,7 @@ class Supervisor:
         except TimeoutError:
             return self._core.advance
 
-    def _execute(self, instruction: Instruction, tasks: asyncio.TaskGroup) -> None:
+    def _execute_instruction(self, instruction: Instruction, tasks: asyncio.TaskGroup) -> None:
         match instruction:
             case Start(name):
                 life = self._child_runs[name] = _ChildRun(self, self._children[name])

@@ -38,7 +38,7 @@ _BINARY_MEDIA_TYPES: Final = ("image/png", "image/jpeg", "image/gif", "image/web
 _display_queue: Final[list[dict[str, str | bytes]]] = []
 
 
-def _normalize(media_type: str, content: Any) -> str | bytes:
+def _to_text_or_bytes(media_type: str, content: Any) -> str | bytes:
     """Convert content to text or bytes, by media type.
 
     IPython also accepts base64 images and JSON objects.
@@ -66,7 +66,7 @@ def _add_representations(forms: dict[str, str | bytes], bundle: Mapping[str, Any
     for media_type, content in bundle.items():
         if content is not None and media_type != "text/plain":
             with _reporting_errors(origin):
-                forms.setdefault(str(media_type), _normalize(str(media_type), content))
+                forms.setdefault(str(media_type), _to_text_or_bytes(str(media_type), content))
 
 
 def _representations(value: Any) -> dict[str, str | bytes]:

@@ -57,7 +57,7 @@ SLEEP_MARKER: Final = "\0place "
 _RUNTIME_MODULES: Final = ("wetware.", "asyncio.")
 
 
-class _Wait(NamedTuple):
+class _ExternalWait(NamedTuple):
     """A wait for an external answer.
 
     Attributes:
@@ -73,7 +73,7 @@ class _Wait(NamedTuple):
     approval: bool = False
 
 
-class _Function:
+class _DurableFunctionState:
     """The state of the durable function in this process, which persists across suspensions.
 
     Args:
@@ -85,7 +85,7 @@ class _Function:
         self.name = name
         self.task: asyncio.Task[Any]
         self._loop = loop
-        self._waits: dict[str, _Wait] = {}
+        self._waits: dict[str, _ExternalWait] = {}
         self._count = 0
         self._ended_at = 0.0  # the end of the last turn, by the wall clock and by the loop's clock
         self._loop_ended_at = 0.0
@@ -114,7 +114,7 @@ class _Function:
             )
         self._count += 1
         number = str(self._count)
-        self._waits[number] = _Wait(self._loop.create_future(), to, what, approval)
+        self._waits[number] = _ExternalWait(self._loop.create_future(), to, what, approval)
         self._waits[number].answer.add_done_callback(lambda _: self._waits.pop(number, None))
         return number, self._waits[number].answer
 
@@ -141,10 +141,10 @@ class _Function:
             self._report_timer.cancel()
             self.task.remove_done_callback(self._end)
         self._saved_underscore = [self._globals["_"]] if "_" in self._globals else []
-        self._hold_outputs()
-        return self._report()
+        self._defer_outputs_until_result()
+        return self._build_status_report()
 
-    def _hold_outputs(self) -> None:
+    def _defer_outputs_until_result(self) -> None:
         """Keep the files and images produced so far out of the reply, until the function's result is sent."""
         flush_files()
         if host.files():
@@ -161,7 +161,7 @@ class _Function:
                 file.seek(0)
                 file.write(first) if first else file.truncate(0)
 
-    def _report(self) -> dict[str, Any]:
+    def _build_status_report(self) -> dict[str, Any]:
         self._ended_at, self._loop_ended_at = time.time(), self._loop.time()
         if self.task.done():
             return {"done": True}
@@ -284,10 +284,12 @@ def _waiting_line_of(task: asyncio.Task[Any]) -> str:
     return "" if found is None else _describe_frame(found)
 
 
-_active_function: Final[list[_Function]] = []
+_active_function: Final[list[_DurableFunctionState]] = []
 
 
-def _mine() -> _Function:  # the host calls this by name, also in sessions that earlier versions saved
+def _mine() -> (
+    _DurableFunctionState
+):  # the host calls this by name, also in sessions that earlier versions saved
     if not _active_function:
         raise LocalError("this call works only inside a durable function: start one with `functions.start`")
     return _active_function[0]
@@ -303,7 +305,7 @@ async def begin(
 ) -> dict[str, Any]:
     """Start a function, run it until it is blocked, and return the report for the host."""
     loop = cast("GuestLoop", asyncio.get_running_loop())
-    mine = _Function(name, loop)
+    mine = _DurableFunctionState(name, loop)
     _active_function[:] = [mine]
     time.sleep = _sleep
 
@@ -318,7 +320,7 @@ async def begin(
 async def go_on(answers: Mapping[str, Any], patience: float) -> dict[str, Any]:
     """Resume the function with `answers`, and return a status report for the host.
 
-    Each answer is keyed by the number that `_Function.wait` returned for it.
+    Each answer is keyed by the number that `_DurableFunctionState.wait` returned for it.
     """
     return await _mine().turn(answers, patience)
 

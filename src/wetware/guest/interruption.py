@@ -38,8 +38,8 @@ _MONITORING_TOOL: Final = 4
 _HANDLE_RUN_CODE: Final = Handle._run.__code__  # noqa: SLF001 - there is no other way
 """The function that runs each callback of an event loop."""
 _SNIPPET_RUNNER_MODULE: Final = "wetware.guest.snippets"
-_PROTECTED_PREFIXES: Final = ("wetware.", "asyncio.")
-_WAITING_MODULES: Final = frozenset({"wetware.guest.pools", "wetware.guest.runner.file_control"})
+_UNINTERRUPTIBLE_MODULE_PREFIXES: Final = ("wetware.", "asyncio.")
+_BLOCKING_CALL_MODULES: Final = frozenset({"wetware.guest.pools", "wetware.guest.runner.file_control"})
 """Modules that replace blocking calls of the standard library. They may never return unless interrupted."""
 
 
@@ -77,7 +77,7 @@ class Interruption:
         """Cancel `task` if an interrupt request arrives before `unwatch` is called."""
         self._task = task
         if self.active:
-            loop.add_reader(host.STDIN, self._cancel, loop)
+            loop.add_reader(host.STDIN, self._cancel_task_repeatedly, loop)
 
     def unwatch(self, loop: asyncio.AbstractEventLoop) -> None:
         """Stop watching for interrupt requests, because the event loop has stopped."""
@@ -87,12 +87,12 @@ class Interruption:
             self._retry_timer.cancel()
             self._retry_timer = None
 
-    def _cancel(self, loop: asyncio.AbstractEventLoop) -> None:
+    def _cancel_task_repeatedly(self, loop: asyncio.AbstractEventLoop) -> None:
         loop.remove_reader(host.STDIN)
         self._mark_interrupted()
         if self._task is not None:
             self._task.cancel(_CANCEL_MESSAGE)
-            self._retry_timer = loop.call_later(RETRY_SECONDS, self._cancel, loop)
+            self._retry_timer = loop.call_later(RETRY_SECONDS, self._cancel_task_repeatedly, loop)
 
     def exception_for(self, error: asyncio.CancelledError) -> BaseException:
         """Return the exception for a cancelled snippet: `KeyboardInterrupt` if interrupted, else `error`."""
@@ -169,7 +169,7 @@ def _interruptible_frame(frame: FrameType | None) -> tuple[FrameType | None, boo
         module = str(frame.f_globals.get("__name__"))
         if module == _SNIPPET_RUNNER_MODULE:
             break
-        if module.startswith(_PROTECTED_PREFIXES) and module not in _WAITING_MODULES:
+        if module.startswith(_UNINTERRUPTIBLE_MODULE_PREFIXES) and module not in _BLOCKING_CALL_MODULES:
             found = None
         elif found is None:
             found = frame

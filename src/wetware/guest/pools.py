@@ -44,7 +44,7 @@ _signals: Final[Any] = sys.modules["_signal"]
 _set_signal_handler: Final = _signals.signal
 
 
-def _warn_once(stacklevel: int) -> None:
+def _warn_not_parallel_once(stacklevel: int) -> None:
     if not _has_warned.is_set():
         _has_warned.set()
         warnings.warn(NOT_PARALLEL_MESSAGE, RuntimeWarning, stacklevel=stacklevel + 1)
@@ -74,7 +74,7 @@ class _WorkerSetup:
             raise TypeError("initializer must be a callable")
         _signals.signal = _set_handler_unless_worker  # not `signal.signal`, which may be the initializer
         self._initializer = initializer
-        self._getters = [] if initializer is None else [_copier(each) for each in initargs]
+        self._getters = [] if initializer is None else [_make_copy_function(each) for each in initargs]
         self.directory = os.getcwd()  # noqa: PTH109 - avoids importing pathlib
 
     def __call__(self) -> None:
@@ -84,7 +84,7 @@ class _WorkerSetup:
                 self._initializer(*(get() for get in self._getters))
 
 
-def _copier(value: object) -> Callable[[], object]:
+def _make_copy_function(value: object) -> Callable[[], object]:
     """Return a function that returns a copy of `value`, or `value` itself if it cannot be pickled."""
     with contextlib.suppress(Exception):  # `__reduce__` may raise anything
         return partial(pickle.loads, pickle.dumps(value))
@@ -117,7 +117,7 @@ class ProcessPoolExecutor(ThreadPoolExecutor):
         size = (os.cpu_count() or 1) if max_workers is None else max_workers
         self._setup = _WorkerSetup(initializer, initargs)
         super().__init__(size, "ProcessPoolExecutor", self._setup)
-        _warn_once(2)
+        _warn_not_parallel_once(2)
 
     def submit(self, fn: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Future[Any]:
         """Schedule a call. If the call cannot be pickled, the returned future holds the error."""
@@ -256,9 +256,9 @@ class _Dispatcher:
 
         A job is a pair: the calls to run, and a callback that receives the number of calls.
         """
-        self._feeder.submit(lambda _failure: self._feed(*job))
+        self._feeder.submit(lambda _failure: self._submit_calls(*job))
 
-    def _feed(self, calls: Iterable[Any], set_length: Callable[[int], object] | None) -> None:
+    def _submit_calls(self, calls: Iterable[Any], set_length: Callable[[int], object] | None) -> None:
         index = -1
         for job, index, *call in calls:
             if self._workers.is_terminated:
@@ -270,7 +270,7 @@ class _Dispatcher:
                 run = partial(self._run, job, index, partial(function, *arguments, **named))
                 self._workers.submit(run, wait_for_space=True)
             except Exception as error:  # noqa: BLE001 - the caller receives it
-                self._deliver(job, index, (False, error))
+                self._deliver_result(job, index, (False, error))
         if set_length is not None:
             set_length(index + 1)
 
@@ -279,9 +279,9 @@ class _Dispatcher:
             outcome = (True, call()) if failure is None else (False, failure)
         except BaseException as error:  # noqa: BLE001 - the caller receives it
             outcome = False, error
-        self._deliver(job, index, outcome)
+        self._deliver_result(job, index, outcome)
 
-    def _deliver(self, job: int, index: int, outcome: tuple[bool, object]) -> None:
+    def _deliver_result(self, job: int, index: int, outcome: tuple[bool, object]) -> None:
         with self._result_lock:
             result = self._results.get(job)
             if result is None or self._workers.is_terminated:
@@ -337,7 +337,7 @@ class _PoolMethods:
         self._taskqueue = _Dispatcher(self._cache, workers, pickles=self._wrap_exception)
         weakref.finalize(self, self._taskqueue.close).atexit = False
         if self._wrap_exception:
-            _warn_once(3)  # `multiprocessing.Pool` is a function that calls this
+            _warn_not_parallel_once(3)  # `multiprocessing.Pool` is a function that calls this
         self._state = "RUN"
 
     def close(self) -> None:

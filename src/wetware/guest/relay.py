@@ -70,11 +70,11 @@ class Relay:
 
         loop.call_soon_threadsafe(start)
         while not is_done.is_set():
-            if not self._run_turn(loop):
+            if not self._run_loop_briefly(loop):
                 is_done.wait(TURN_SECONDS)
         return finished[0].result()
 
-    def _run_turn(self, loop: asyncio.AbstractEventLoop) -> bool:
+    def _run_loop_briefly(self, loop: asyncio.AbstractEventLoop) -> bool:
         """Run the snippet's event loop briefly.
 
         Return False if another thread is already running the loop.

@@ -39,7 +39,7 @@ from wetware.services.blobs.client import Blobs
 from wetware.services.capstore.store import Store
 from wetware.spawn.arguments import check_arguments
 from wetware.spawn.spec import VOLUME_PREFIX, SpawnSpec
-from wetware.spawn.wire import new_request
+from wetware.spawn.wire import new_spawn_request
 
 if TYPE_CHECKING:
     from wetware.capnp.client import Client
@@ -157,11 +157,11 @@ class Host:
         check_arguments(spec, ChildSpec)
         if capabilities := spec.get("capabilities"):
             spec["capabilities"] = {name: await resolve_granted(held) for name, held in capabilities.items()}
-        request = new_request(spec, self, output="inherit", inherits=True)
+        request = new_spawn_request(spec, self, output="inherit", inherits=True)
         if program is not None:
             request.program.bytecode = program
         else:
-            request.program.cid = spec.get("cid") or await self._own_program()
+            request.program.cid = spec.get("cid") or await self._own_program_cid()
         spawned = self.executor.spawn(request=request)
         return Process((await await_or_undo(spawned, spawned.process.kill)).process)
 
@@ -170,7 +170,7 @@ class Host:
         granted = [extra.name for extra in self.session.extra]
         return self.capability(VOLUME_PREFIX + name if VOLUME_PREFIX + name in granted else name, Volume)
 
-    async def _own_program(self) -> bytes:
+    async def _own_program_cid(self) -> bytes:
         self._program = self._program or bytes((await self.process.info()).cid)
         return self._program
 
@@ -190,7 +190,7 @@ class Host:
         async. If `pause` has not returned within a second, the program is suspended anyway.
         """
         self._offers = True
-        await self._init.events(handler=_Events(pause, resume))
+        await self._init.events(handler=_PauseResumeServer(pause, resume))
 
     @contextlib.asynccontextmanager
     async def _block(self) -> AsyncIterator[Host]:
@@ -211,7 +211,7 @@ class Host:
             await cast("GuestLink", self.connection.link).wait_until_sent()
 
 
-class _Events(Events.Server):
+class _PauseResumeServer(Events.Server):
     __slots__ = ("_pause", "_resume")
 
     def __init__(self, pause: Handler, resume: Handler) -> None:

@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 
 __all__ = ["record_open_resources", "restore_resources"]
 
-_UNLINKED_PREFIX: Final = "/tmp/.open-"  # noqa: S108 - the host's name for an unlinked file
+_UNLINKED_FILE_PREFIX: Final = "/tmp/.open-"  # noqa: S108 - the host's name for an unlinked file
 _BUFFERED_FILE_TYPES: Final = (io.BufferedReader, io.BufferedWriter, io.BufferedRandom)
 _SOCKET_CALLS: Final = (
     *("accept", "connect", "recv", "recv_into", "recvfrom", "send", "sendall", "sendto", "getpeername"),
@@ -117,7 +117,7 @@ def restore_resources(loop: GuestLoop | None) -> None:
         # If a newly granted directory has taken one of the numbers, closing a database could close that.
         if lost_files and lost_files <= spare:
             _close_lost_databases(objects, {file.inode for file in _files if file not in missing})
-        _invalidate(_lost | {file.descriptor: file.path for file in missing}, objects, loop)
+        _invalidate_lost_descriptors(_lost | {file.descriptor: file.path for file in missing}, objects, loop)
 
 
 def _reopen(files: Collection[_File]) -> tuple[set[int], list[_File]]:
@@ -140,7 +140,7 @@ def _reopen(files: Collection[_File]) -> tuple[set[int], list[_File]]:
                 continue
             file_control.open_special("lost")
         spare.add(descriptor)
-    for path in {file.path for file in files if file.path.startswith(_UNLINKED_PREFIX)}:
+    for path in {file.path for file in files if file.path.startswith(_UNLINKED_FILE_PREFIX)}:
         with contextlib.suppress(OSError):
             os.unlink(path)  # noqa: PTH108 - avoids importing pathlib
     return spare, list(wanted.values())
@@ -212,7 +212,7 @@ class _LostFile(io.RawIOBase):
     readinto = write = seek = truncate = _fail
 
 
-def _invalidate(lost: dict[int, str], objects: list[Any], loop: GuestLoop | None) -> None:
+def _invalidate_lost_descriptors(lost: dict[int, str], objects: list[Any], loop: GuestLoop | None) -> None:
     """Make every object that uses a lost descriptor fail when it is used.
 
     Otherwise such an object would access a new file that reuses the descriptor's number.

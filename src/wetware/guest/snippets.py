@@ -57,7 +57,7 @@ _asyncio_run: Final = asyncio.run
 _MAX_REPR_LENGTH: Final = 10_000
 _MAX_SHORT_VALUE_BYTES: Final = 16 << 10
 _MAX_WRITE_BYTES: Final = 128 << 10
-_BYTES_PER_ITEM: Final = 8
+_BYTES_PER_ARRAY_ELEMENT: Final = 8
 """The estimated size of one array element when it is encoded as plain data."""
 
 _runners: Final[list[SnippetRunner]] = []
@@ -75,7 +75,7 @@ class SnippetRunner:
         self._loop: asyncio.AbstractEventLoop | None = None
         self._context = contextvars.copy_context()
         self._interruption = Interruption()
-        self._relay = Relay(self._open_loop)
+        self._relay = Relay(self._get_or_create_loop)
 
     def install(self) -> None:
         """Patch asyncio to use one shared event loop, and patch `os._exit` to send a reply before exiting."""
@@ -101,7 +101,7 @@ class SnippetRunner:
         self.persistent = first.get("persistent", False)
         if self.persistent:
             self._interruption.install()
-            self._open_loop()
+            self._get_or_create_loop()
         self.module = sys.modules["__main__"] = ModuleType("__main__")
         names = self.module.__dict__
         names["__builtins__"] = builtins
@@ -139,7 +139,7 @@ class SnippetRunner:
     def _plain_value_field(self, value: object) -> dict[str, Any]:
         """Return a reply field with the value as plain data, or {} if that is impossible or too large."""
         with contextlib.suppress(Exception):  # the snippet has succeeded, and its value still has a `repr`
-            plain = to_plain(value, self._max_value // _BYTES_PER_ITEM)
+            plain = to_plain(value, self._max_value // _BYTES_PER_ARRAY_ELEMENT)
             if len(plain_data.encode(plain, large_numbers=self._large_numbers)) <= self._max_value:
                 return {"value": plain}
         return {}
@@ -151,7 +151,9 @@ class SnippetRunner:
         """
         value = None
         # As in a notebook, if any part awaits, all parts see a running event loop.
-        loop = self._open_loop() if (codes[0].co_flags | codes[-1].co_flags) & _COROUTINE_FLAG else None
+        loop = (
+            self._get_or_create_loop() if (codes[0].co_flags | codes[-1].co_flags) & _COROUTINE_FLAG else None
+        )
         others = set() if loop is None else asyncio.all_tasks(loop)
         for code in codes:
             if code.co_flags & _COROUTINE_FLAG:
@@ -188,7 +190,7 @@ class SnippetRunner:
         if files:
             host.print_files(sum(size for _, size in files))
 
-    def _open_loop(self) -> asyncio.AbstractEventLoop:
+    def _get_or_create_loop(self) -> asyncio.AbstractEventLoop:
         """Return the shared event loop, creating it if necessary."""
         if self._loop is None or self._loop.is_closed():
             self._loop = asyncio.new_event_loop()
@@ -201,7 +203,11 @@ class SnippetRunner:
 
         The task makes progress whenever a later snippet awaits something.
         """
-        loop = self._open_loop() if self.persistent and threads.is_main() else asyncio.get_running_loop()
+        loop = (
+            self._get_or_create_loop()
+            if self.persistent and threads.is_main()
+            else asyncio.get_running_loop()
+        )
         return loop.create_task(work, **options)
 
     def run_coroutine(
@@ -231,7 +237,7 @@ class SnippetRunner:
         *,
         keep_tasks: bool,
     ) -> Any:
-        loop, running = self._open_loop(), asyncio._get_running_loop()  # noqa: SLF001 - as asyncio.run does
+        loop, running = self._get_or_create_loop(), asyncio._get_running_loop()  # noqa: SLF001 - as asyncio.run does
         if running is not None and (running is not loop or loop.is_running()):
             work.close()
             raise RuntimeError("asyncio.run() cannot be called from a running event loop; await instead")
@@ -361,10 +367,10 @@ def _compile(source: str, name: str) -> list[CodeType]:
     by `_VALUE_VARIABLE`.
     """
     linecache.cache[name] = len(source), None, source.splitlines(keepends=True), name
-    return _split(source, name) or [_compile_storing_value(source, name)]
+    return _compile_last_line_separately(source, name) or [_compile_storing_value(source, name)]
 
 
-def _split(source: str, name: str) -> list[CodeType]:
+def _compile_last_line_separately(source: str, name: str) -> list[CodeType]:
     """Compile a snippet's last line separately if that line is an expression, or else return [].
 
     This is the common case, and is three times as fast as rewriting the AST.

@@ -24,11 +24,11 @@ if TYPE_CHECKING:
 
 __all__ = ["WorkerState", "separate_numpy_generators"]
 
-_NORMAL_CACHE_OFFSET: Final = 40
+_NORMAL_VARIATE_CACHE_OFFSET: Final = 40
 _LOCK_BYTES: Final = 8
 """A `RandomState` caches a normal variate and binomial parameters between that offset and its lock."""
 
-_GENERATOR: Final[Any] = random._inst  # noqa: SLF001 - the module's functions are its methods
+_GLOBAL_RANDOM_GENERATOR: Final[Any] = random._inst  # noqa: SLF001 - the module's functions are its methods
 _workers: Final[weakref.WeakSet[WorkerState]] = weakref.WeakSet()
 _this_thread: Final = threading.local()
 _exchanged_objects: Final[set[object]] = set()
@@ -53,12 +53,14 @@ class WorkerState:
         with contextlib.suppress(OSError):  # the directory was deleted, so it has been changed before
             os.chdir(".")
         self._context = host.new_context()
-        _GENERATOR.__class__ = _GlobalRandom
+        _GLOBAL_RANDOM_GENERATOR.__class__ = _GlobalRandom
         _workers.add(self)
         with self.entered():
             with contextlib.suppress(OSError):
                 os.chdir(directory)
-            self._make_private(_GENERATOR, object.__basicsize__, _random.Random.__basicsize__)
+            self._make_memory_worker_local(
+                _GLOBAL_RANDOM_GENERATOR, object.__basicsize__, _random.Random.__basicsize__
+            )
             random.seed()
             if hasattr(module := sys.modules.get("numpy.random"), "seed"):  # else its import is unfinished
                 self.separate_numpy_generator(module)
@@ -77,7 +79,7 @@ class WorkerState:
             _this_thread.state = None
             host.enter_context(previous)
 
-    def _make_private(self, owner: object, start: int, end: int) -> None:
+    def _make_memory_worker_local(self, owner: object, start: int, end: int) -> None:
         _exchanged_objects.add(owner)
         host.make_private(self._context, id(owner) + start, end - start)
 
@@ -87,8 +89,10 @@ class WorkerState:
         if self._has_numpy or type(bits) is not module.MT19937:
             return
         self._has_numpy = True
-        self._make_private(bits, module.BitGenerator.__basicsize__, module.MT19937.__basicsize__)
-        self._make_private(legacy, _NORMAL_CACHE_OFFSET, module.RandomState.__basicsize__ - _LOCK_BYTES)
+        self._make_memory_worker_local(bits, module.BitGenerator.__basicsize__, module.MT19937.__basicsize__)
+        self._make_memory_worker_local(
+            legacy, _NORMAL_VARIATE_CACHE_OFFSET, module.RandomState.__basicsize__ - _LOCK_BYTES
+        )
         previous = host.enter_context(self._context)
         try:
             module.seed()

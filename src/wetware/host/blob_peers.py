@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from wetware.host.cluster_peers import ClusterPeers
     from wetware.schema.blobs_capnp import BlobSource
 
-__all__ = ["PeeringBlobs", "node_blobs"]
+__all__ = ["PeeringBlobs", "create_blob_service"]
 
 
 class PeeringBlobs:
@@ -37,7 +37,7 @@ class PeeringBlobs:
         return (await (await self._cluster_peers.peering(peer)).blobs()).source
 
 
-def node_blobs(directory: Path | None, max_bytes: int | None) -> NodeBlobs[PeerId]:
+def create_blob_service(directory: Path | None, max_bytes: int | None) -> NodeBlobs[PeerId]:
     """Create a node's blob service, stored in `directory` or else in the user's data directory."""
 
     def open_store() -> BlobStore:

@@ -120,7 +120,7 @@ class ClientSession:
         if not self._executors:
             for process, holders in list(self._holders.items()):
                 if holders == 0:
-                    self._kill_abandoned(process)
+                    self._kill_abandoned_process(process)
 
     def acquire_process(self, process: Process) -> None:
         """Add a reference to a process."""
@@ -137,9 +137,9 @@ class ClientSession:
         if holders is not None:
             self._holders[process] = holders - 1
             if holders == 1 and not self._executors:
-                self._kill_abandoned(process)
+                self._kill_abandoned_process(process)
 
-    def _kill_abandoned(self, process: Process) -> None:
+    def _kill_abandoned_process(self, process: Process) -> None:
         if process.entry.live:
             whose = self.account or "this node"
             log.info("killing process %d of %s: it and its session are no longer held", process.pid, whose)

@@ -27,7 +27,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.capnp.client import hook_of
 from wetware.capnp.pending import when_done
-from wetware.capnp.rpc.exceptions import OverloadedError, encode_for_peer
+from wetware.capnp.rpc.exceptions import OverloadedError, encode_error_for_peer
 from wetware.capnp.rpc.runner import Runner
 from wetware.errors import WetwareError
 from wetware.schema.host_object_capnp import HostObject
@@ -229,5 +229,5 @@ def _encode_reply(results: Any, error: BaseException | None) -> str:
             return "r" + str(results.result, "latin-1")
         except WetwareError as malformed:  # the callee may be on another node
             error = malformed
-    kind, reason = encode_for_peer(error)
+    kind, reason = encode_error_for_peer(error)
     return f"f{kind}{reason}"

@@ -18,9 +18,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeGuard
 
 from wetware.host.executor_capability import ExecutorFacade
-from wetware.host.spawn_limits import limits_within
+from wetware.host.spawn_limits import cap_limits
 from wetware.host.spawn_plan import NodeSpawnSpec, SpawnPlan
-from wetware.services.outbound.grants import with_network
+from wetware.services.outbound.grants import with_network_capabilities
 from wetware.services.volumes import local_volumes
 from wetware.spawn.arguments import check_arguments
 from wetware.spawn.spec import is_isolated
@@ -71,11 +71,11 @@ async def start_directly(executor: ExecutorFacade, source: bytes | Path, spec: M
         "stdin": spec["stdin"],
         "stdout": "pipe",
         "stderr": "pipe",
-        "capabilities": with_network(spec.get("capabilities"), None, None),
+        "capabilities": with_network_capabilities(spec.get("capabilities"), None, None),
         "local": {"host": ""},  # as for a request; the default would reveal the node's host name
         "isolated": await executor.worker_code_if_isolated(
             program, asked=is_isolated(spec.get("isolation", "shared"))
         ),
-        "limits": limits_within(Limits.of(spec.get("limits")), executor.client_session.limits),
+        "limits": cap_limits(Limits.of(spec.get("limits")), executor.client_session.limits),
     }
     return executor.guests.spawn(executor, plan, volumes=volumes)

@@ -43,16 +43,16 @@ from wetware.process.reasons import Exited, ExitReason, Limit
 from wetware.process.states import Activity, DisplayState
 from wetware.process.stimuli import Kill, Released, ShutdownAll, Spawn, Started, Stimulus, Stopped
 from wetware.process.table import ProcessTable
-from wetware.services.outbound.grants import network_of
+from wetware.services.outbound.grants import guest_network_for
 from wetware.spawn.process_info import ProcessInfo
 from wetware.spawn.waiting import deadline_excluding_approvals
 from wetware.wasm.engine import Engine
 from wetware.wasm.fiber import Fiber
 from wetware.wasm.limits import Limits
 from wetware.wasm.memory_maps import MEMORY_MAP_BUDGET, memory_map_count
-from wetware.wasm.node_memory import NODE_MEMORY, NodeMemory, default_memory
+from wetware.wasm.node_memory import NODE_MEMORY_LIMIT_NAME, NodeMemory, default_node_memory_limit
 from wetware.wasm.scheduler import Scheduler
-from wetware.wasm.signal_mask import check_headroom
+from wetware.wasm.signal_mask import check_recursion_headroom
 from wetware.wasm.streams.inputs import Input
 from wetware.wasm.streams.outputs import FileOutput, Output
 from wetware.wasm.streams.shared_output import SharedOutput
@@ -109,7 +109,7 @@ class Executor:
     ) -> None:
         self._engine = engine
         self.table = ProcessTable(max_processes=max_processes or default_max_processes())
-        self.memory = NodeMemory(default_memory() if max_memory is None else max_memory)
+        self.memory = NodeMemory(default_node_memory_limit() if max_memory is None else max_memory)
         self._scheduler = Scheduler(engine, self._on_end, self.memory, runners)
         self._ahead = PrestartedProcesses(self._scheduler, standby)
         self._heap = HeapTrimmer(engine.free_pooled)
@@ -141,7 +141,7 @@ class Executor:
                 return self.start(plan)
             except LimitError as error:
                 until = until or time.monotonic() + CAPACITY_WAIT_SECONDS
-                waits = error.limit in ("maps", "processes", NODE_MEMORY) and self.expects_exits
+                waits = error.limit in ("maps", "processes", NODE_MEMORY_LIMIT_NAME) and self.expects_exits
                 if not waits or time.monotonic() >= until:
                     raise
             await asyncio.sleep(0.001)
@@ -163,7 +163,7 @@ class Executor:
             self.check_is_local(link)
         limits = Limits.of(plan.get("limits"))
         committed, counted = program.initial_memory_charge(limits.memory)  # raises if the memory cannot fit
-        check_headroom()
+        check_recursion_headroom()
         connect, kind = plan.get("connect"), plan.get("channel", "auto")
         channel = new_channel(kind, program)
         stdin = self._streams.input(plan.get("stdin", "closed"))
@@ -180,7 +180,7 @@ class Executor:
             fiber.committed, fiber.counted = committed, counted
             capabilities = plan.get("capabilities")
             if capabilities:  # each process has its own names and sockets
-                fiber.network = network_of(capabilities, process.usages)
+                fiber.network = guest_network_for(capabilities, process.usages)
                 fiber.deadline = deadline_excluding_approvals(limits.deadline, capabilities.values())
                 # A trace lists the messages on the connection, so a traced process must send its calls there.
                 if connect is not None and isinstance(fiber, Fiber) and not plan.get("trace"):
@@ -202,7 +202,7 @@ class Executor:
                 self._reserve(fiber)
                 try:
                     if FileOutput in (type(outputs[0]), type(outputs[1])):
-                        self._open_files(spawn, outputs)
+                        self._open_output_files(spawn, outputs)
                     self._begin(spawn)
                 except BaseException:
                     self._release_reservation(fiber)
@@ -223,7 +223,7 @@ class Executor:
 
     def run_now(self, wake: Callable[[], object] | None = None) -> None:
         """Call `wake`, and run the processes that are ready for this thread. See `Scheduler.run_now`."""
-        check_headroom()
+        check_recursion_headroom()
         self._scheduler.run_now(wake)
 
     def _ancestor_usages(self, plan: SpawnPlan) -> tuple[Usage, ...]:
@@ -290,7 +290,7 @@ class Executor:
         if fiber.budgets:
             self.memory.reserve(fiber.budgets, -fiber.reserved)
 
-    def _open_files(self, spawn: Spawn, outputs: Sequence[Output]) -> None:
+    def _open_output_files(self, spawn: Spawn, outputs: Sequence[Output]) -> None:
         """Validate the spawn, and only then open its output files, so a refused spawn modifies no file."""
         self.table.check(spawn)
         files = [output for output in outputs if type(output) is FileOutput]
@@ -329,7 +329,7 @@ class Executor:
                 "cannot spawn while the executor is in the middle of another update of its process table"
             )
         self._execute(self.table.handle(spawn))
-        self._process_stimuli()
+        self._drain_stimulus_queue()
 
     # --- the table and the engine ---
     def apply(self, stimulus: Stimulus) -> None:
@@ -342,9 +342,9 @@ class Executor:
             if instructions:
                 self._execute(instructions)
             if self._stimuli and not self._handling:
-                self._process_stimuli()
+                self._drain_stimulus_queue()
 
-    def _process_stimuli(self) -> None:
+    def _drain_stimulus_queue(self) -> None:
         stimuli, handle = self._stimuli, self.table.handle
         self._handling = True
         try:
@@ -422,7 +422,7 @@ class Executor:
             self._ahead.ended(fiber)
             return
         self._ended(fiber, fiber.owner.entry, reason)
-        self._process_stimuli()
+        self._drain_stimulus_queue()
 
     # --- queries ---
     @property
@@ -435,7 +435,9 @@ class Executor:
         activity: Activity = self._runner_of(fiber).activity(fiber)
         return activity
 
-    def _info(self, process: Process, state: DisplayState, usage: UsageTotals | None = None) -> ProcessInfo:
+    def _build_process_info(
+        self, process: Process, state: DisplayState, usage: UsageTotals | None = None
+    ) -> ProcessInfo:
         entry, fiber = process.entry, process.fiber
         whole = None if process.site is None else usage
         cpu, memory = process.cpu_and_memory() if whole is None else (whole.cpu, whole.memory)
@@ -457,12 +459,14 @@ class Executor:
     def info(self, process: Process) -> ProcessInfo:
         """Return a snapshot of a process. For a web application, usage includes all its workers."""
         entry, usage = process.entry, process.usage.totals
-        return self._info(process, self._activity_of(entry) if entry.state == "alive" else entry.state, usage)
+        return self._build_process_info(
+            process, self._activity_of(entry) if entry.state == "alive" else entry.state, usage
+        )
 
     def ps(self, root: Entry | None = None) -> list[ProcessInfo]:
         """Return all live processes in pid order, or only `root` and its descendants."""
         rows = self.table.snapshot(self._activity_of, root=root)
-        return [self._info(_process_of(row.what), row.state) for row in rows]
+        return [self._build_process_info(_process_of(row.what), row.state) for row in rows]
 
     def tree(self) -> list[tuple[int, bool, ProcessInfo]]:
         """Return all live processes in tree order.
@@ -470,7 +474,7 @@ class Executor:
         Each item is (depth, whether it is the last of its siblings, process).
         """
         return [
-            (row.depth, row.last, self._info(_process_of(row.row.what), row.row.state))
+            (row.depth, row.last, self._build_process_info(_process_of(row.row.what), row.row.state))
             for row in self.table.tree(self._activity_of)
         ]
 

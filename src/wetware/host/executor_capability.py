@@ -34,8 +34,8 @@ from wetware.host.spawn_limits import effective_limits
 from wetware.process.entry import INIT_PID, Entry
 from wetware.schema.core_capnp import Executor_Server, Limits
 from wetware.services.volumes import local_volumes
-from wetware.spawn.process_info import info_fields, reason_fields
-from wetware.spawn.wire import arguments_of, session_arguments
+from wetware.spawn.process_info import exit_reason_fields, info_fields
+from wetware.spawn.wire import decode_spawn_arguments, session_arguments
 from wetware.wasm.limits import DEFAULT_LIMITS
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.compiler import from_elsewhere
@@ -258,7 +258,7 @@ class ExecutorFacade(Executor_Server):
         """
         if not asked and (self.root is None or not self.root.isolated):
             return None
-        return await self._guests.loader.worker_codes.of(program)
+        return await self._guests.loader.worker_code_cache.of(program)
 
     def _start(
         self,
@@ -340,7 +340,7 @@ class ExecutorFacade(Executor_Server):
         volumes = await local_volumes([(one.path, one.volume) for one in request.dirs])
         isolated = await self.worker_code_if_isolated(program, asked=request.isolated)
         plan: SpawnPlan = {
-            **cast("SpawnPlan", arguments_of(request, guests.inherited_outputs(self.root))),
+            **cast("SpawnPlan", decode_spawn_arguments(request, guests.inherited_outputs(self.root))),
             "program": program,
             "parent": parent,
             "link": self.root if request.link else None,
@@ -364,7 +364,7 @@ class ExecutorFacade(Executor_Server):
             "cid": process.cid.binary,
         }
         if (reason := process.reason) is not None:
-            started["reason"] = reason_fields(reason)
+            started["reason"] = exit_reason_fields(reason)
         return {"process": ProcessFacade(self, process), "isolated": isolated is not None, "started": started}
 
     async def prepare(self, *, cid: Any, source: BytecodeCache, context: Any) -> Any:

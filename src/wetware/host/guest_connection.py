@@ -49,9 +49,9 @@ if TYPE_CHECKING:
     from wetware.schema.process_capnp import Events, Process_Server
     from wetware.wasm.streams.channel import Channel
 
-__all__ = ["GUEST_OPTIONS", "GuestConnection"]
+__all__ = ["GUEST_CONNECTION_OPTIONS", "GuestConnection"]
 
-GUEST_OPTIONS = Options(
+GUEST_CONNECTION_OPTIONS = Options(
     limits=ConnectionLimits(
         message_bytes=64 << 20,  # enough for a program that the guest spawns
         calls_in=1024,
@@ -183,9 +183,11 @@ class GuestConnection:
             return
         if pipe.at_end:
             self._end()
-        elif pipe.waiting > GUEST_OPTIONS.limits.send_bytes + SEND_MARGIN_BYTES:
+        elif pipe.waiting > GUEST_CONNECTION_OPTIONS.limits.send_bytes + SEND_MARGIN_BYTES:
             # The excess consists of rejections and echoes of unknown messages, which no other limit counts.
-            self._kill_for_limit(Limit("send_bytes", pipe.waiting, GUEST_OPTIONS.limits.send_bytes))
+            self._kill_for_limit(
+                Limit("send_bytes", pipe.waiting, GUEST_CONNECTION_OPTIONS.limits.send_bytes)
+            )
             pipe.kill("the guest has stopped reading from its connection")
         elif self._backpressured and pipe.accepts_input:
             self._backpressured = False
@@ -206,7 +208,7 @@ class GuestConnection:
         self._channel.close()
         self.session = Session.new()
         self.process.offer.give(None)
-        self.drop_events()
+        self.unregister_event_handler()
         if self._connection is not None:
             error = self._connection.link.peer.connection.exceeded
             if error is not None:
@@ -224,7 +226,7 @@ class GuestConnection:
     def handle(self, events: Events | None) -> None:
         """Register the guest's event handler, or unregister it with None."""
         if not events or self._closed:
-            self.drop_events()
+            self.unregister_event_handler()
             return
         self._cancel_delivery()
         self.events = events
@@ -232,7 +234,7 @@ class GuestConnection:
         self._start_grace_timer()
         self._schedule_delivery()
 
-    def drop_events(self) -> None:
+    def unregister_event_handler(self) -> None:
         """Unregister the guest's event handler."""
         self._cancel_delivery()
         if self.events is not None:
@@ -283,7 +285,7 @@ class GuestConnection:
             self._cancel_grace_timer()
         except WetwareError:
             self._delivery = None
-            self.drop_events()
+            self.unregister_event_handler()
         self._delivery = None
 
 

@@ -24,7 +24,7 @@ from wetware.errors import WetwareError
 from wetware.host.client_session import ClientSession
 from wetware.host.executor_capability import ExecutorFacade, ProcessFacade
 from wetware.host.extension import errors_logged
-from wetware.host.guest_connection import GUEST_OPTIONS, GuestConnection
+from wetware.host.guest_connection import GUEST_CONNECTION_OPTIONS, GuestConnection
 from wetware.host.process import Process
 from wetware.host.remote_nodes import RemoteNodes
 from wetware.host.spawn_limits import max_limits_for
@@ -37,7 +37,7 @@ from wetware.services.capstore.server import NodeStore
 from wetware.services.channels.server import NodeChannels
 from wetware.services.volumes import DirectoriesInUse
 from wetware.spawn.approval_waits import APPROVAL_NOTIFIER_NAME, track_approval_waits
-from wetware.spawn.process_info import reason_fields
+from wetware.spawn.process_info import exit_reason_fields
 from wetware.wasm.streams.outputs import BorrowedOutput
 
 if TYPE_CHECKING:
@@ -62,7 +62,7 @@ T = TypeVar("T")
 
 log: Final = logging.getLogger("wetware.services")
 
-MAX_REMEMBERED_ACCOUNTS = 8
+NODE_EXITED_LIMIT_MULTIPLIER = 8
 """The node-wide limit on retained exited processes, as a multiple of the per-account limit."""
 MAX_EXITED_PER_ACCOUNT = 32
 """The number of exited detached processes per account whose exit reason and output are retained."""
@@ -107,7 +107,7 @@ class Guests:
         self.host = host
         self.blobs = blobs
         self.states: Callable[[str, int | None], Any] | None = None
-        self._vat = Vat(options=GUEST_OPTIONS, max_connections=1 << 20)
+        self._vat = Vat(options=GUEST_CONNECTION_OPTIONS, max_connections=1 << 20)
         self.remote_nodes = RemoteNodes(executor, self._run, blobs, self._vat)
         self.cap_store: NodeStore[PeerId] = NodeStore()
         self.channels: NodeChannels[PeerId] = NodeChannels()
@@ -118,7 +118,7 @@ class Guests:
         self._tasks: set[asyncio.Task[Any]] = set()
         self._detached: dict[int, tuple[Process, Owner | None]] = {}
         self._in_use = DirectoriesInUse()
-        executor.deliver = self._deliver
+        executor.deliver = self._deliver_pause_or_resume
 
     # --- sessions ---
     def executor_for_account(
@@ -245,7 +245,9 @@ class Guests:
         capabilities = dict(plan.get("capabilities") or {})
         asking = capabilities.pop(APPROVAL_NOTIFIER_NAME, None)
         plan["capabilities"] = capabilities
-        given = plan.copy()  # see `plan_of`. It shares `capabilities`, so extensions can remove theirs.
+        given = (
+            plan.copy()
+        )  # see `build_spawn_plan`. It shares `capabilities`, so extensions can remove theirs.
         plan["connect"] = lambda process: self.attach(process, self.session(process, given))
         for extension in self.extensions:
             if (process := extension.start_process(plan)) is not None:
@@ -261,7 +263,7 @@ class Guests:
         if client_session is not None:
             client_session.spawned(process, detached=detached)
             if detached:
-                self._retain_detached(process, client_session.owner)
+                self._retain_detached_process(process, client_session.owner)
         return process
 
     def _exclude_approval_time(self, process: Process, asking: Client) -> None:
@@ -283,7 +285,7 @@ class Guests:
 
         self._run(follow_until_exit)
 
-    def _retain_detached(self, process: Process, owner: Owner | None) -> None:
+    def _retain_detached_process(self, process: Process, owner: Owner | None) -> None:
         """Retain a detached process's exit reason and output, evicting the oldest retained ones if needed."""
         detached = self._detached
         detached[process.pid] = process, owner
@@ -291,7 +293,7 @@ class Guests:
         own = [pid for pid in ended if detached[pid][1] is owner]
         for pid in {
             *own[:-MAX_EXITED_PER_ACCOUNT],
-            *ended[: -MAX_EXITED_PER_ACCOUNT * MAX_REMEMBERED_ACCOUNTS],
+            *ended[: -MAX_EXITED_PER_ACCOUNT * NODE_EXITED_LIMIT_MULTIPLIER],
         }:
             del detached[pid]
 
@@ -324,11 +326,11 @@ class Guests:
 
         async def notify() -> None:
             reason = await process.monitor()
-            await handler.ended(reason=ExitReason.new(**reason_fields(reason)))
+            await handler.ended(reason=ExitReason.new(**exit_reason_fields(reason)))
 
         self._run(notify)
 
-    def _deliver(self, process: Process, pause: bool) -> None:
+    def _deliver_pause_or_resume(self, process: Process, pause: bool) -> None:
         if process.connection is not None:
             process.connection.deliver(paused=pause)
 

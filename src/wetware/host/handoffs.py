@@ -36,7 +36,7 @@ from wetware.capnp.rpc.transport import StreamLink
 from wetware.capnp.server_base import ServerBase
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import WetwareError
-from wetware.host.guest_connection import GUEST_OPTIONS
+from wetware.host.guest_connection import GUEST_CONNECTION_OPTIONS
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -48,7 +48,7 @@ if TYPE_CHECKING:
     from wetware.cluster.net.peers import Peers
     from wetware.schema.process_capnp import Process
 
-__all__ = ["NodeHandoffs", "offered_by_handoff"]
+__all__ = ["NodeHandoffs", "fetch_export_by_handoff"]
 
 CONNECT_TIMEOUT_SECONDS: Final = 3.0
 RETRY_INTERVAL_SECONDS: Final = 10.0
@@ -119,7 +119,7 @@ class NodeHandoffs(GiverNetwork):
         if not isinstance(end, ImportCap) or end.connection is None:
             return False
         # All connections of programs share this object. Anything else is a proxy, whose own host decides.
-        return end.connection.limits is GUEST_OPTIONS.limits or end.transferable
+        return end.connection.limits is GUEST_CONNECTION_OPTIONS.limits or end.transferable
 
     def delegate(self, cap: Cap, giver: bytes) -> Cap | None:
         """Return a proxy for `cap` that stops working when the account `giver` is revoked.
@@ -210,7 +210,7 @@ def _class_allows_handoff(kind: type[ServerBase]) -> bool:
     )
 
 
-async def offered_by_handoff(process: Process, host: bytes) -> Client | None:
+async def fetch_export_by_handoff(process: Process, host: bytes) -> Client | None:
     """Obtain a process's exported capability through a three-party handoff.
 
     The handoff is made by the peer that provided the `process` capability.

@@ -54,7 +54,7 @@ from wetware.process.stimuli import (
     UnlinkForeign,
 )
 from wetware.schema.peering_capnp import Half_Server, LinkEnd_Server, Witness_Server
-from wetware.spawn.process_info import reason_fields, reason_of
+from wetware.spawn.process_info import exit_reason_fields, reason_of
 
 if TYPE_CHECKING:
     from collections.abc import Hashable, Sequence
@@ -97,7 +97,7 @@ Pair = tuple["Entry", RemoteProcessId]
 
 
 @dataclass(eq=False, slots=True)
-class _Request:
+class _LinkChangeRequest:
     """A request to link or unlink.
 
     Attributes:
@@ -112,7 +112,7 @@ class _Request:
 
 
 @dataclass(slots=True)
-class _LocalHalf:
+class _LocalLinkEnd:
     """This node's half of a link between a local process and a process on another node.
 
     Attributes:
@@ -124,7 +124,7 @@ class _LocalHalf:
 
     watch: asyncio.Task[None]
     theirs: Half | None = None
-    ours: _LinkHalfServer | None = None
+    ours: _LinkEndServer | None = None
 
 
 class Links:
@@ -134,8 +134,8 @@ class Links:
         self._executor = executor
         self._remote_nodes = remote_nodes
         self._run = run
-        self._pairs: LinkCoordinator[Pair, _Request] = LinkCoordinator()
-        self._local_halves: dict[RemoteProcessId, dict[Entry, _LocalHalf]] = {}
+        self._pairs: LinkCoordinator[Pair, _LinkChangeRequest] = LinkCoordinator()
+        self._local_halves: dict[RemoteProcessId, dict[Entry, _LocalLinkEnd]] = {}
         self._request_locks: weakref.WeakValueDictionary[tuple[Process, bytes, bytes], asyncio.Lock] = (
             weakref.WeakValueDictionary()
         )
@@ -168,7 +168,7 @@ class Links:
         try:
             address = await other.address()
             node, reference = bytes(address.node), bytes(address.reference)
-            if home := self._resolve_local(node, reference):
+            if home := self._resolve_local_process(node, reference):
                 kind = Link if linked else Unlink
                 self._executor.apply(kind(process.entry, home.process.entry, by))
                 return
@@ -193,7 +193,7 @@ class Links:
             end = LinkEndServer(self, process, peer)
             await peering.decide(reference=reference, linked=linked, id=process.id, pid=process.pid, end=end)
 
-    def _resolve_local(self, node: bytes, reference: bytes) -> ProcessFacade | None:
+    def _resolve_local_process(self, node: bytes, reference: bytes) -> ProcessFacade | None:
         """Return the local process that an address refers to, or None if the address is on another node."""
         cluster = self._remote_nodes.cluster_peers
         if cluster is None or not node:
@@ -215,7 +215,7 @@ class Links:
     ) -> None:
         """Link or unlink two processes, once all earlier requests for the same pair have completed."""
         pair = process.entry, name
-        request = _Request(process, end, asyncio.get_running_loop().create_future())
+        request = _LinkChangeRequest(process, end, asyncio.get_running_loop().create_future())
         self._execute(self._pairs.request(pair, request, linked=linked))
         try:
             await request.answer
@@ -223,7 +223,7 @@ class Links:
             self._pairs.withdraw(pair, request)
             raise
 
-    def _execute(self, instructions: Sequence[Instruction[Pair, _Request]]) -> None:
+    def _execute(self, instructions: Sequence[Instruction[Pair, _LinkChangeRequest]]) -> None:
         for instruction in instructions:
             match instruction:
                 case CreateLink(pair, request):
@@ -244,7 +244,7 @@ class Links:
                     else:
                         request.answer.set_exception(error)
 
-    def _start_linking(self, pair: Pair, request: _Request) -> None:
+    def _start_linking(self, pair: Pair, request: _LinkChangeRequest) -> None:
         self._run(lambda: self._link_pair(pair, request.process, request.end))
 
     def _start_unlinking(self, pair: Pair, half: Half | None) -> None:
@@ -277,12 +277,12 @@ class Links:
             self._execute(self._pairs.on_step_done(pair))
 
     # --- when the other node coordinates ---
-    def create_half(self, process: Process, name: RemoteProcessId, witness: Witness) -> _LinkHalfServer:
+    def create_half(self, process: Process, name: RemoteProcessId, witness: Witness) -> _LinkEndServer:
         """Create this node's half of a link between a local process and a remote process.
 
         Raises `LimitError` if the process has too many links or monitors.
         """
-        half = _LinkHalfServer(self, process, name)
+        half = _LinkEndServer(self, process, name)
         try:
             self._executor.apply(LinkForeign(process.entry, name))
         except WetwareError:
@@ -291,7 +291,7 @@ class Links:
         self._start_watching(process.entry, name, witness, ours=half)
         return half
 
-    def remove_half(self, entry: Entry, name: RemoteProcessId, half: _LinkHalfServer) -> None:
+    def remove_half(self, entry: Entry, name: RemoteProcessId, half: _LinkEndServer) -> None:
         """Remove this node's half of a link, unless a newer link of the same processes has replaced it."""
         kept = self._local_halves.get(name, {}).get(entry)
         if kept is not None and kept.ours is half:
@@ -305,7 +305,7 @@ class Links:
         witness: Witness,
         *,
         theirs: Half | None = None,
-        ours: _LinkHalfServer | None = None,
+        ours: _LinkEndServer | None = None,
     ) -> bool:
         """Start monitoring the remote process of a link.
 
@@ -315,7 +315,7 @@ class Links:
             return False
         self._stop_watching(entry, name)
         watch = self._run(lambda: self._watch(name, witness))
-        self._local_halves.setdefault(name, {})[entry] = _LocalHalf(watch, theirs, ours)
+        self._local_halves.setdefault(name, {})[entry] = _LocalLinkEnd(watch, theirs, ours)
         return True
 
     def _remove_local_link(self, entry: Entry, name: RemoteProcessId) -> None:
@@ -368,14 +368,14 @@ class _ExitMonitorServer(Witness_Server):
         process.executor.apply(Monitor(process.entry, self._answer))
 
     async def ended(self, *, context: Any) -> Any:
-        return {"reason": reason_fields(await asyncio.shield(self._answer))}
+        return {"reason": exit_reason_fields(await asyncio.shield(self._answer))}
 
     def released(self) -> None:
         """Cancel the monitor, because the other node has released this capability."""
         self._process.executor.apply(CancelMonitor(self._process.entry, self._answer))
 
 
-class _LinkHalfServer(_ExitMonitorServer, Half_Server):
+class _LinkEndServer(_ExitMonitorServer, Half_Server):
     """The capability with which the coordinating node monitors and removes this node's half of a link."""
 
     __slots__ = ("_links", "_name")

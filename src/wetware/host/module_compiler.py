@@ -36,7 +36,7 @@ MAX_STDERR_BYTES: Final = 64 * 1024
 MAX_CODE_BYTES: Final = 32 * 1024 * 1024
 """The maximum size of one module's compiled code."""
 
-_LENGTH_BYTES: Final = 4  # the length prefix before each source and each result
+_LENGTH_PREFIX_BYTES: Final = 4  # the length prefix before each source and each result
 
 
 class ModuleCompilers:
@@ -120,20 +120,20 @@ class _Compiler:
         if self._ended:
             self._end()
         else:
-            self._channel.feed(len(source).to_bytes(_LENGTH_BYTES, "big") + source)
+            self._channel.feed(len(source).to_bytes(_LENGTH_PREFIX_BYTES, "big") + source)
         return await self._answer
 
     def _receive(self, content: bytes) -> None:
         self._received += content
-        size = int.from_bytes(self._received[:_LENGTH_BYTES], "big")
+        size = int.from_bytes(self._received[:_LENGTH_PREFIX_BYTES], "big")
         if size > MAX_CODE_BYTES:
             self._process.kill()
         elif (
-            len(self._received) >= _LENGTH_BYTES + size
+            len(self._received) >= _LENGTH_PREFIX_BYTES + size
             and self._answer is not None
             and not self._answer.done()
         ):
-            self._answer.set_result(bytes(self._received[_LENGTH_BYTES : _LENGTH_BYTES + size]))
+            self._answer.set_result(bytes(self._received[_LENGTH_PREFIX_BYTES : _LENGTH_PREFIX_BYTES + size]))
             self._received.clear()
 
     def _end(self) -> None:

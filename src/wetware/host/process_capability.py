@@ -10,7 +10,7 @@ from wetware.errors import BrokenError, LocalError
 from wetware.process.entry import INIT_PID, Entry
 from wetware.process.stimuli import Kill, Link, Pause, Resume, Unlink
 from wetware.schema.process_capnp import Process_Server
-from wetware.spawn.process_info import info_fields, reason_fields
+from wetware.spawn.process_info import exit_reason_fields, info_fields
 
 if TYPE_CHECKING:
     from wetware.host.executor import Executor
@@ -81,7 +81,7 @@ class ProcessFacade(Process_Server):
         return {"event": str(await self.process.monitor())}
 
     async def reason(self, *, context: Any) -> Any:
-        return {"reason": reason_fields(await self.process.monitor())}
+        return {"reason": exit_reason_fields(await self.process.monitor())}
 
     async def pause(self, *, context: Any) -> Any:
         self._apply(Pause(self.process.entry, force=False, by=self.caller))

@@ -62,7 +62,7 @@ class ProcessStreams:
         Raises `LocalError` if `spec` is invalid or unavailable.
         """
         if spec == "inherit":
-            shared = self._shared.get(descriptor) or self._share(descriptor)
+            shared = self._shared.get(descriptor) or self._shared_output_for(descriptor)
             return LineOutput(shared, owner, None if self._clean is None else self._clean(shared))
         if spec == "capture":
             return Capture()
@@ -78,7 +78,7 @@ class ProcessStreams:
             f"invalid output {spec!r}; choose 'inherit', 'capture', 'pipe', 'null', or give a Path"
         )
 
-    def _share(self, descriptor: int) -> SharedOutput:
+    def _shared_output_for(self, descriptor: int) -> SharedOutput:
         """Return the shared output for a descriptor.
 
         Descriptors that lead to the same terminal, pipe or file get the same object.

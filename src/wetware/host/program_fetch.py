@@ -76,7 +76,7 @@ class Fetcher:
         self.patience = patience
         self.max_bytes = max_bytes
         self.budget = Budget(max_kept)
-        self._in_progress: dict[Cid, _Fetch] = {}
+        self._in_progress: dict[Cid, _SharedProgramFetch] = {}
         self._closed = False
 
     async def fetch(self, cid: Cid, source: BytecodeCache | None = None) -> bytes:
@@ -94,7 +94,7 @@ class Fetcher:
             raise ClosedError("cannot fetch the program: this node is closing")
         fetch = self._in_progress.get(cid)
         if fetch is None:
-            fetch = self._in_progress[cid] = _Fetch(cid, self)
+            fetch = self._in_progress[cid] = _SharedProgramFetch(cid, self)
         if source is not None:
             fetch.sources.append(source)
         fetch.waiting += 1
@@ -142,7 +142,7 @@ class Budget:
             self._freed.notify_all()
 
 
-class _Fetch:
+class _SharedProgramFetch:
     """The transfer of one program, shared by all callers that wait for it.
 
     Attributes:
@@ -161,13 +161,13 @@ class _Fetch:
         while True:
             sources, self.sources = self.sources, []
             try:
-                return await _Search(self._cid, self._fetcher).run(sources)
+                return await _ProgramSearch(self._cid, self._fetcher).run(sources)
             except NotFoundAnywhereError:
                 if not self.sources:  # a caller that joined during the search may have named another holder
                     raise
 
 
-class _Search:
+class _ProgramSearch:
     """The state of one search for a program: the candidate sources, their manifests, and their errors."""
 
     def __init__(self, cid: Cid, fetcher: Fetcher) -> None:
@@ -183,7 +183,7 @@ class _Search:
         for source in sources:
             held = source._as(BlobSource)  # noqa: SLF001 - clients are cast with `_as`
             size = await self._request_manifest(Holder("the caller", held))
-            if 0 < size <= MAX_BATCH_BYTES and (content := await self._fetch_small(held, size)):
+            if 0 < size <= MAX_BATCH_BYTES and (content := await self._fetch_in_one_response(held, size)):
                 return content
         content = await self._fetch_whole_from_any()
         if not content and self._fetcher.cluster_peers is not None:
@@ -231,7 +231,7 @@ class _Search:
             raise self._size_error
         return size
 
-    async def _fetch_small(self, held: BlobSource, size: int) -> bytes:
+    async def _fetch_in_one_response(self, held: BlobSource, size: int) -> bytes:
         """Fetch a program that fits in one response. Return empty bytes on failure or a CID mismatch."""
         try:
             async with asyncio.timeout(self._fetcher.patience):
@@ -278,7 +278,7 @@ class _Search:
         while self._legacy_holders:
             holder = self._legacy_holders.pop(0)
             try:
-                content = await self._fetch_whole((await holder.source())._as(BytecodeCache))  # noqa: SLF001 - as above
+                content = await self._fetch_sequentially((await holder.source())._as(BytecodeCache))  # noqa: SLF001 - as above
                 if await self._matches_cid(content):
                     return content
                 self._failures[holder.name] = "sent content that does not match the CID"
@@ -290,7 +290,7 @@ class _Search:
                 self._failures[holder.name] = f"failed ({error})"
         return b""
 
-    async def _fetch_whole(self, cache: BytecodeCache) -> bytes:
+    async def _fetch_sequentially(self, cache: BytecodeCache) -> bytes:
         """Download the program sequentially from a source that supports only the original protocol."""
         fetcher, loop = self._fetcher, asyncio.get_running_loop()
         async with asyncio.timeout(fetcher.patience) as limit:

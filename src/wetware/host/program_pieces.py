@@ -39,24 +39,24 @@ class NodeSource(SourceServer):
         return program
 
     async def manifest(self, *, cid: Any, context: Any) -> Any:
-        if not _is_program(cid):
+        if not _is_program_cid(cid):
             return await super().manifest(cid=cid, context=context)
         program = await self._program(cid)
         return {} if program is None else {"manifest": program.manifest.encode()}
 
     async def held(self, *, cid: Any, context: Any) -> Any:
-        if not _is_program(cid):
+        if not _is_program_cid(cid):
             return await super().held(cid=cid, context=context)
         return {"all": self._programs.has(Cid(bytes(cid)))}
 
     async def pieces(self, *, cid: Any, first: int, count: int, context: Any) -> Any:
-        if not _is_program(cid):
+        if not _is_program_cid(cid):
             return await super().pieces(cid=cid, first=first, count=count, context=context)
         program = await self._program(cid)
         return {} if program is None else {"content": program.pieces(first, count)}
 
 
-def _is_program(cid: Any) -> bool:
+def _is_program_cid(cid: Any) -> bool:
     return bytes(cid[:3]) == _PROGRAM_CID_PREFIX
 
 

@@ -23,7 +23,7 @@ from wetware.capnp.rpc.exceptions import FailedError, UnimplementedError
 from wetware.cluster.keys.identity import PeerId
 from wetware.host.blob_peers import PeeringBlobs
 from wetware.host.dialled_sessions import DialledSessions
-from wetware.host.handoffs import offered_by_handoff
+from wetware.host.handoffs import fetch_export_by_handoff
 from wetware.host.links import Links
 from wetware.host.program_fetch import Fetcher
 from wetware.host.resumption import Resumption
@@ -140,7 +140,7 @@ class RemoteNodes:
         node, reference = bytes(address.node), bytes(address.reference)
         if node == (b"" if self.cluster_peers is None else self.cluster_peers.me.binary):
             return await self.offered(reference)
-        if (direct := await offered_by_handoff(process, node)) is not None:
+        if (direct := await fetch_export_by_handoff(process, node)) is not None:
             return direct
         peering = await self.cluster.peering(PeerId(node))
         return (await peering.offered(reference=reference)).capability

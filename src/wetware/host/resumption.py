@@ -191,9 +191,11 @@ class Resumption:
 
     def _sweep_later(self) -> None:
         if self._timer is None and self._retained:
-            self._timer = asyncio.get_running_loop().call_later(SWEEP_INTERVAL_SECONDS, self._tick)
+            self._timer = asyncio.get_running_loop().call_later(
+                SWEEP_INTERVAL_SECONDS, self._sweep_and_reschedule
+            )
 
-    def _tick(self) -> None:
+    def _sweep_and_reschedule(self) -> None:
         self._timer = None
         self._sweep()
         self._sweep_later()

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from wetware.cluster.core.policy import AccountLimits
     from wetware.schema.core_capnp import Limits as WireLimits
 
-__all__ = ["effective_limits", "limits_within", "max_limits_for"]
+__all__ = ["cap_limits", "effective_limits", "max_limits_for"]
 
 _LIMIT_NAMES: Final = tuple(limit.name for limit in fields(Limits))
 
@@ -47,7 +47,7 @@ def effective_limits(asked: WireLimits, allowed: Limits, *, strict: bool = False
 
 
 @lru_cache(maxsize=64)
-def limits_within(asked: Limits, allowed: Limits) -> Limits:
+def cap_limits(asked: Limits, allowed: Limits) -> Limits:
     """Cap a `Limits` object at `allowed`, like `effective_limits` with `strict=True`.
 
     Fields of `asked` that have their default value count as not requested.

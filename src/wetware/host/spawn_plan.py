@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Literal, Required, cast
 
 from wetware.errors import LocalError
 from wetware.host.process import Process
-from wetware.services.outbound.grants import NETWORK, with_network
+from wetware.services.outbound.grants import NETWORK, with_network_capabilities
 from wetware.spawn.spec import SpawnSpec
 from wetware.wasm.wasi.setup import granted
 
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from wetware.wasm.program import Program
     from wetware.wasm.streams.channel import Channel
 
-__all__ = ["NodeSpawnSpec", "ProcessSpec", "SpawnPlan", "plan_of"]
+__all__ = ["NodeSpawnSpec", "ProcessSpec", "SpawnPlan", "build_spawn_plan"]
 
 
 class ProcessSpec(SpawnSpec, total=False):
@@ -114,7 +114,7 @@ class SpawnPlan(ProcessSpec, total=False):
     trace: Callable[[str], None] | None
 
 
-def plan_of(
+def build_spawn_plan(
     program: Program,
     spec: NodeSpawnSpec,
     cache: CompiledCache | None,
@@ -137,7 +137,7 @@ def plan_of(
                     f"{directory.host} contains the compilation cache ({cache.directory}); "
                     "grant another directory, or move the cache with WW_CACHE"
                 )
-    capabilities = plan["capabilities"] = with_network(
+    capabilities = plan["capabilities"] = with_network_capabilities(
         spec.get("capabilities"), spec.get("http"), spec.get("tcp")
     )
     channel = spec.get("channel", "auto")

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from wetware.schema.store_capnp import Event as EventMessage
     from wetware.schema.store_capnp import Item as ItemMessage
 
-__all__ = ["HeldLease", "HeldLock", "Store", "event_of", "item_of", "store_of"]
+__all__ = ["HeldLease", "HeldLock", "Store", "event_from_message", "item_from_message", "store_of"]
 
 DEFAULT_LEASE_SECONDS: Final = 10.0
 """The default time for which a lease lasts while its holder's node is unreachable."""
@@ -115,7 +115,7 @@ class Store:
     async def get(self, key: str) -> Item | None:
         """Return the item of a key; None if the key does not exist."""
         found = (await self.capability.get(keys=[key])).items
-        return item_of(found[0]) if found else None
+        return item_from_message(found[0]) if found else None
 
     async def items(self, prefix: str = "") -> AsyncIterator[Item]:
         """Iterate over the items with `prefix`, in key order. They are fetched in pages of 1,000."""
@@ -123,7 +123,7 @@ class Store:
         while more:
             page = await self.capability.list(prefix=prefix, after=after)
             for found in page.items:
-                item = item_of(found)
+                item = item_from_message(found)
                 after = item.key
                 yield item
             more = page.more
@@ -185,7 +185,7 @@ class Store:
                 "blobs": [(BlobCid.parse(cid) if isinstance(cid, str) else cid).binary for cid in blobs],
             }
         )
-        return Committed(response.done, response.revision, tuple(map(item_of, response.found)))
+        return Committed(response.done, response.revision, tuple(map(item_from_message, response.found)))
 
     async def watch(self, prefix: str = "", since: int | None = None) -> AsyncGenerator[Event, None]:
         """Yield every change of the keys with `prefix`, oldest first.
@@ -217,7 +217,7 @@ class Store:
                 f"the changes after version {since} were compacted: call `store.revision()`, read the items, "
                 "then watch since that revision (`ww kv watch`: omit --since, then run `ww kv ls`)"
             )
-        return [event_of(event) for event in response.events], response.revision
+        return [event_from_message(event) for event in response.events], response.revision
 
     async def revision(self) -> int:
         """Return the store's revision: the version of its last change."""
@@ -274,11 +274,11 @@ class Store:
         return Store(self.capability.narrow(prefix=prefix, read_only=read_only).store, scope=scope)
 
 
-def item_of(found: ItemMessage) -> Item:
+def item_from_message(found: ItemMessage) -> Item:
     """Convert a Cap'n Proto message to an `Item`."""
     return Item(found.key, bytes(found.value), found.version, found.created, found.lease)
 
 
-def event_of(event: EventMessage) -> Event:
+def event_from_message(event: EventMessage) -> Event:
     """Convert a Cap'n Proto message to an `Event`."""
     return Event(event.key, None if event.which == "deleted" else bytes(event.put), event.version)

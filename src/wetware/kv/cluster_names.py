@@ -60,7 +60,7 @@ class _LocalEntry(NamedTuple):
     quota: Quota
 
 
-class _Record(NamedTuple):
+class _NameRecord(NamedTuple):
     """The record of a name: its version in the store, and the location of the capability."""
 
     version: int
@@ -80,7 +80,7 @@ class ClusterNames:
         self._store = store
         store.named = self._local_capability
         self._local: dict[int, _LocalEntry] = {}
-        self._records: dict[str, _Record] = {}
+        self._records: dict[str, _NameRecord] = {}
         self._ahead: dict[str, int] = {}
         """The versions of names that were read before their events arrived."""
         self._applied_revision = 0  # the revision up to which all events were applied
@@ -121,7 +121,7 @@ class ClusterNames:
             committed = await self._write(name, number, versions)
             if not committed:
                 return 0
-            self._apply(name, self._encode_record(number), committed.revision)
+            self._apply_record_to_table(name, self._encode_record(number), committed.revision)
         except BaseException:
             self._local.pop(number, None)
             raise
@@ -159,7 +159,7 @@ class ClusterNames:
     async def _delete(self, name: str) -> None:
         key = RECORD_PREFIX + name
         committed = await self._store.commit(Transaction(puts={key: _TOMBSTONE}))
-        self._apply(name, _TOMBSTONE, committed.revision)
+        self._apply_record_to_table(name, _TOMBSTONE, committed.revision)
         self._ahead[name] = committed.revision
         await self._store.commit(Transaction({key: committed.revision}, {}, (key,)))
 
@@ -170,9 +170,9 @@ class ClusterNames:
             return
         del self._local[record.location.number]
         deleted = not any(entry.name == name for entry in self._node.table.page(name)[0])
-        self._run(self._withdraw(name, record, deleted=deleted))
+        self._run(self._withdraw_name(name, record, deleted=deleted))
 
-    async def _withdraw(self, name: str, record: _Record, *, deleted: bool) -> None:
+    async def _withdraw_name(self, name: str, record: _NameRecord, *, deleted: bool) -> None:
         with contextlib.suppress(WetwareError):  # if the store is unreachable, the lease expires
             if deleted:
                 await self._delete(name)
@@ -191,15 +191,15 @@ class ClusterNames:
             for item in items:
                 after, name = item.key, item.key.removeprefix(RECORD_PREFIX)
                 found.add(name)
-                self._apply(name, item.value, item.version)
+                self._apply_record_to_table(name, item.value, item.version)
                 self._ahead[name] = item.version
         for name in [name for name in self._records if name.startswith(prefix) and name not in found]:
-            await self._replay(name, revision)
+            await self._replay_missed_events(name, revision)
             if name in self._records and self._records[name].version <= revision:
-                self._apply(name, None, revision)
+                self._apply_record_to_table(name, None, revision)
                 self._ahead[name] = revision
 
-    async def _replay(self, name: str, revision: int) -> None:
+    async def _replay_missed_events(self, name: str, revision: int) -> None:
         """Apply the missed events of a name whose record was removed at or before `revision`.
 
         Only the events show whether the name was deleted on purpose or its provider was lost. Without the
@@ -215,7 +215,7 @@ class ClusterNames:
                     for key, value, version in events:
                         seen = max(self._ahead.get(name, 0), self._applied_revision)
                         if key == RECORD_PREFIX + name and version > seen:
-                            self._apply(name, value, version)
+                            self._apply_record_to_table(name, value, version)
                             self._ahead[name] = version
 
     async def fetch(self, location: RemoteLocation) -> Client:
@@ -240,11 +240,11 @@ class ClusterNames:
             for key, value, version in events:
                 name = key.removeprefix(RECORD_PREFIX)
                 if version > self._ahead.get(name, 0):
-                    self._apply(name, value, version)
+                    self._apply_record_to_table(name, value, version)
             self._ahead = {name: version for name, version in self._ahead.items() if version > since}
             self._applied_revision = since
 
-    def _apply(self, name: str, value: bytes | None, version: int) -> None:
+    def _apply_record_to_table(self, name: str, value: bytes | None, version: int) -> None:
         """Update an entry of this node's table to match its record."""
         table, old = self._node.table, self._records.get(name)
         if old is not None and old.version >= version:
@@ -254,10 +254,12 @@ class ClusterNames:
             location = RemoteLocation(words[1].removeprefix("-"), int(words[2]))
             local = self._local.get(location.number)
             if local is None and location.home == self._store.service.home:
-                self._records[name] = _Record(version, location)
-                self._run(self._withdraw(name, self._records[name], deleted=False))  # from an earlier start
+                self._records[name] = _NameRecord(version, location)
+                self._run(
+                    self._withdraw_name(name, self._records[name], deleted=False)
+                )  # from an earlier start
                 return
-            self._records[name] = _Record(version, location)
+            self._records[name] = _NameRecord(version, location)
             try:
                 if local is None:
                     table.set(name, location, self._node.quotas.node)

@@ -32,7 +32,7 @@ from wetware.kv.core.inherited_voters import RECORDING_START_SECONDS
 from wetware.kv.core.transaction import CompactedError
 from wetware.kv.etcd import EtcdAddress, EtcdEngine
 from wetware.kv.etcd.member import check_setup
-from wetware.kv.fencing import advance_past
+from wetware.kv.fencing import advance_revision_to
 from wetware.kv.local_replica import LocalReplica
 from wetware.kv.member_server import MemberServer
 from wetware.kv.named_blobs import ReferencedBlobs
@@ -235,7 +235,7 @@ class ClusterStore:
                 if self._fencing_task is not None:
                     self._fencing_task.cancel()
                 self._fencing_task = asyncio.create_task(
-                    advance_past(self, revision), name="skipping versions"
+                    advance_revision_to(self, revision), name="skipping versions"
                 )
             if (
                 neighbours.uptime > RECORDING_START_SECONDS + _POLL_INTERVAL_SECONDS
@@ -308,7 +308,7 @@ class ClusterStore:
             copies = neighbours.replicas()
             try:
                 route = choose_route(neighbours.me, copies)
-                self.own.record_store_id(copies)
+                self.own.record_cluster_store_id(copies)
             except BrokenError as error:
                 if discovery_settled and (ignored := neighbours.unadmitted_peers()):
                     raise BrokenError(
@@ -450,7 +450,7 @@ class ClusterStore:
 
     async def events(self, prefix: str, since: int) -> tuple[list[Event], int]:
         """See `Engine.events`. Waits indefinitely, also while the store is unreachable."""
-        return await self._events(prefix, since, self.own.divergences)
+        return await self._read_events_since(prefix, since, self.own.divergences)
 
     def _resume_watch(self, prefix: str, since: int) -> Coroutine[Any, Any, tuple[list[Event], int]]:
         """Retry a watch after the replica that served it has stopped, since a new one may replace it."""
@@ -460,11 +460,11 @@ class ClusterStore:
             await asyncio.sleep(_RETRY_DELAY_SECONDS)
             if self._closing.is_set():  # a read would open the replica again
                 raise BrokenError("this node has stopped")
-            return await self._events(prefix, since, divergences)
+            return await self._read_events_since(prefix, since, divergences)
 
         return resume()
 
-    async def _events(self, prefix: str, since: int, divergences: int) -> tuple[list[Event], int]:
+    async def _read_events_since(self, prefix: str, since: int, divergences: int) -> tuple[list[Event], int]:
         async def events(engine: Engine) -> tuple[list[Event], int]:
             if self.own.divergences != divergences:  # `since` may be a revision of the abandoned history
                 raise CompactedError("this node's replica was replaced: read the items again")
@@ -512,7 +512,7 @@ class ClusterStore:
         """Return the `Member` capability that this node serves to other nodes."""
         return MemberServer(self)
 
-    async def wait_until_left(self, start: int) -> None:
+    async def wait_until_node_leaves(self, start: int) -> None:
         """Wait until this node leaves the cluster.
 
         Return immediately if `start` is not its current boot id.

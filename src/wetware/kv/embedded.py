@@ -19,19 +19,19 @@ from wetware.errors import OutcomeUnknownError
 from wetware.kv.core.entries import (
     NewerEntryError,
     apply,
-    commit_entry,
-    grant_entry,
+    encode_commit_entry,
+    encode_grant_lease_entry,
+    encode_revoke_leases_entry,
+    encode_snapshot_parts,
     outcome_of,
     read_snapshot,
-    revoke_leases_entry,
-    snapshot_parts,
     success_revision,
 )
 from wetware.kv.core.keyspace import Keyspace
 from wetware.kv.watches import AwaitedWatch, Watches
 from wetware.raft.core import NO_NODE, EntryType, Snapshot
 from wetware.raft.node import CannotApplyError, RaftNode
-from wetware.raft.node.core.replica import snapshot_head
+from wetware.raft.node.core.replica import encode_snapshot_sessions
 from wetware.raft.node.deferred_answers import DeferredAnswer
 from wetware.raft.node.node import result_of
 from wetware.raft.sessions import Sessions, Verdict
@@ -61,12 +61,12 @@ __all__ = [
     "encode_initial_snapshot",
 ]
 
-_SUCCESS_PREFIX: Final = root_template(Store.CommitResults.Builder)[0][:16] + (1).to_bytes(8, "little")
-_SUCCESS_SUFFIX: Final = bytes(8)
+_COMMIT_RESULTS_PREFIX: Final = root_template(Store.CommitResults.Builder)[0][:16] + (1).to_bytes(8, "little")
+_COMMIT_RESULTS_SUFFIX: Final = bytes(8)
 """The constant bytes that precede and follow the revision in a `Store.CommitResults` message."""
 
 
-class _Machine:
+class _StoreStateMachine:
     """The Raft state machine of one replica of the key-value store."""
 
     def __init__(self) -> None:
@@ -94,7 +94,7 @@ class _Machine:
 
     def snapshot(self) -> Iterator[bytes]:
         """See `StateMachine.snapshot`."""
-        return snapshot_parts(self.keyspace.state())
+        return encode_snapshot_parts(self.keyspace.state())
 
     async def restore(self, data: bytes) -> None:
         """See `StateMachine.restore`."""
@@ -118,7 +118,7 @@ class _Machine:
 
 def encode_initial_snapshot(state: State) -> bytes:
     """Encode a keyspace state as the snapshot from which a new store starts (its `content`)."""
-    return b"".join([snapshot_head(Sessions()), *snapshot_parts(state)])
+    return b"".join([encode_snapshot_sessions(Sessions()), *encode_snapshot_parts(state)])
 
 
 def _first_write_index(log: Log) -> int:
@@ -154,7 +154,9 @@ class CommitAnswer(DeferredAnswer):
         """Respond to the RPC call. For speed, the response to a successful commit is prebuilt."""
         self.latency.observe(perf_counter() - self.started)
         if value.verdict is Verdict.DONE and (revision := success_revision(value.result)) is not None:
-            self._context.finish(MessageBuilder(_SUCCESS_PREFIX + revision + _SUCCESS_SUFFIX), None)
+            self._context.finish(
+                MessageBuilder(_COMMIT_RESULTS_PREFIX + revision + _COMMIT_RESULTS_SUFFIX), None
+            )
         else:
             super().set_result(value)
 
@@ -208,7 +210,7 @@ class EmbeddedEngine:
         content: bytes = b"",
         options: Options | None = None,
     ) -> None:
-        self._machine = _Machine()
+        self._machine = _StoreStateMachine()
         if founder and not log.last_index():
             step = log.prepare(snapshot=Snapshot.founding((member,), data=content))
             log.flush(step)
@@ -260,7 +262,7 @@ class EmbeddedEngine:
                 await asyncio.sleep(0)
         return b"".join(parts)
 
-    async def _put(self, entry: bytes) -> Committed:
+    async def _commit_log_entry(self, entry: bytes) -> Committed:
         answer: asyncio.Future[Answer] = asyncio.get_running_loop().create_future()
         self.node.put_nowait(answer, b"", entry)
         return decode_commit_result(await answer)
@@ -279,7 +281,7 @@ class EmbeddedEngine:
 
     async def commit(self, transaction: Transaction) -> Committed:
         """See `Engine.commit`."""
-        return await self._put(commit_entry(transaction))
+        return await self._commit_log_entry(encode_commit_entry(transaction))
 
     def begin(
         self, transaction: Transaction, context: Context, render: Render, latency: Histogram
@@ -290,7 +292,7 @@ class EmbeddedEngine:
         """
         answer = CommitAnswer(context, Store.CommitResults.Builder, render)
         answer.node, answer.latency, answer.started = self.node, latency, perf_counter()
-        self.node.put_nowait(answer, b"", commit_entry(transaction))
+        self.node.put_nowait(answer, b"", encode_commit_entry(transaction))
         return answer
 
     async def events(self, prefix: str, since: int) -> tuple[list[Event], int]:
@@ -304,8 +306,8 @@ class EmbeddedEngine:
 
     async def grant(self, lease: Lease) -> int:
         """See `Engine.grant`."""
-        return (await self._put(grant_entry(lease))).revision
+        return (await self._commit_log_entry(encode_grant_lease_entry(lease))).revision
 
     async def end(self, leases: Iterable[int]) -> None:
         """See `Engine.end`."""
-        await self._put(revoke_leases_entry(leases))
+        await self._commit_log_entry(encode_revoke_leases_entry(leases))

@@ -16,16 +16,16 @@ from wetware.kv.core.transaction import Lease
 if TYPE_CHECKING:
     from wetware.kv.cluster_store import ClusterStore
 
-__all__ = ["advance_past"]
+__all__ = ["advance_revision_to"]
 
-BATCH_SIZE: Final = 256
+LEASE_GRANTS_PER_BATCH: Final = 256
 RETRY_INTERVAL_SECONDS: Final = 0.5
 MAX_SKIPPED_REVISIONS: Final = 10_000_000
 
 log: Final = logging.getLogger("wetware.store")
 
 
-async def advance_past(store: ClusterStore, revision: int) -> None:
+async def advance_revision_to(store: ClusterStore, revision: int) -> None:
     """Advance the store's revision to at least `revision`, retrying until that succeeds.
 
     Each step grants and ends a batch of leases. This advances the revision without changing a key or emitting
@@ -48,7 +48,10 @@ async def advance_past(store: ClusterStore, revision: int) -> None:
                     missing,
                 )
                 return
-            grants = [store.grant(Lease(1.0, store.service.home)) for _ in range(min(missing, BATCH_SIZE))]
+            grants = [
+                store.grant(Lease(1.0, store.service.home))
+                for _ in range(min(missing, LEASE_GRANTS_PER_BATCH))
+            ]
             results = await asyncio.gather(*grants, return_exceptions=True)
             granted = [each for each in results if isinstance(each, int)]
             if granted:

@@ -36,7 +36,7 @@ _POLL_INTERVAL_SECONDS: Final = 0.5
 """The interval between checks of the membership and the leases."""
 _CONNECTION_REFUSED_SECONDS: Final = 0.5
 """A connection attempt that fails within this time counts as refused, meaning that the node has died."""
-REPLACE_AFTER_SECONDS: Final = 5.0
+REPLACE_MEMBER_AFTER_SECONDS: Final = 5.0
 """How long a member must be unreachable before a newly joined node may replace it."""
 _FAILURE_DETECTION_SECONDS: Final = 15.0
 """The maximum time that failure detection takes. A replacement node may join during this time."""
@@ -97,7 +97,7 @@ class Leader:
                 if self._engine.node.member.is_leader():
                     self._watch_lease_owners()
                     try:
-                        await self._change_group()
+                        await self._adjust_raft_membership()
                     except WetwareError as error:
                         log.info("cannot change the store's membership: %s", error)
                 else:
@@ -113,7 +113,7 @@ class Leader:
         self._home_watchers.clear()
 
     # --- membership
-    async def _change_group(self) -> None:
+    async def _adjust_raft_membership(self) -> None:
         status, copies = self._engine.node.status(), self._neighbours.replicas()
         now = asyncio.get_running_loop().time()
         living = {copy.member for copy in copies.values() if copy.store == self._store}
@@ -124,9 +124,9 @@ class Leader:
         newest = max((self._arrival_times.get(peer, now) for peer in free), default=None)
         for member, since in self._silent_since.items():
             replaceable = newest is not None and newest > since - _FAILURE_DETECTION_SECONDS
-            if (replaceable and now - since >= REPLACE_AFTER_SECONDS) or await self._was_wiped(
-                member, copies
-            ):
+            if (
+                replaceable and now - since >= REPLACE_MEMBER_AFTER_SECONDS
+            ) or await self._rejoined_without_replica(member, copies):
                 silent[member] = group.LOST_AFTER_SECONDS
                 self._silent_since[member] = (
                     now - group.LOST_AFTER_SECONDS
@@ -155,7 +155,7 @@ class Leader:
             await self._engine.node.remove(change.member)
         log.info("node %s is now a %s of the store", change.peer or f"{change.member:x}", change.goal)
 
-    async def _was_wiped(self, member: int, copies: Mapping[str, ReplicaState]) -> bool:
+    async def _rejoined_without_replica(self, member: int, copies: Mapping[str, ReplicaState]) -> bool:
         """Return whether an unreachable member's node has rejoined the cluster without its replica."""
         lineage = self._history().get(member)
         if lineage is None or lineage.peer not in copies:

@@ -150,7 +150,7 @@ class LocalReplica:
             raise BrokenError(f"this node has no replica of the store {store[:8]}")
         return self.engine.node.peer(member) if member else self.engine.node.client
 
-    def record_store_id(self, copies: Mapping[str, ReplicaState]) -> None:
+    def record_cluster_store_id(self, copies: Mapping[str, ReplicaState]) -> None:
         """Record the id of the cluster's store, so that this node never creates a second store.
 
         Without the record, that could happen during a network partition.

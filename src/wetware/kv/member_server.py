@@ -57,7 +57,7 @@ class MemberServer(Member_Server):
         await engine.node.remove(member)
 
     async def alive(self, *, start: int, context: Any) -> None:
-        await self._store.wait_until_left(start)
+        await self._store.wait_until_node_leaves(start)
 
     async def named(self, *, number: int, context: Any) -> Any:
         return {"capability": self._store.named(number)}

@@ -26,8 +26,13 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import BrokenError, LimitError, WetwareError
-from wetware.kv.blob_owners import hold_for, parse_holds
-from wetware.kv.core.group import DEFAULT_VOTER_COUNT, LARGE_CLUSTER_NODES, LARGE_CLUSTER_VOTERS, ReplicaState
+from wetware.kv.blob_owners import blob_hold_for_key, parse_holds
+from wetware.kv.core.group import (
+    DEFAULT_VOTER_COUNT,
+    LARGE_CLUSTER_MIN_NODES,
+    LARGE_CLUSTER_VOTERS,
+    ReplicaState,
+)
 from wetware.kv.core.transaction import Transaction
 from wetware.services.blobs.core.access import LEGACY_HOLD, Hold
 from wetware.services.blobs.core.blob_cid import BlobCid
@@ -94,7 +99,7 @@ class ReferencedBlobs:
             LimitError: one of them would exceed the account's limit.
         """
         found = list(dict.fromkeys(map(BlobCid, cids)))
-        holds = {key: hold_for(key, writer) for key in keys}
+        holds = {key: blob_hold_for_key(key, writer) for key in keys}
         lines: dict[Hold, bytes] = {}
         for hold in set(holds.values()):
             named = [each for cid in found if (each := await self._authorize_hold(cid, hold, writer))]
@@ -138,7 +143,7 @@ class ReferencedBlobs:
 
         voters = await self._store.voters()
         while True:
-            candidates, wanted = _candidates(cid, neighbours.replicas(), voters)
+            candidates, wanted = _replica_candidates(cid, neighbours.replicas(), voters)
             count, failure = await replicate(candidates, wanted, request)
             if voters:
                 count, wanted = len(holders.intersection(voters)), len(voters)
@@ -226,11 +231,11 @@ class ReferencedBlobs:
                     await self._scan_requested.wait()
             self._scan_requested.clear()
             try:
-                await self._scan()
+                await self._reconcile_blob_replicas()
             except (WetwareError, OSError) as error:
                 log.debug("cannot scan the blobs that the store names: %s", error)
 
-    async def _scan(self) -> None:
+    async def _reconcile_blob_replicas(self) -> None:
         assert self._neighbours is not None, "this node is in a cluster"
         copies, now = self._neighbours.replicas(), asyncio.get_running_loop().time()
         if self._neighbours.me not in copies or not any(copy.store for copy in copies.values()):
@@ -242,7 +247,7 @@ class ReferencedBlobs:
         named = await self._referenced_blobs()
         voters, mine = await self._store.voters(), set()
         for cid in named:
-            candidates, wanted = _candidates(cid, self._last_seen, voters)
+            candidates, wanted = _replica_candidates(cid, self._last_seen, voters)
             if self._neighbours.me in candidates[:wanted]:
                 mine.add(cid)
         fetcher = await self._blobs.ensure_open()
@@ -268,7 +273,7 @@ class ReferencedBlobs:
             replaced = (
                 cid in self._previously_referenced
                 and cid not in named
-                and await _is_session(fetcher.store, cid)
+                and await _is_saved_session_blob(fetcher.store, cid)
             )
             delay = (
                 RELEASE_DELAY_SECONDS
@@ -305,16 +310,19 @@ class ReferencedBlobs:
         return named
 
 
-def _candidates(cid: BlobCid, peers: Iterable[str], voters: Sequence[str | None]) -> tuple[list[str], int]:
+def _replica_candidates(
+    cid: BlobCid, peers: Iterable[str], voters: Sequence[str | None]
+) -> tuple[list[str], int]:
     """Return the candidate nodes for a blob, voters first, and the desired number of replicas."""
     candidates = sorted(rank_nodes(cid, peers), key=lambda peer: peer not in voters)
     wanted = max(
-        len(voters), LARGE_CLUSTER_VOTERS if len(candidates) >= LARGE_CLUSTER_NODES else DEFAULT_VOTER_COUNT
+        len(voters),
+        LARGE_CLUSTER_VOTERS if len(candidates) >= LARGE_CLUSTER_MIN_NODES else DEFAULT_VOTER_COUNT,
     )
     return candidates, min(wanted, len(candidates))
 
 
-async def _is_session(store: BlobStore, cid: BlobCid) -> bool:
+async def _is_saved_session_blob(store: BlobStore, cid: BlobCid) -> bool:
     return cid.hex in await asyncio.to_thread(store.sessions)
 
 

@@ -128,7 +128,7 @@ class Operations:
         problems += [f"etcd at {each.endpoint}: {error}" for each, error in health.items() if error]
         return {"store": ETCD, "nodes": rows, "problems": problems}
 
-    def _refuse_etcd(self, command: str) -> None:
+    def _refuse_if_etcd(self, command: str) -> None:
         if (self._store.replica_state or ReplicaState()).store == ETCD:
             raise LocalError(f"the store is in etcd, which manages its own members: see `{command} --help`")
 
@@ -138,8 +138,8 @@ class Operations:
         Raises:
             LocalError: the store has a quorum, so a recovery would lose acknowledged writes.
         """
-        self._refuse_etcd("etcdctl snapshot restore")
-        store = await self._recover_newest()
+        self._refuse_if_etcd("etcdctl snapshot restore")
+        store = await self._recover_from_newest_replica()
         # Until the other survivors have dropped the old store, calls would fail with `TwoStoresError`.
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(STORE_SWITCH_TIMEOUT_SECONDS):
@@ -147,7 +147,7 @@ class Operations:
                     await asyncio.sleep(0.1)
         return store
 
-    async def _recover_newest(self) -> str:
+    async def _recover_from_newest_replica(self) -> str:
         neighbours, own, me = self._neighbours, self._store.own, self._neighbours.me
         store = (own.state or ReplicaState()).store
         replicas = {p: c for p, c in neighbours.replicas().items() if c.store and store in ("", c.store)}
@@ -178,7 +178,7 @@ class Operations:
 
     async def remove(self, member: int) -> None:
         """Remove a member from the group. Raises `LocalError` if the store would lose its quorum."""
-        self._refuse_etcd("etcdctl member remove")
+        self._refuse_if_etcd("etcdctl member remove")
         await self._store.get(())  # fails with the usual advice if there is no quorum
         rows = (await self.status()).get("nodes", [])
         members = {row["member"]: row for row in rows if row["role"] in ("leader", "voter", "learner")}

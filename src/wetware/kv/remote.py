@@ -11,8 +11,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from wetware.errors import BrokenError, ClosedError
-from wetware.kv.client import event_of, item_of
-from wetware.kv.core.entries import commit_entry, grant_entry, outcome_of, revoke_leases_entry
+from wetware.kv.client import event_from_message, item_from_message
+from wetware.kv.core.entries import (
+    encode_commit_entry,
+    encode_grant_lease_entry,
+    encode_revoke_leases_entry,
+    outcome_of,
+)
 from wetware.kv.core.transaction import CompactedError
 from wetware.raft.node import RaftClient
 
@@ -70,36 +75,36 @@ class RemoteEngine:
     async def get(self, keys: Sequence[str]) -> tuple[list[Item], int]:
         """See `Engine.get`."""
         response = await self._read(lambda store: store.get(keys=keys))
-        return list(map(item_of, response.items)), response.revision
+        return list(map(item_from_message, response.items)), response.revision
 
     async def page(self, prefix: str, after: str, limit: int) -> tuple[list[Item], bool, int]:
         """See `Engine.page`."""
         response = await self._read(lambda store: store.list(prefix=prefix, after=after, limit=limit))
-        return list(map(item_of, response.items)), response.more, response.revision
+        return list(map(item_from_message, response.items)), response.more, response.revision
 
     async def events(self, prefix: str, since: int) -> tuple[list[Event], int]:
         """See `Engine.events`."""
         response = await self._read(lambda store: store.watch(prefix=prefix, since=since))
         if response.compacted:
             raise CompactedError(f"some changes after version {since} were compacted")
-        return list(map(event_of, response.events)), response.revision
+        return list(map(event_from_message, response.events)), response.revision
 
     async def voters(self) -> tuple[int, ...]:
         """Return the member ids of the voters, as known to the replica that served the last read."""
         return tuple((await (await self._holders[0].raft()).status()).status.voters)
 
     # --- writes
-    async def _put(self, entry: bytes) -> Committed:
+    async def _commit_log_entry(self, entry: bytes) -> Committed:
         return outcome_of(await self._client.put(b"", entry))
 
     async def commit(self, transaction: Transaction) -> Committed:
         """See `Engine.commit`."""
-        return await self._put(commit_entry(transaction))
+        return await self._commit_log_entry(encode_commit_entry(transaction))
 
     async def grant(self, lease: Lease) -> int:
         """See `Engine.grant`."""
-        return (await self._put(grant_entry(lease))).revision
+        return (await self._commit_log_entry(encode_grant_lease_entry(lease))).revision
 
     async def end(self, leases: Iterable[int]) -> None:
         """See `Engine.end`."""
-        await self._put(revoke_leases_entry(leases))
+        await self._commit_log_entry(encode_revoke_leases_entry(leases))

@@ -90,7 +90,7 @@ class ReplicaGuard:
             directory.save_history(self.history | {identity.member: started})
             self.history[identity.member] = started
 
-    async def _save(self, history: History) -> None:
+    async def _save_history(self, history: History) -> None:
         with contextlib.suppress(WetwareError):
             await asyncio.to_thread(self._directory.save_history, history)
             self.history = history
@@ -118,7 +118,7 @@ class ReplicaGuard:
                 self.history, theirs, {status.id, member, *status.voters, *status.learners}
             )
             if history != self.history:
-                await self._save(history)
+                await self._save_history(history)
             return True
 
     def _is_clone(self, member: int, lineage: StartupHistory) -> bool:
@@ -140,7 +140,7 @@ class ReplicaGuard:
             "from an old copy, or cloned. If no side regains a quorum, run `ww kv recover` on the newest"
         )
 
-    async def _compare(self, peer: str, member: int) -> bool:
+    async def _compare_histories(self, peer: str, member: int) -> bool:
         remote, (store, me, *_) = await self._neighbours.member(peer), self._identity
         try:
             answer = await remote.compare(
@@ -161,7 +161,7 @@ class ReplicaGuard:
             return None
         known = self.history.get(member, StartupHistory()).peer
         peer = min(peers, key=lambda each: (each in self.conflicts, each != known))
-        if not await self._compare(peer, member):
+        if not await self._compare_histories(peer, member):
             raise BrokenError(self.describe(peer))
         self._linked_peers.add(peer)
         return (await (await neighbours.member(peer)).raft(store=store, member=self._identity.member)).raft
@@ -191,7 +191,7 @@ class ReplicaGuard:
 
     async def _compare_ignoring_errors(self, peer: str, member: int) -> bool:
         try:
-            return await self._compare(peer, member)
+            return await self._compare_histories(peer, member)
         except WetwareError:
             return False
 
@@ -204,7 +204,7 @@ class ReplicaGuard:
         at, index = self._checkpoint
         if others and last != index and now - at >= CHECKPOINT_INTERVAL_SECONDS and node.id in self.history:
             async with self._history_lock:  # exposes copies that were taken while the node ran
-                await self._save(self.history | {node.id: self.history[node.id].with_checkpoint()})
+                await self._save_history(self.history | {node.id: self.history[node.id].with_checkpoint()})
             self._checkpoint, self._synced_replicas = (now, last), set()
         self._synced_replicas = {
             each for each in self._synced_replicas & others.items() if each[0] not in self.conflicts

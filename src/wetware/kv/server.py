@@ -262,17 +262,17 @@ class StoreService(Generic[K]):
                 return
 
 
-class _Rule(NamedTuple):
+class _PrefixAccessRule(NamedTuple):
     """The right to read keys that start with `prefix`, and to write them if `write` is set."""
 
     prefix: str = ""
     write: bool = True
 
 
-def _parse_rule(part: str) -> _Rule:
+def _parse_rule(part: str) -> _PrefixAccessRule:
     """Parse the suffix of a `store:` grant: `PREFIX`, `read` or `read:PREFIX`."""
     kind, _, prefix = part.partition(":")
-    return _Rule(prefix, write=False) if kind == "read" else _Rule(part)
+    return _PrefixAccessRule(prefix, write=False) if kind == "read" else _PrefixAccessRule(part)
 
 
 class StoreHandle(Store_Server):
@@ -289,7 +289,7 @@ class StoreHandle(Store_Server):
         service: StoreService[Any],
         holder: _AccountState,
         prefix: str = "",
-        rules: tuple[_Rule, ...] = (_Rule(),),
+        rules: tuple[_PrefixAccessRule, ...] = (_PrefixAccessRule(),),
         *,
         whole: bool = False,
     ) -> None:
@@ -303,7 +303,7 @@ class StoreHandle(Store_Server):
 
     def narrowed(self, prefix: str = "", *, write: bool = True) -> StoreHandle:
         """Return a handle restricted to `prefix`. It never has more rights than this handle."""
-        rules = tuple(_Rule(rule.prefix, write=write and rule.write) for rule in self._rules)
+        rules = tuple(_PrefixAccessRule(rule.prefix, write=write and rule.write) for rule in self._rules)
         return StoreHandle(
             self._service, self.holder, self._prefix + prefix, rules, whole=self._sees_internal_keys
         )
@@ -413,10 +413,12 @@ class StoreHandle(Store_Server):
         own = self._service.local_engine()
         if own is None:
             return self._outcome(await engine.commit(wanted))
-        self._service.track_write(own.begin(wanted, context, self._render, self._service.write_seconds))
+        self._service.track_write(
+            own.begin(wanted, context, self._render_commit_result, self._service.write_seconds)
+        )
         return LATER
 
-    def _render(self, answer: Answer) -> dict[str, object]:
+    def _render_commit_result(self, answer: Answer) -> dict[str, object]:
         return self._outcome(decode_commit_result(answer))
 
     def _outcome(self, outcome: Committed) -> dict[str, object]:
@@ -449,7 +451,7 @@ class StoreHandle(Store_Server):
             raise RemoteError(_RESERVED_KEY_MESSAGE)
         return {"store": self.narrowed(prefix, write=not read_only)}
 
-    def _operations(self, *, write: bool) -> Operations:
+    def _authorized_admin_operations(self, *, write: bool) -> Operations:
         self._engine([""], write=write)
         if self._prefix:
             raise RemoteError(
@@ -461,10 +463,10 @@ class StoreHandle(Store_Server):
         return self._service.operations
 
     async def status(self, *, context: Any) -> Any:
-        return await self._operations(write=False).status()
+        return await self._authorized_admin_operations(write=False).status()
 
     async def remove_member(self, *, member: int, context: Any) -> None:
-        await self._operations(write=True).remove(member)
+        await self._authorized_admin_operations(write=True).remove(member)
 
     async def recover(self, *, context: Any) -> Any:
         self._engine([""], write=True)

@@ -84,12 +84,16 @@ class StoreNeighbours:
 
     def _records(self) -> list[Record]:
         """Return the records of admitted nodes only. Any holder of the cluster key can send heartbeats."""
-        return [each for each in self._all_records() if self._is_granted(each) or self._is_inherited(each)]
+        return [
+            each
+            for each in self._all_records()
+            if self._has_peering_grant(each) or self._is_inherited_voter(each)
+        ]
 
-    def _is_granted(self, record: Record) -> bool:
+    def _has_peering_grant(self, record: Record) -> bool:
         return record.beat.peer == self._peers.me or self._admits(record.beat.peer)
 
-    def _is_inherited(self, record: Record) -> bool:
+    def _is_inherited_voter(self, record: Record) -> bool:
         expected = self.inherited.get(record.beat.peer.text)
         return (
             expected is not None
@@ -98,7 +102,7 @@ class StoreNeighbours:
 
     def admitted_peers(self) -> set[str]:
         """Return the peer ids of this node and of all live nodes that have the `peering` grant."""
-        return {each.beat.peer.text for each in self._all_records() if self._is_granted(each)}
+        return {each.beat.peer.text for each in self._all_records() if self._has_peering_grant(each)}
 
     def claimed_member_ids(self, store: str) -> dict[str, int]:
         """Return the member id that each live node claims in a store, whether or not it is admitted."""
@@ -121,14 +125,16 @@ class StoreNeighbours:
 
     def policy_problems(self) -> list[str]:
         """Return a warning, with the remedy, for each live node that lacks the `peering` grant."""
-        missing = [each for each in self._all_records() if not self._is_granted(each)]
+        missing = [each for each in self._all_records() if not self._has_peering_grant(each)]
         problems = []
-        for record in sorted(missing, key=lambda each: not self._is_inherited(each))[:MAX_POLICY_PROBLEMS]:
+        for record in sorted(missing, key=lambda each: not self._is_inherited_voter(each))[
+            :MAX_POLICY_PROBLEMS
+        ]:
             peer = record.beat.peer.text
             name = self.name(peer)
             node = f"node {peer} ({name!r})" if name else f"node {peer}"
             remedy = f'set grant = "all" under [accounts."{peer}"] in the policy of every node'
-            if self._is_inherited(record):
+            if self._is_inherited_voter(record):
                 problems.append(
                     f"{node} lacks 'peering' in this node's policy, and stays a voter only because it was "
                     f"one before the upgrade: {remedy}, or run `ww kv remove {peer}`"

@@ -44,7 +44,7 @@ def read_transaction(message: Any, prefix: str) -> tuple[Transaction, list[bytes
     depth: int = message._d - 1  # noqa: SLF001
     data: int = message._o  # noqa: SLF001
     expected: dict[str, int] = {}
-    found = _list(message, _EXPECTED_VERSIONS_OFFSET)
+    found = _locate_list_field(message, _EXPECTED_VERSIONS_OFFSET)
     if found is not None:
         s, o, count, step, size, pointers, _ = found
         for _ in range(count):
@@ -54,7 +54,7 @@ def read_transaction(message: Any, prefix: str) -> tuple[Transaction, list[bytes
             expected[key] = _U64.unpack_from(s, o)[0] if size >= 8 else 0
             o += step
     puts: dict[str, bytes] = {}
-    found = _list(message, _PUTS_OFFSET)
+    found = _locate_list_field(message, _PUTS_OFFSET)
     if found is not None:
         s, o, count, step, size, pointers, _ = found
         for _ in range(count):
@@ -65,14 +65,14 @@ def read_transaction(message: Any, prefix: str) -> tuple[Transaction, list[bytes
             puts[key] = _data(m, s, at + 8, end, depth)
             o += step
     deletes: list[str] = []
-    found = _list(message, _DELETES_OFFSET)
+    found = _locate_list_field(message, _DELETES_OFFSET)
     if found is not None:
         s, o, count, step, size, pointers, _ = found
         for _ in range(count):
             deletes.append(prefix + _text(m, s, o + size, o + size + pointers, depth))
             o += step
     blobs: list[bytes] = []
-    found = _list(message, _BLOBS_OFFSET)
+    found = _locate_list_field(message, _BLOBS_OFFSET)
     if found is not None:
         s, o, count, step, size, pointers, _ = found
         for _ in range(count):
@@ -84,7 +84,7 @@ def read_transaction(message: Any, prefix: str) -> tuple[Transaction, list[bytes
     return tuple.__new__(Transaction, (expected, puts, tuple(deletes), lease)), blobs
 
 
-def _list(message: Any, offset: int) -> ListLocation | None:
+def _locate_list_field(message: Any, offset: int) -> ListLocation | None:
     p: int = message._p + offset  # noqa: SLF001
     return list_at(message._m, message._s, p, message._d) if p < message._e else None  # noqa: SLF001
 

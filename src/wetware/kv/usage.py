@@ -23,8 +23,8 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.errors import BrokenError, LimitError, WetwareError
 from wetware.kv.core.transaction import (
-    MAX_KEYS,
     MAX_TRANSACTION,
+    MAX_TRANSACTION_KEYS,
     Committed,
     CompactedError,
     Transaction,
@@ -94,9 +94,10 @@ class Usage:
         """
         puts, deletes = transaction.puts, transaction.deletes
         own = list(puts)[: len(puts) - internal]
-        if 2 * (len(own) + len(deletes)) + internal > MAX_KEYS:
+        if 2 * (len(own) + len(deletes)) + internal > MAX_TRANSACTION_KEYS:
             raise LimitError(
-                f"an account with a store limit can write at most {MAX_KEYS // 2} keys in a transaction, "
+                f"an account with a store limit can write at most {MAX_TRANSACTION_KEYS // 2} keys "
+                "in a transaction, "
                 f"but this one has {len(own) + len(deletes)}: split it",
                 limit="keys of a transaction",
             )
@@ -105,7 +106,7 @@ class Usage:
         for key in own if internal else ():  # a value's blob record counts with its key
             sizes[key] += len(puts.get(_BLOB_RECORD_PREFIX + key, b""))
         if self._exceeded_limit(sizes, limits) is not None:
-            await self._drop_stale()
+            await self._delete_stale_records()
             if (excess := self._exceeded_limit(sizes, limits)) is not None:
                 raise self._limit_error(*excess)
         growth = {key: max(size - self._counted_size(key), 0) for key, size in sizes.items()}
@@ -120,9 +121,9 @@ class Usage:
             self._add({key: -size for key, size in growth.items()})
         if committed:
             for record, value in records.items():
-                self._apply(record, value, committed.revision)
+                self._apply_record_change(record, value, committed.revision)
             for record in self._counted_keys.keys() & gone:
-                self._apply(record, b"", committed.revision)
+                self._apply_record_change(record, b"", committed.revision)
         return committed
 
     def _usage_record_key(self, key: str) -> str:
@@ -166,12 +167,12 @@ class Usage:
         for prefix in self._totals:
             self._totals[prefix] += sum(size for key, size in sizes.items() if key.startswith(prefix))
 
-    async def _drop_stale(self) -> None:
+    async def _delete_stale_records(self) -> None:
         """Delete the usage records of keys that another account has overwritten or deleted."""
         left = sorted(self._counted_keys.items())
         while left:
             some, size = dict[str, _CountedKey](), 0
-            while left and len(some) < MAX_KEYS and size < MAX_TRANSACTION:
+            while left and len(some) < MAX_TRANSACTION_KEYS and size < MAX_TRANSACTION:
                 some.update([left.pop()])
                 size += next(reversed(some.values())).size
             expected = {held.key: held.version for held in some.values() if held.size}
@@ -187,7 +188,7 @@ class Usage:
             for record, version in stale.items():
                 deleted = await self._engine().commit(Transaction({record: version}, {}, (record,)))
                 if deleted or not deleted.found:  # it may have ended with its lease
-                    self._apply(record, b"", deleted.revision)
+                    self._apply_record_change(record, b"", deleted.revision)
 
     # --- writes through all nodes
     async def _follow(self) -> None:
@@ -224,7 +225,7 @@ class Usage:
                     await asyncio.sleep(_RETRY_INTERVAL_SECONDS)
                 else:
                     for record, value, version in events:
-                        self._apply(record, value or b"", version, from_watch=True)
+                        self._apply_record_change(record, value or b"", version, from_watch=True)
         finally:
             if not loaded.done():
                 loaded.set_exception(BrokenError("this node has stopped"))
@@ -242,13 +243,15 @@ class Usage:
                 after = item.key
                 found[after] = item
         for record in self._counted_keys.keys() - found.keys():
-            self._apply(record, b"", self._counted_keys[record].version, from_watch=True)
+            self._apply_record_change(record, b"", self._counted_keys[record].version, from_watch=True)
         for record, item in found.items():
-            self._apply(record, item.value, item.version, from_watch=True)
+            self._apply_record_change(record, item.value, item.version, from_watch=True)
         assert since is not None, "there is a first page"
         return since
 
-    def _apply(self, record: str, value: bytes, version: int, *, from_watch: bool = False) -> None:
+    def _apply_record_change(
+        self, record: str, value: bytes, version: int, *, from_watch: bool = False
+    ) -> None:
         """Apply a change of a record; an empty value is a deletion.
 
         A deleted record is kept as a tombstone until the watch reports the deletion, because the watch may

@@ -13,7 +13,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
 from wetware.base.records import record
-from wetware.leashes.approvals.question import ELLIPSIS, call_text
+from wetware.leashes.approvals.question import ELLIPSIS, format_call
 
 __all__ = ["LeashedCall", "sanitize", "sanitize_positional"]
 
@@ -54,18 +54,18 @@ class LeashedCall:
 
     def __str__(self) -> str:
         """Format the call as one line that is safe for a terminal: names and errors may come from a guest."""
-        return "".join(c if c.isprintable() else " " for c in self._line())
+        return "".join(c if c.isprintable() else " " for c in self._format_summary_line())
 
-    def _line(self) -> str:
-        asked = call_text(self.method, self.arguments, self.named)
+    def _format_summary_line(self) -> str:
+        asked = format_call(self.method, self.arguments, self.named)
         if self.error:
             return f"{asked} {'failed' if self.done else 'refused'}: {self.error}"
         if not self.done:
             return f"{asked} (not done: a dry run)"
-        return f"{asked} -> {_result_text(self.result)}"
+        return f"{asked} -> {_format_result(self.result)}"
 
 
-def _result_text(result: object) -> str:
+def _format_result(result: object) -> str:
     """Format a result. An HTTP response shows its status and body."""
     if isinstance(result, Mapping) and isinstance(response := result.get("response"), Mapping):
         return f"{response.get('status')} {response.get('error') or response.get('body', b'')!r}"

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.base.renamed import FORMER_LEASH_RULES, with_current_names
+from wetware.base.renamed import FORMER_LEASH_RULES, rename_former_keys
 from wetware.errors import LimitError, LocalError
 from wetware.leashes.leash import Leash
 from wetware.leashes.rules import Rules
@@ -33,7 +33,7 @@ MAX_CALL_COUNTERS: Final = 10_000
 
 
 def _rules(table: Mapping[str, Any]) -> Rules:
-    table = with_current_names(table, FORMER_LEASH_RULES)
+    table = rename_former_keys(table, FORMER_LEASH_RULES)
     return Rules(table.get("only"), table.get("max_calls"), table.get("ask"))
 
 

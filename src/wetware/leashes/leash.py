@@ -40,7 +40,7 @@ from wetware.leashes.rules import NeedsApproval, Rules
 from wetware.leashes.visible_leashes import VisibleLeash
 from wetware.schema.host_object_capnp import HostObject
 from wetware.schema.http_capnp import Requester
-from wetware.spawn.host_objects import MAX_ARGUMENTS, as_capability, methods_of
+from wetware.spawn.host_objects import MAX_ARGUMENT_BYTES, as_capability, exported_method_names
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection, Sequence
@@ -138,7 +138,7 @@ class Leash:
         self._methods: Mapping[tuple[int, int], MethodInfo] = kind.METHODS
         if not self._methods:
             raise LocalError("the capability's interface is unknown: cast it to its generated class")
-        names = methods_of(held)
+        names = exported_method_names(held)
         if not issubclass(kind, HostObject):
             names = {info.name for info in self._methods.values()}
         for wanted in sorted(rules.names):
@@ -152,7 +152,7 @@ class Leash:
         self._dry_run = dry_run
         self._target = held
         self._functions: Mapping[str, Callable[..., object]] = (
-            {} if methods_of(held) is None else cast("Any", held).functions
+            {} if exported_method_names(held) is None else cast("Any", held).functions
         )
         self._in_flight: dict[Crossing, LeashedCall] = {}
         self._membrane = Membrane(
@@ -231,10 +231,10 @@ class Leash:
         """
         if not why and not self._dry_run:
             if self._record is not None:
-                self._in_flight[crossing] = self._new_record(*decoded, done=True)
+                self._in_flight[crossing] = self._new_call_record(*decoded, done=True)
             return None
         if self._record is not None:
-            self._record(self._new_record(*decoded, error=why, done=False))
+            self._record(self._new_call_record(*decoded, error=why, done=False))
         if info is not None and info.interface_id == HostObject._id:  # noqa: SLF001 - of a generated class
             refused = {"raised": "PermissionError", "message": why}
             return _results(info, refused if why else {"result": plain_data.encode(None)})
@@ -279,7 +279,9 @@ class Leash:
             crossing, info, decoded, f"{who or 'the user'} did not permit it{detail}"
         )
 
-    def _new_record(self, name: str, arguments: Arguments, *, error: str = "", done: bool) -> LeashedCall:
+    def _new_call_record(
+        self, name: str, arguments: Arguments, *, error: str = "", done: bool
+    ) -> LeashedCall:
         positional, named = arguments
         return LeashedCall(
             name or self._name,
@@ -319,14 +321,14 @@ def _method_info(interface_id: int, method_id: int) -> MethodInfo | None:
     """Return a method's description, if the module generated from its schema has been imported."""
     key = interface_id, method_id
     if key not in _known_methods:
-        found = _search_method(key)
+        found = _find_method_info(key)
         if found is None:
             return None
         _known_methods[key] = found
     return _known_methods[key]
 
 
-def _search_method(key: tuple[int, int]) -> MethodInfo | None:
+def _find_method_info(key: tuple[int, int]) -> MethodInfo | None:
     pending: list[type[Client]] = [Client]
     while pending:
         kind = pending.pop()
@@ -355,7 +357,7 @@ def _decode_call(crossing: Crossing, info: MethodInfo | None) -> tuple[str, Argu
     if info.interface_id != HostObject._id:  # noqa: SLF001 - of a generated class
         return info.name, ([], to_dict(params))
     content = params.arguments
-    if len(content) > MAX_ARGUMENTS:  # the target will refuse it
+    if len(content) > MAX_ARGUMENT_BYTES:  # the target will refuse it
         return params.method, ([f"{len(content)} bytes"], {})
     try:
         positional, named = plain_data.decode(bytes(content))
@@ -374,11 +376,11 @@ def _dry_run_results(info: MethodInfo | None) -> Content:
     if info is not None and info.interface_id == Requester._id and info.name != "narrowed":  # noqa: SLF001 - as above
         return _results(info, {"response": {"status": NO_CONTENT_STATUS}})
     results = None if info is None else _results(info, {})
-    if results is None or info is None or _holds_capabilities(info):
+    if results is None or info is None or _results_contain_capabilities(info):
         raise FailedError(f"{'the call' if info is None else info.name} was skipped: this is a dry run")
     return results
 
 
-def _holds_capabilities(info: MethodInfo) -> bool:
+def _results_contain_capabilities(info: MethodInfo) -> bool:
     empty = _results(info, {}).reader().root(info.results)
     return any(isinstance(getattr(empty, name, None), Client) for name in vars(info.results))

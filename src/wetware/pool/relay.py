@@ -142,13 +142,15 @@ class Relay:
         self._open.add(task)
         try:
             if len(self._open) > MAX_CONNECTIONS:
-                await self._refuse(client, 503, "too many connections are open")
+                await self._refuse_connection(client, 503, "too many connections are open")
                 return
             try:
                 async with asyncio.timeout(CONNECT_TIMEOUT_SECONDS):
                     program = await self._connect()
             except (TimeoutError, WetwareError) as error:
-                await self._refuse(client, 503, f"no node is serving this application: {error}".rstrip(": "))
+                await self._refuse_connection(
+                    client, 503, f"no node is serving this application: {error}".rstrip(": ")
+                )
                 return
             try:
                 await self._forward(client, program)
@@ -176,13 +178,13 @@ class Relay:
             if not (self._http and passing.unanswered):
                 raise
             why = f"the application was lost during this request, which may have been processed: {error}"
-            await self._refuse(client, 502, why)
+            await self._refuse_connection(client, 502, why)
         finally:
             up.cancel()
             down.cancel()
             await asyncio.gather(up, down, return_exceptions=True)
 
-    async def _refuse(self, client: SocketStream, status: int, why: str) -> None:
+    async def _refuse_connection(self, client: SocketStream, status: int, why: str) -> None:
         if self._http:
             text = f"{why}\n".encode()
             phrase = {502: "Bad Gateway", 503: "Service Unavailable"}[status]

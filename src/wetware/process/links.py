@@ -115,7 +115,7 @@ class Links:
         entry, peer = stimulus.entry, stimulus.peer
         if is_live_requester(stimulus.by) and entry.foreign and peer in entry.foreign:
             del entry.foreign[peer]
-            self._forget(entry, peer)
+            self._remove_from_peer_index(entry, peer)
         return _NO_INSTRUCTIONS
 
     def on_remote_process_ended(self, stimulus: ForeignEnded) -> Sequence[Instruction]:
@@ -145,11 +145,11 @@ class Links:
                 end(other, signal, out)
         if entry.foreign and entry.reason is not None:
             for peer in entry.foreign:
-                self._forget(entry, peer)
+                self._remove_from_peer_index(entry, peer)
                 out.append(EndForeign(entry, peer, entry.reason))
         entry.links = entry.foreign = None
 
-    def _forget(self, entry: Entry, peer: Hashable) -> None:
+    def _remove_from_peer_index(self, entry: Entry, peer: Hashable) -> None:
         entries = self.peers[peer]
         del entries[entry]
         if not entries:

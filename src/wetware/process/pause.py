@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
     from wetware.process.entry import Entry
 
-__all__ = ["pause", "register_handler", "resume", "start"]
+__all__ = ["pause", "register_pause_handler", "resume", "start"]
 
 _NO_INSTRUCTIONS: Final[tuple[Instruction, ...]] = ()
 
@@ -71,7 +71,7 @@ def resume(entry: Entry) -> Sequence[Instruction]:
     return out
 
 
-def register_handler(entry: Entry, *, present: bool) -> Sequence[Instruction]:
+def register_pause_handler(entry: Entry, *, present: bool) -> Sequence[Instruction]:
     """Record whether the guest has a pause and resume handler. No effect if the process is ending."""
     if not entry.live:
         return _NO_INSTRUCTIONS

@@ -49,7 +49,7 @@ __all__ = [
 DEADLINE: Final = "deadline"
 """The only limit with its own exit code, as in the Go middleware (a context deadline)."""
 
-_UNITS: Final[dict[str, Callable[[float], str]]] = {
+_FORMATTER_BY_LIMIT: Final[dict[str, Callable[[float], str]]] = {
     **dict.fromkeys((DEADLINE, "cpu", "total-cpu", "idle"), format_duration),
     **dict.fromkeys(
         ("memory", "total-memory", "node-memory", "output", "send-bytes", "message-bytes", "results"),
@@ -59,12 +59,12 @@ _UNITS: Final[dict[str, Callable[[float], str]]] = {
 """Formatters for the limits that are durations or sizes rather than counts."""
 
 _UINT32_MAX: Final = 0xFFFF_FFFF
-_MAX_STATUS: Final = 255
+_MAX_EXIT_STATUS: Final = 255
 
 
 def amount(limit: str, value: float) -> str:
     """Format a value of the named limit with the appropriate unit."""
-    return _UNITS.get(limit.replace("_", "-"), "{:.15g}".format)(value)
+    return _FORMATTER_BY_LIMIT.get(limit.replace("_", "-"), "{:.15g}".format)(value)
 
 
 class ExitReason:
@@ -123,7 +123,7 @@ class Exited(ExitReason):
     @property
     def exit_status(self) -> int:
         """The program's own code, capped at 255 to fit an operating-system exit status."""
-        return min(self.code, _MAX_STATUS)
+        return min(self.code, _MAX_EXIT_STATUS)
 
     def __str__(self) -> str:
         return f"exited with code {self.code}"

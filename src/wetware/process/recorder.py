@@ -93,14 +93,14 @@ class Recorder:
     def transcript(self) -> str:
         """Return the recorded events as a transcript, oldest first. Refused events appear as comments."""
         records = list(self._ring)
-        writer = _Writer()
+        writer = _TranscriptWriter()
         lines = list(writer.setup_lines(records))
         for item in records:
             lines += writer.lines(item)
         return "\n".join(lines)
 
 
-class _Writer:
+class _TranscriptWriter:
     """Formats recorded events as transcript lines, in the order in which they happened."""
 
     def __init__(self) -> None:
@@ -128,12 +128,12 @@ class _Writer:
         ordered = sorted(older, key=lambda entry: (entry.created, entry.pid))
         gone = [entry for entry in ordered if entry.state == EXITED and entry not in first]
         for entry in gone:
-            yield from self._spawn(entry, "")
+            yield from self._format_spawn_lines(entry, "")
             yield f"stopped {entry.pid} {_format_reason(entry.reason)}"
             yield f"released {entry.pid}"
         ordered = [entry for entry in ordered if entry not in gone]
         for entry in ordered:
-            yield from self._spawn(entry, "")
+            yield from self._format_spawn_lines(entry, "")
         for entry in ordered:
             if first.get(entry, entry.state != STARTING) not in (Started, False):
                 yield f"started {entry.pid}"
@@ -153,24 +153,26 @@ class _Writer:
         """Yield the transcript lines for one recorded event."""
         if isinstance(record, tuple):
             entry, by, link_to, monitors = record
-            options = self._option("by", by) + self._option("link", link_to)
+            options = self._format_process_option("by", by) + self._format_process_option("link", link_to)
             if monitors:
                 options += f" monitor={','.join(map(self._token, monitors))}"
-            yield from self._spawn(entry, options)
+            yield from self._format_spawn_lines(entry, options)
         elif type(record) is RefusalRecord:
-            what = f"spawn {record.ppid}" if record.stimulus is None else self._line(record.stimulus)
+            what = (
+                f"spawn {record.ppid}" if record.stimulus is None else self._format_stimulus(record.stimulus)
+            )
             yield f"# refused ({record.error}): {what}"
         else:
-            yield self._line(record)
+            yield self._format_stimulus(record)
 
-    def _spawn(self, entry: Entry, options: str) -> Iterator[str]:
+    def _format_spawn_lines(self, entry: Entry, options: str) -> Iterator[str]:
         if entry.pid != self._next_pid:
             yield f"next-pid {entry.pid}"
         self._next_pid = entry.pid + 1
         yield f"spawn {entry.ppid}{options}"
         self._holders[entry.pid] = entry
 
-    def _line(self, stimulus: Any) -> str:
+    def _format_stimulus(self, stimulus: Any) -> str:
         """Format an event as a transcript command: its name, its fields, and the requesting process."""
         kind = type(stimulus)
         words = [re.sub(r"(?<=[a-z])(?=[A-Z])", "-", kind.__name__).lower()]
@@ -190,9 +192,9 @@ class _Writer:
             words.append("force")
         if kind is HandlerRegistered and not stimulus.present:
             words.append("gone")
-        return " ".join(words) + self._option("by", getattr(stimulus, "by", None))
+        return " ".join(words) + self._format_process_option("by", getattr(stimulus, "by", None))
 
-    def _option(self, name: str, entry: Entry | None) -> str:
+    def _format_process_option(self, name: str, entry: Entry | None) -> str:
         return "" if entry is None else f" {name}={self._name(entry)}"
 
     def _name(self, entry: Entry) -> str:

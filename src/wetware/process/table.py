@@ -38,7 +38,7 @@ from wetware.process.errors import (
 from wetware.process.instructions import Instruction, Release, Start
 from wetware.process.links import Links
 from wetware.process.owner import ACCOUNT_PROCESSES_LIMIT_NAME
-from wetware.process.pause import pause, register_handler, resume, start
+from wetware.process.pause import pause, register_pause_handler, resume, start
 from wetware.process.reasons import Killed, Shutdown
 from wetware.process.recorder import DEFAULT_HISTORY_LENGTH, Recorder
 from wetware.process.states import ALIVE, ENDING, EXITED, STARTING
@@ -385,4 +385,4 @@ class ProcessTable:
         return resume(stimulus.entry)
 
     def _on_handler_registered(self, stimulus: HandlerRegistered) -> Sequence[Instruction]:
-        return register_handler(stimulus.entry, present=stimulus.present)
+        return register_pause_handler(stimulus.entry, present=stimulus.present)

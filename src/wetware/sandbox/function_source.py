@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Collection
     from types import CodeType
 
-__all__ = ["ITEM_VARIABLE", "last_function", "source_of", "source_with_call"]
+__all__ = ["ITEM_VARIABLE", "last_function_name", "source_of", "source_with_call"]
 
 ITEM_VARIABLE: Final = "item"
 """The variable that holds the current item when the same source is run over many items."""
@@ -86,7 +86,7 @@ def source_of(function: Callable[..., Any], given: Collection[str] = ()) -> str:
     return source
 
 
-def last_function(source: str) -> str:
+def last_function_name(source: str) -> str:
     """Return the name of the last function in `source`. Raises `LocalError` if there is none."""
     try:
         defined = [

@@ -44,10 +44,10 @@ from wetware.sandbox.run import (
     snippet_runner_for,
 )
 from wetware.sandbox.session_streams import SessionStreams
-from wetware.sandbox.snapshots.saved import sessions_of
+from wetware.sandbox.snapshots.saved import saved_sessions_of
 from wetware.sandbox.tracing import trace_calls, traced_snippet
 from wetware.spawn.spec import capability_of
-from wetware.spawn.waiting import time_limit
+from wetware.spawn.waiting import timeout_excluding_approvals
 from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
@@ -59,7 +59,7 @@ if TYPE_CHECKING:
 
 __all__ = ["NEW_SESSION_ARGUMENTS", "Interpreter", "expiry"]
 
-_FIXED_AT_CREATION: Final = ("packages", "imports")
+_CREATION_ONLY_ARGUMENTS: Final = ("packages", "imports")
 NEW_SESSION_ARGUMENTS: Final = ("values", "files", "packages", "imports", "env")
 """The arguments that apply only to a new session. A forked or resumed session keeps the originals."""
 INTERRUPT_GRACE_SECONDS: Final = 1.0
@@ -116,7 +116,7 @@ class Interpreter:
         self._spec = spec
         self._start, self._renewed = start, renewed
         if start is not None:
-            for name in _FIXED_AT_CREATION:
+            for name in _CREATION_ONLY_ARGUMENTS:
                 if spec.get(name):
                     raise LocalError(
                         f"cannot change the option `{name}` when resuming a saved session: pass it when you "
@@ -155,7 +155,7 @@ class Interpreter:
     async def _begin(self) -> None:
         options: dict[str, Any] = {**self._spec}
         if self._start is not None:
-            sessions = sessions_of(self._node)
+            sessions = saved_sessions_of(self._node)
             start = await sessions.find(self._start)
             self._limits = self._limits_from(start)
             program: Any = await sessions.program(start, self._limits)
@@ -305,11 +305,11 @@ class Interpreter:
         """
         if replicas < 1:
             raise LocalError(f"replicas must be at least 1, not {replicas}")
-        until, sessions = expiry(expires), sessions_of(self._node)
+        until, sessions = expiry(expires), saved_sessions_of(self._node)
         return await sessions.keep(await self._capture_state(), copies=replicas, expires=until)
 
     async def _capture_state(self) -> SavedSession:
-        sessions = sessions_of(self._node)
+        sessions = saved_sessions_of(self._node)
         async with self._lock:
             await self._check_alive()
             try:
@@ -327,7 +327,7 @@ class Interpreter:
         """
         self._cpu_used = None  # the next snippet must not be charged for the snapshot
         prepare = self._streams.send(request({"rest": True}))
-        return await sessions_of(self._node).capture_when_idle(self._process, prepare)
+        return await saved_sessions_of(self._node).capture_when_idle(self._process, prepare)
 
     async def fork(self, count: int = 1, *, same_random: bool = False) -> list[Interpreter]:
         """Create independent copies of this interpreter, with the same state, grants and limits.
@@ -367,10 +367,10 @@ class Interpreter:
         stopped: ExitReason | None = None
         try:
             is_sent = streams.send_and_run(message)
-            if (reply := streams.complete_reply()) is not None:
+            if (reply := streams.reply_if_complete()) is not None:
                 await asyncio.sleep(0)  # or a loop of short snippets would starve other tasks
             else:
-                async with time_limit(seconds, self._granted_clients) as limit:
+                async with timeout_excluding_approvals(seconds, self._granted_clients) as limit:
                     if not is_sent:
                         await streams.send(message)
                     reply = await streams.wait_for_reply(self._output_limit, checked=True)

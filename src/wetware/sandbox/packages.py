@@ -33,8 +33,8 @@ from wetware.wasm.python import data_package
 from wetware.wasm.python.bundle import MAIN, BundleError, pack, unbundle
 from wetware.wasm.python.compression import mentions_compression, with_compression
 from wetware.wasm.python.declared import is_index_requirement, script_requirements
-from wetware.wasm.python.preloading import IMPORTS_FILE, imports_file
-from wetware.wasm.python.program import RUN_SNIPPETS
+from wetware.wasm.python.preloading import IMPORTS_FILE, encode_imports_file
+from wetware.wasm.python.program import SNIPPET_RUNNER_SOURCE
 from wetware.wasm.python.wheels import PYTHON_VERSION
 
 if TYPE_CHECKING:
@@ -85,12 +85,12 @@ async def program_with_packages(
     for requirement in requirements:
         if not is_index_requirement(requirement):  # pip would treat other strings as options, files or URLs
             raise LocalError(f'invalid requirement {requirement[:80]!r}: name a package, such as "jinja2>=3"')
-    modules = imports_file(imports)
+    modules = encode_imports_file(imports)
     key = *requirements, modules
     known = None if links else _program_paths.get(key)
     if known is not None and known.is_file():
         return known
-    path, made = await asyncio.to_thread(_get_or_build, requirements, links, modules)
+    path, made = await asyncio.to_thread(_get_or_build_program, requirements, links, modules)
     uncompiled = made and (bool(links) or data_package.resolve(requirements) is None)
     if uncompiled and node is not None and not modules and path.stat().st_size >= PRECOMPILE_THRESHOLD_BYTES:
         await compile_modules(node, given)
@@ -126,7 +126,7 @@ def script_with_packages(source: bytes, say: Callable[[str], object]) -> bytes |
         requirements = tuple(with_compression(requirements))
     if not requirements:
         return None
-    path, _ = _get_or_build(sorted(set(requirements)), [], b"", say)
+    path, _ = _get_or_build_program(sorted(set(requirements)), [], b"", say)
     return pack({**unbundle(path.read_bytes()), MAIN: source})
 
 
@@ -141,7 +141,7 @@ async def compile_modules(node: Any, packages: Iterable[str | Path]) -> None:
         await node.run(_IMPORT_ALL_SOURCE, packages=packages)
 
 
-def _get_or_build(
+def _get_or_build_program(
     requirements: list[str],
     links: list[Path],
     imports: bytes,
@@ -154,7 +154,7 @@ def _get_or_build(
     wheels = [(str(wheel), wheel.stat().st_size, wheel.stat().st_mtime_ns) for wheel in found]
     made_of = [
         PYTHON_VERSION,
-        RUN_SNIPPETS.decode(),
+        SNIPPET_RUNNER_SOURCE.decode(),
         requirements,
         wheels,
         *([imports.decode()] if imports else []),
@@ -164,7 +164,7 @@ def _get_or_build(
     with directory_lock(path.parent):  # concurrent callers wait, and then find the program built
         made = not path.is_file()
         if made:
-            path.parent.joinpath(f"{key}.new").write_bytes(_build(requirements, links, imports, say))
+            path.parent.joinpath(f"{key}.new").write_bytes(_build_program(requirements, links, imports, say))
             path.parent.joinpath(f"{key}.new").replace(path)
     return path, made
 
@@ -173,12 +173,14 @@ def _find_wheels(links: list[Path]) -> list[Path]:
     return sorted(wheel.resolve() for link in links for wheel in link.glob("*.whl"))
 
 
-def _build(requirements: list[str], links: list[Path], imports: bytes, say: Callable[[str], object]) -> bytes:
+def _build_program(
+    requirements: list[str], links: list[Path], imports: bytes, say: Callable[[str], object]
+) -> bytes:
     from wetware.wasm.python.build import build
 
     more = {IMPORTS_FILE: imports} if imports else {}
     if not requirements and not links:
-        return pack({MAIN: RUN_SNIPPETS, **more})
+        return pack({MAIN: SNIPPET_RUNNER_SOURCE, **more})
     # If only directories are given, install all wheels in them.
     named = requirements
     if set(named) <= {COMPRESSION}:
@@ -188,5 +190,5 @@ def _build(requirements: list[str], links: list[Path], imports: bytes, say: Call
     with tempfile.TemporaryDirectory(prefix="ww-packages-") as scratch:
         program = Path(scratch, MAIN)
         declared = f"# /// script\n# dependencies = {json.dumps(named)}\n# ///\n"
-        program.write_bytes(declared.encode() + RUN_SNIPPETS)
+        program.write_bytes(declared.encode() + SNIPPET_RUNNER_SOURCE)
         return build(program, links=links, say=say, more=more, index_only=True).content

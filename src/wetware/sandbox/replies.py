@@ -18,7 +18,7 @@ from wetware.base.snippet_request import MAX_VALUE_BYTES
 from wetware.errors import LocalError
 from wetware.process.reasons import Limit
 from wetware.wasm.python.bundle import MAIN, BundleError, check_name, pack
-from wetware.wasm.python.program import RUN_SNIPPETS
+from wetware.wasm.python.program import SNIPPET_RUNNER_SOURCE
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -33,7 +33,7 @@ __all__ = [
     "result_fields",
 ]
 
-SNIPPET_RUNNER_PROGRAM: Final = pack({MAIN: RUN_SNIPPETS})
+SNIPPET_RUNNER_PROGRAM: Final = pack({MAIN: SNIPPET_RUNNER_SOURCE})
 
 MAX_REPLY_BYTES: Final = 3 * MAX_VALUE_BYTES
 """The maximum size of a reply in bytes: the value, displayed items and file names, but not file contents."""
@@ -78,12 +78,12 @@ def result_fields(reply: Mapping[str, Any] | None) -> dict[str, Any]:
     return {
         "value": reply.get("value"),
         "value_repr": str(reply.get("repr", "")),
-        "display": tuple(filter(_is_display, shown)) if isinstance(shown, list) else (),
+        "display": tuple(filter(_is_valid_display_item, shown)) if isinstance(shown, list) else (),
         "files": reply.get("files", {}),
     }
 
 
-def _is_display(forms: object) -> bool:
+def _is_valid_display_item(forms: object) -> bool:
     return isinstance(forms, dict) and all(
         isinstance(name, str) and isinstance(content, str | bytes) for name, content in forms.items()
     )

@@ -97,17 +97,17 @@ class ActiveRun:
             assert ended.info.reason is not None, "it has ended"
             return ended.info.reason, ended.info
         if isinstance(self.process.stdout, Capture):
-            reason = await self._wait_briefly()
+            reason = await self._wait_briefly_for_exit()
             if reason is not None:
                 self._read_nowait()
                 return reason, self.process.info()
         end = asyncio.ensure_future(self.process.monitor())
         streams = [
-            asyncio.ensure_future(collect(self.process.stdout, self.output, self._check_output)),
-            asyncio.ensure_future(collect(self.process.stderr, self.errors, self._check_output)),
+            asyncio.ensure_future(collect(self.process.stdout, self.output, self._deliver_and_limit_output)),
+            asyncio.ensure_future(collect(self.process.stderr, self.errors, self._deliver_and_limit_output)),
         ]
         try:
-            await _all_done([end, *streams])
+            await _wait_for_all_tasks([end, *streams])
         except BaseException:
             await self._stop([end, *streams])
             raise
@@ -125,14 +125,14 @@ class ActiveRun:
     def flush_output(self) -> None:
         """Pass the remaining output to `on_output`. The snippet's reply must already be removed from it."""
         if self._forwarders is not None:
-            self._forwarders[0].forward_remaining(self.output)
-            self._forwarders[1].forward_remaining(self.errors)
+            self._forwarders[0].forward_remaining_text(self.output)
+            self._forwarders[1].forward_remaining_text(self.errors)
 
     def _read_nowait(self) -> None:
         self.output += self.process.stdout.read_nowait()
         self.errors += self.process.stderr.read_nowait()
 
-    async def _wait_briefly(self) -> ExitReason | None:
+    async def _wait_briefly_for_exit(self) -> ExitReason | None:
         """Return the exit reason if the process ends within `SHORT_RUN_SECONDS`, otherwise None."""
         if isinstance(self.process, Process) and self.process.direct_calls is not None:
             self.process.executor.run_now()
@@ -174,11 +174,11 @@ class ActiveRun:
         if inspect.isawaitable(ended):
             await ended
 
-    def _check_output(self) -> None:
+    def _deliver_and_limit_output(self) -> None:
         """Deliver new output, and kill the snippet if it has exceeded its output limit."""
         if self._forwarders is not None:
-            self._forwarders[0].forward_new(self.output)
-            self._forwarders[1].forward_new(self.errors)
+            self._forwarders[0].forward_new_text(self.output)
+            self._forwarders[1].forward_new_text(self.errors)
         if (
             self.token
             and self._kill_task is None
@@ -186,7 +186,7 @@ class ActiveRun:
             and self.token.encode() not in self.output
         ):
             self._kill_task = asyncio.ensure_future(self._kill())
-            self._kill_task.add_done_callback(_ignore_error)
+            self._kill_task.add_done_callback(_ignore_kill_error)
 
 
 class _OutputForwarder:
@@ -194,7 +194,7 @@ class _OutputForwarder:
 
     Args:
         callback: Called with the text.
-        token: The reply marker. Output from there on is held back until `forward_remaining` is called.
+        token: The reply marker. Output from there on is held back until `forward_remaining_text` is called.
     """
 
     def __init__(self, callback: Callable[[str], object], token: str = "") -> None:
@@ -203,7 +203,7 @@ class _OutputForwarder:
         self._position = 0
         self._decoder = codecs.getincrementaldecoder("utf-8")("replace")
 
-    def forward_new(self, stream: bytearray) -> None:
+    def forward_new_text(self, stream: bytearray) -> None:
         """Pass new text to the callback, stopping before the reply marker or any text that may start it."""
         end = len(stream)
         if self._token:
@@ -215,7 +215,7 @@ class _OutputForwarder:
                 end -= next((size for size in prefix_sizes if stream.endswith(self._token[:size])), 0)
         self._forward(stream, end, final=False)
 
-    def forward_remaining(self, stream: bytearray) -> None:
+    def forward_remaining_text(self, stream: bytearray) -> None:
         """Deliver all remaining text."""
         self._forward(stream, len(stream), final=True)
 
@@ -240,14 +240,14 @@ async def collect(stream: Any, into: bytearray, check: Callable[[], None]) -> bo
     return True
 
 
-async def _all_done(tasks: list[asyncio.Future[Any]]) -> None:
+async def _wait_for_all_tasks(tasks: list[asyncio.Future[Any]]) -> None:
     """Wait for all tasks, raising the first exception immediately."""
     done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_EXCEPTION)
     for task in done:
         task.result()
 
 
-def _ignore_error(killing: asyncio.Future[Any]) -> None:
+def _ignore_kill_error(killing: asyncio.Future[Any]) -> None:
     """Ignore the error of a failed kill. If the node was lost, the process is gone anyway."""
     if not killing.cancelled():
         killing.exception()

@@ -87,7 +87,7 @@ class SessionStreams:
         self.errors.clear()
         self._reply = None
 
-    def complete_reply(self) -> dict[str, Any] | None:
+    def reply_if_complete(self) -> dict[str, Any] | None:
         """Return the snippet's reply if all of its output has arrived, otherwise None."""
         if self._reply is None:  # it is removed from the output, so remember it for later calls
             self._reply = extract_reply(self.output, self._token)
@@ -100,7 +100,7 @@ class SessionStreams:
         limit is `max_output` bytes. Otherwise a higher limit applies, whose only purpose is to protect the
         host's memory.
         """
-        while (reply := self.complete_reply()) is None:
+        while (reply := self.reply_if_complete()) is None:
             if self.exit.done():
                 await self.read_to_end()
                 return self._reply or extract_reply(self.output, self._token)

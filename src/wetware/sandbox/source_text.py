@@ -10,7 +10,7 @@ from wetware.errors import LocalError
 
 __all__ = ["reject_file_name"]
 
-_SUFFIXES: Final = (".py", ".pyz", ".wasm", ".wat")
+_PROGRAM_FILE_SUFFIXES: Final = (".py", ".pyz", ".wasm", ".wat")
 _MAX_PATH_LENGTH: Final = 4096
 _PATH_PATTERN: Final = r"[\w.~/\\@+-]+"
 
@@ -21,7 +21,9 @@ def reject_file_name(source: str) -> None:
     Run as Python, `hello.wat` is an attribute lookup, and would fail with a `NameError` that hides the
     mistake.
     """
-    if len(source) > _MAX_PATH_LENGTH or not (name := source.strip()).lower().endswith(_SUFFIXES):
+    if len(source) > _MAX_PATH_LENGTH or not (name := source.strip()).lower().endswith(
+        _PROGRAM_FILE_SUFFIXES
+    ):
         return
     exists = os.path.isfile(name)  # noqa: PTH113 - unlike `Path.is_file`, it never raises
     # Text with spaces or operators may be real source, such as `import pkg.py`, unless there is such a file.

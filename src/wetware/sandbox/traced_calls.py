@@ -11,11 +11,11 @@ from opentelemetry.trace import SpanKind, set_span_in_context
 
 from wetware.capnp.rpc.membrane import Membrane
 from wetware.capnp.rpc.vat import method_name
-from wetware.sandbox.tracing import current_span, set_error
+from wetware.sandbox.tracing import set_error, start_current_span
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
 from wetware.schema.http_capnp import Requester
-from wetware.services.outbound.grants import NETWORK, with_network
-from wetware.spawn.host_objects import methods_of
+from wetware.services.outbound.grants import NETWORK, with_network_capabilities
+from wetware.spawn.host_objects import exported_method_names
 
 if TYPE_CHECKING:
     from opentelemetry.context import Context
@@ -48,10 +48,10 @@ class TracedCalls:
         self._open: dict[Crossing, Span] = {}
         self._count = 0
         wrapped: dict[str, Any] = {}
-        for name, given in with_network(
+        for name, given in with_network_capabilities(
             options.get("capabilities"), options.get("http"), options.get("tcp")
         ).items():
-            if methods_of(given) is not None:
+            if exported_method_names(given) is not None:
                 wrapped[name] = _TracedObject(self, name, given)
             else:
                 wrapped[name] = Membrane(partial(self._start, name), done=self._end).wrap(given)
@@ -84,7 +84,7 @@ class TracedCalls:
 
     def _start(self, granted_as: str, crossing: Crossing) -> None:
         if crossing.inward and self.count_call():
-            name, kind, attributes = _describe(granted_as, crossing)
+            name, kind, attributes = _describe_call_span(granted_as, crossing)
             self._open[crossing] = self.tracer.start_span(name, self.parent, kind, attributes)
 
     def _end(self, crossing: Crossing, error: BaseException | None) -> None:
@@ -119,7 +119,7 @@ class _TracedObject(HostObject_Server):
         call = partial(self._target.call, method=method, arguments=arguments, number=number, context=context)
         if not self._calls.count_call():
             return await call()
-        with current_span(
+        with start_current_span(
             self._calls.tracer, _call_name(self._name, method), context=self._calls.parent
         ) as span:
             reply = await call()
@@ -132,18 +132,18 @@ def _call_name(granted_as: str, method: str) -> str:
     return f"{granted_as}.{method[:MAX_NAME_LENGTH]}" if method else granted_as
 
 
-def _request_info(crossing: Crossing) -> Any:
+def _http_method_schema(crossing: Crossing) -> Any:
     """Return the schema of the method if the call is an HTTP request, or else None."""
     info = Requester.METHODS.get((crossing.interface_id, crossing.method_id))
     return None if info is None or info.name == "narrowed" else info
 
 
-def _describe(granted_as: str, crossing: Crossing) -> tuple[str, SpanKind, dict[str, Any]]:
+def _describe_call_span(granted_as: str, crossing: Crossing) -> tuple[str, SpanKind, dict[str, Any]]:
     """Return the name, kind and attributes for the tracing span of a capability call."""
     info: Any = HostObject.METHODS.get((crossing.interface_id, crossing.method_id))
     if info is not None:
         return _call_name(granted_as, crossing.params.root(info.params).method), SpanKind.INTERNAL, {}
-    if (info := _request_info(crossing)) is None:
+    if (info := _http_method_schema(crossing)) is None:
         return method_name(crossing.interface_id, crossing.method_id), SpanKind.INTERNAL, {}
     params: Any = crossing.params.root(info.params)
     request = params.request if info.name == "request" else params
@@ -164,7 +164,7 @@ def _record_results(span: Span, crossing: Crossing) -> None:
     if info is not None:
         if raised := crossing.results.reader().root(info.results).raised:
             set_error(span, raised)
-    elif (info := _request_info(crossing)) is not None:
+    elif (info := _http_method_schema(crossing)) is not None:
         status = crossing.results.reader().root(info.results).response.status
         if status:
             span.set_attribute("http.response.status_code", status)

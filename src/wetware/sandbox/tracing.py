@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
     from wetware.sandbox.traced_calls import TracedCalls
 
-__all__ = ["TracedSpan", "current_span", "is_enabled", "set_error", "trace_calls"]
+__all__ = ["TracedSpan", "is_enabled", "set_error", "start_current_span", "trace_calls"]
 __all__ += ["traced_run", "traced_snippet", "traced_submission", "traced_task"]
 
 
@@ -65,7 +65,7 @@ class TracedSpan:
 
 
 @contextmanager
-def current_span(tracer: Tracer, name: str, **options: Any) -> Iterator[Span]:
+def start_current_span(tracer: Tracer, name: str, **options: Any) -> Iterator[Span]:
     """Start a span and make it current.
 
     If an exception occurs, mark the span as failed, and record only the exception's type.
@@ -90,9 +90,9 @@ def trace_calls(options: dict[str, Any]) -> TracedCalls | None:
 
 
 @contextmanager
-def _traced_code(name: str, node: object, calls: TracedCalls, *, last: bool) -> Iterator[TracedSpan]:
+def _code_execution_span(name: str, node: object, calls: TracedCalls, *, last: bool) -> Iterator[TracedSpan]:
     node_name = str(getattr(node, "name", "") or "")
-    with current_span(
+    with start_current_span(
         calls.tracer, name, attributes={"wetware.node": node_name} if node_name else {}
     ) as span:
         calls.enter_span(span)
@@ -110,12 +110,12 @@ def traced_run(node: object, options: dict[str, Any]) -> AbstractContextManager[
     This also replaces the capabilities in `options` with wrappers that trace their calls.
     """
     calls = trace_calls(options)
-    return nullcontext() if calls is None else _traced_code("run", node, calls, last=True)
+    return nullcontext() if calls is None else _code_execution_span("run", node, calls, last=True)
 
 
 def traced_snippet(node: object, calls: TracedCalls | None) -> AbstractContextManager[TracedSpan | None]:
     """Return a context manager that traces one snippet. `calls` is the result of `trace_calls`."""
-    return nullcontext() if calls is None else _traced_code("snippet", node, calls, last=False)
+    return nullcontext() if calls is None else _code_execution_span("snippet", node, calls, last=False)
 
 
 def _messaging_attributes(operation: str, queue: str) -> dict[str, str]:
@@ -137,7 +137,7 @@ def traced_submission(queue: str, count: int) -> Iterator[str]:
     from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator
 
     attributes = {**_messaging_attributes("send", queue), "messaging.batch.message_count": count}
-    with current_span(tracer, f"send {queue}", kind=SpanKind.PRODUCER, attributes=attributes) as span:
+    with start_current_span(tracer, f"send {queue}", kind=SpanKind.PRODUCER, attributes=attributes) as span:
         carrier: dict[str, str] = {}
         if span.is_recording():
             TraceContextTextMapPropagator().inject(carrier)
@@ -159,7 +159,7 @@ def traced_task(queue: str, traceparent: str, attributes: Mapping[str, Any]) -> 
 
     extracted = TraceContextTextMapPropagator().extract({"traceparent": traceparent}, Context())
     sender = get_current_span(extracted).get_span_context()
-    with current_span(
+    with start_current_span(
         tracer,
         f"process {queue}",
         context=Context(),  # or all work would be a child of the span in which the node was started

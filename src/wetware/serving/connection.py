@@ -5,7 +5,7 @@ Invariants:
 1. A connection handles one request at a time. Pipelined requests are queued, and reading pauses meanwhile. An
    invalid request is rejected after all earlier ones have their responses.
 2. Every buffer is bounded: request heads (`MAX_HEADER_BYTES`), bodies (`Serve.body`), the bytes between body
-   chunks, and data waiting for a slow application or client (`WINDOW_BYTES`).
+   chunks, and data waiting for a slow application or client (`FLOW_CONTROL_WINDOW_BYTES`).
 3. Every wait for the client has a deadline (`set_read_deadline`): `HEADER_TIMEOUT_SECONDS` for a request
    head, and `Serve.idle` for a client that sends or reads nothing.
 4. If a response finishes before its request does, the rest of the request is read and discarded for a while.
@@ -154,7 +154,7 @@ class HttpConnection:
             self._active_request.acknowledge()
             self.set_read_deadline()
         elif self._discard_until == NO_DEADLINE and not self.transport.is_closing():
-            self._start_next()
+            self._start_next_request()
 
     def data_received(self, data: bytes) -> None:
         if self._socket is not None:
@@ -354,9 +354,9 @@ class HttpConnection:
             request.discard_body()
         self._active_request = None
         if not self.slow:
-            self._start_next()
+            self._start_next_request()
 
-    def _start_next(self) -> None:
+    def _start_next_request(self) -> None:
         """Start the next queued request. If there is none, wait for one or close the connection."""
         if self._waiting:
             self._active_request = following = self._waiting.popleft()

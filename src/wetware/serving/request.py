@@ -10,13 +10,13 @@ from wetware.serving.wire.records import (
     APPLICATION_FAILED,
     BODY_CHUNK,
     CLIENT_DISCONNECTED,
+    FLOW_CONTROL_WINDOW_BYTES,
     LAST_BODY_CHUNK,
     LENGTH_FORMAT,
     REQUEST,
     RESPONSE,
     RESPONSE_HEADER,
     RESPONSE_START,
-    WINDOW_BYTES,
     WINDOW_UPDATE,
 )
 
@@ -127,7 +127,7 @@ class HttpRequest:
                 if answer.started:
                     raise InvalidResponseError("the application started its response twice")
                 whole = kind == RESPONSE
-                answer.keep = answer.keep and (self.complete or self._is_nearly_complete)
+                answer.keep = answer.keep and (self.complete or self._is_body_nearly_received)
                 head = answer.encode_head(status, lines, body, connection.site.date, whole=whole)
                 connection.site.responses[status // 100] += 1
                 connection.write(head)
@@ -184,10 +184,10 @@ class HttpRequest:
         large backlog.
         """
         crowded = self.worker is not None and self.worker.is_backlogged
-        return crowded or len(self.body) + self._unacknowledged >= WINDOW_BYTES
+        return crowded or len(self.body) + self._unacknowledged >= FLOW_CONTROL_WINDOW_BYTES
 
     @property
-    def _is_nearly_complete(self) -> bool:
+    def _is_body_nearly_received(self) -> bool:
         return not self.expects_continue and 0 < self.length <= self.received + MAX_DISCARDED_BYTES
 
     def discard_body(self) -> None:
@@ -205,9 +205,9 @@ class HttpRequest:
 
     def _count_response_bytes(self, count: int) -> None:
         self._credit_due += count
-        if self._credit_due > 2 * WINDOW_BYTES:
+        if self._credit_due > 2 * FLOW_CONTROL_WINDOW_BYTES:
             raise InvalidResponseError("the application exceeded its flow control window")
-        if self._credit_due >= WINDOW_BYTES // 4 and not self.connection.slow:
+        if self._credit_due >= FLOW_CONTROL_WINDOW_BYTES // 4 and not self.connection.slow:
             self.acknowledge()
 
     def acknowledge(self) -> None:

@@ -141,7 +141,7 @@ class Site:
     # --- lifecycle
     async def open(self) -> None:
         """Start the processes and accept connections. Requests are queued until a process is ready."""
-        self._tick()
+        self._on_deadline_timer()
         for _ in range(self.settings.processes):
             self._start()
         loop = asyncio.get_running_loop()
@@ -166,9 +166,9 @@ class Site:
         await self._ready.wait()
         return not (self.finished.done() or self.draining)
 
-    def _tick(self) -> None:
+    def _on_deadline_timer(self) -> None:
         self.check_deadlines(time.monotonic() - self._started_at)
-        self._timer = asyncio.get_running_loop().call_later(TICK_SECONDS, self._tick)
+        self._timer = asyncio.get_running_loop().call_later(TICK_SECONDS, self._on_deadline_timer)
 
     def check_deadlines(self, now: float) -> None:
         """Check all deadlines. `now` is the number of seconds since the site started."""
@@ -193,13 +193,13 @@ class Site:
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(grace):
                 await self._stop_listening()
-                await self._end_connections()
+                await self._drain_connections()
                 self._shutdown_started.set()
                 for worker in self.workers:
                     worker.stop()
                 if self._tasks:
                     await asyncio.wait(self._tasks)
-        self._finish(0)
+        self._set_exit_code(0)
 
     async def _stop_listening(self) -> None:
         """Accept the connections in the listen backlog, and then close the listening sockets.
@@ -225,7 +225,7 @@ class Site:
         )
         await asyncio.gather(*begun, return_exceptions=True)  # ignore clients whose handshake fails
 
-    async def _end_connections(self) -> None:
+    async def _drain_connections(self) -> None:
         """Wait until all connections have received their responses and are closed."""
         for linger in (LINGER_SECONDS, None):
             for connection in list(self.connections):
@@ -238,7 +238,7 @@ class Site:
         while self.relayed:  # noqa: ASYNC110 - there is no event; the node may exit next and cut them off
             await asyncio.sleep(0.01)
 
-    def _finish(self, code: int) -> None:
+    def _set_exit_code(self, code: int) -> None:
         if not self.finished.done():
             self.finished.set_result(code)
         self._ready.set()
@@ -278,7 +278,7 @@ class Site:
         while not self._shutdown_started.is_set():
             reason = await self._run_once()
             if self._failures and not self._has_served and (reason is not None or not self.workers):
-                self._finish(1 if reason is None else reason.exit_status or 1)
+                self._set_exit_code(1 if reason is None else reason.exit_status or 1)
                 return
             if self._failures:
                 with contextlib.suppress(TimeoutError):

@@ -190,7 +190,7 @@ async def _open_sockets(address: Address) -> list[socket.socket]:
     port, problem = address.port, OSError()
     for family, _, _, _, target in dict.fromkeys(found):
         try:
-            sockets.append(_listen(family, (target[0], port, *target[2:])))
+            sockets.append(_open_listening_socket(family, (target[0], port, *target[2:])))
             port = sockets[-1].getsockname()[1]
         except OSError as error:
             problem = error
@@ -205,7 +205,7 @@ async def _open_sockets(address: Address) -> list[socket.socket]:
     raise LocalError(f"cannot serve at {address}: {why}")
 
 
-def _listen(family: int, target: tuple[Any, ...]) -> socket.socket:
+def _open_listening_socket(family: int, target: tuple[Any, ...]) -> socket.socket:
     # asyncio sets TCP_NODELAY only on sockets whose protocol is named: without it, small answers are delayed.
     sock = socket.socket(family, socket.SOCK_STREAM, socket.IPPROTO_TCP)
     try:

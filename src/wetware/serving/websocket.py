@@ -24,6 +24,7 @@ from wetware.serving.request import NO_DEADLINE
 from wetware.serving.wire.records import (
     BINARY_FRAGMENT,
     BODY_CHUNK,
+    FLOW_CONTROL_WINDOW_BYTES,
     LENGTH_FORMAT,
     MESSAGE_OVERHEAD_BYTES,
     RESPONSE_HEADER,
@@ -33,7 +34,6 @@ from wetware.serving.wire.records import (
     WEBSOCKET_MESSAGE,
     WEBSOCKET_OPEN,
     WEBSOCKET_TEXT,
-    WINDOW_BYTES,
     WINDOW_UPDATE,
 )
 
@@ -52,7 +52,7 @@ _CLOSE_SERVICE_RESTART: Final = 1012
 _CLOSE_ABNORMAL: Final = 1006
 _CLOSE_TOO_LONG: Final = 1009
 _CLOSE_INTERNAL_ERROR: Final = 1011
-_HANDSHAKE_HEADERS: Final = re.compile(
+_HANDSHAKE_HEADER_PATTERN: Final = re.compile(
     rb"^(?:connection|upgrade|content-length|transfer-encoding|sec-websocket-(?:accept|extensions|protocol))"
     rb": [^\r]*\r\n",
     re.IGNORECASE | re.MULTILINE,
@@ -143,9 +143,9 @@ class WebSocket:
     # --- called by the worker
     def record(self) -> tuple[Any, ...]:
         scheme = "wss" if self._connection.site.scheme == "https" else "ws"
-        return (WEBSOCKET_OPEN, self.number, *self._fields, scheme, self._subprotocols())
+        return (WEBSOCKET_OPEN, self.number, *self._fields, scheme, self._requested_subprotocols())
 
-    def _subprotocols(self) -> list[str]:
+    def _requested_subprotocols(self) -> list[str]:
         asked = [value for name, value in self._fields[4] if name == b"sec-websocket-protocol"]
         return [word.strip() for word in b",".join(asked).decode("latin-1").split(",") if word.strip()]
 
@@ -161,9 +161,9 @@ class WebSocket:
                     )
                     self._connection.write(self._protocol.send(event))
                     self._credit_due += len(content)
-                    if self._credit_due > 2 * WINDOW_BYTES:
+                    if self._credit_due > 2 * FLOW_CONTROL_WINDOW_BYTES:
                         raise InvalidResponseError("the application exceeded its flow control window")
-                    if self._credit_due >= WINDOW_BYTES // 4 and not self._connection.slow:
+                    if self._credit_due >= FLOW_CONTROL_WINDOW_BYTES // 4 and not self._connection.slow:
                         self.acknowledge()
             elif kind == WEBSOCKET_ACCEPT and self._early_data is not None:
                 self._accept(content)
@@ -181,10 +181,10 @@ class WebSocket:
 
     def _accept(self, content: bytes) -> None:
         chosen, size = RESPONSE_HEADER.unpack_from(content)
-        lines = _HANDSHAKE_HEADERS.sub(b"", validate_header_lines(content[4 : 4 + size]))
+        lines = _HANDSHAKE_HEADER_PATTERN.sub(b"", validate_header_lines(content[4 : 4 + size]))
         subprotocol = content[4 + size : 4 + size + chosen]
         if (
-            subprotocol.decode("latin-1") in self._subprotocols()
+            subprotocol.decode("latin-1") in self._requested_subprotocols()
         ):  # a client fails the handshake if it did not offer the subprotocol
             lines += b"sec-websocket-protocol: %b\r\n" % subprotocol
         token = generate_accept_token(self._key)
@@ -248,7 +248,7 @@ class WebSocket:
             self._fragments.append(event.data)
             self._length += len(event.data)
             if self._length > MAX_MESSAGE_LENGTH:
-                self._close_with(_CLOSE_TOO_LONG)
+                self._close_and_notify(_CLOSE_TOO_LONG)
                 self._connection.close_when_done()
                 return False
             if event.message_finished:
@@ -273,7 +273,7 @@ class WebSocket:
             return False
         return True
 
-    def _close_with(self, code: int) -> None:
+    def _close_and_notify(self, code: int) -> None:
         """Close the WebSocket from the node's side, and report the close code to the application."""
         if self.open:
             self._notify_closed(code)
@@ -285,15 +285,15 @@ class WebSocket:
             self.worker = None
 
     @property
-    def _is_full(self) -> bool:
+    def _should_pause_reading(self) -> bool:
         """Whether the node should pause reading from the client."""
         crowded = self.worker is not None and self.worker.is_backlogged
         waiting = self._unacknowledged + len(self._early_data or b"")
-        return crowded or waiting >= WINDOW_BYTES or self._connection.slow
+        return crowded or waiting >= FLOW_CONTROL_WINDOW_BYTES or self._connection.slow
 
     def update_flow_control(self) -> None:
         """Apply backpressure: pause reading while too much data is queued in either direction."""
-        self._connection.pause(pause=self._is_full)
+        self._connection.pause(pause=self._should_pause_reading)
 
     def acknowledge(self) -> None:
         """Let the application send more, now that the client has read enough."""
@@ -310,7 +310,7 @@ class WebSocket:
     def close_for_shutdown(self) -> None:
         """Close or reject the WebSocket, because the site is shutting down."""
         if self._early_data is None:
-            self._close_with(_CLOSE_SERVICE_RESTART)
+            self._close_and_notify(_CLOSE_SERVICE_RESTART)
         else:
             self._notify_closed(_CLOSE_SERVICE_RESTART)
             self._connection.refuse(503, "the application is shutting down")
@@ -330,7 +330,7 @@ class WebSocket:
         elif self._pinged:
             self._connection.transport.abort()
         else:
-            self._pinged = not self._is_full  # a pong cannot be seen while reading is paused
+            self._pinged = not self._should_pause_reading  # a pong cannot be seen while reading is paused
             self._connection.write(self._protocol.send(Ping()))
             self.set_read_deadline()
 

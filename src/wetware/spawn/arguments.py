@@ -77,7 +77,7 @@ def _check_capabilities(given: Any) -> None:
         raise LocalError(f"capabilities must be a mapping of names to capabilities, not {given!r}")
 
 
-_CHECKS: Final[Mapping[str, Callable[[Any], None]]] = {
+_CHECK_BY_ARGUMENT: Final[Mapping[str, Callable[[Any], None]]] = {
     "args": _check_args,
     "env": _check_env,
     "dirs": _check_dirs,
@@ -100,5 +100,5 @@ def check_arguments(spec: Mapping[str, Any], declared: type) -> None:
     """
     check_names(spec, declared)
     for name, given in spec.items():
-        if given is not None and (check := _CHECKS.get(name)) is not None:
+        if given is not None and (check := _CHECK_BY_ARGUMENT.get(name)) is not None:
             check(given)

@@ -12,7 +12,7 @@ Invariants:
 4. `max_calls` is enforced on the host, across all holders of the object. A call counts as soon as its
    arguments are valid, even if the function then fails.
 5. At most `MAX_CONCURRENT_CALLS` calls per object run at a time; the others wait. The arguments of a call are
-   limited to `MAX_ARGUMENTS` bytes.
+   limited to `MAX_ARGUMENT_BYTES` bytes.
 """
 
 from __future__ import annotations
@@ -37,10 +37,17 @@ from wetware.spawn.typed import convert_arguments
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
 
-__all__ = ["MAX_ARGUMENTS", "as_capability", "call_number", "exported", "idempotency_key", "methods_of"]
+__all__ = [
+    "MAX_ARGUMENT_BYTES",
+    "as_capability",
+    "call_number",
+    "exported",
+    "exported_method_names",
+    "idempotency_key",
+]
 
 MAX_CONCURRENT_CALLS: Final = 64
-MAX_ARGUMENTS: Final = 4 << 20
+MAX_ARGUMENT_BYTES: Final = 4 << 20
 """The maximum size in bytes of one call's arguments, encoded as plain data."""
 _REPORTED_ERRORS: Final = (ValueError, LookupError, PermissionError)
 
@@ -79,7 +86,7 @@ def exported(
         LocalError: The object has no public method, or lacks one that `only` or `max_calls` names, or the
             class requires constructor arguments.
     """
-    target = _instance_of(what) if inspect.isclass(what) else what
+    target = _instantiate_without_arguments(what) if inspect.isclass(what) else what
     methods: dict[str, Callable[..., Any]] = {}
     if isinstance(own := capability_of(target), _ExportedObject):
         methods = dict(own.functions)  # a queue, for example, exposes only its guest-safe methods
@@ -104,7 +111,7 @@ def exported(
     return _ExportedObject(methods, UsageLimiter(max_calls, "calls"))
 
 
-def _instance_of(kind: type) -> object:
+def _instantiate_without_arguments(kind: type) -> object:
     try:
         inspect.signature(kind).bind()
     except TypeError as error:
@@ -126,7 +133,7 @@ def as_capability(given: object) -> Client | Server:
     return found if isinstance(found, Client | Server) else exported(given)
 
 
-def methods_of(held: Client | Server) -> Collection[str] | None:
+def exported_method_names(held: Client | Server) -> Collection[str] | None:
     """Return the method names of an exported object, or None if `held` is another kind of capability.
 
     An exported function has one method, whose name is "".
@@ -156,7 +163,7 @@ class _ExportedObject(HostObject_Server):
         if function is None:
             known = ", ".join(sorted(filter(None, self._methods))) or "none"
             return _error_reply(AttributeError(f"there is no method {method[:80]!r}; there are: {known}"))
-        if len(arguments) > (limit := getattr(function, "max_argument_bytes", MAX_ARGUMENTS)):
+        if len(arguments) > (limit := getattr(function, "max_argument_bytes", MAX_ARGUMENT_BYTES)):
             return _error_reply(ValueError(f"the arguments are larger than {limit} bytes"))
         try:
             positional, named = plain_data.decode(bytes(arguments))

@@ -17,12 +17,14 @@ if TYPE_CHECKING:
     from wetware.schema.process_capnp import Info as WireInfo
     from wetware.schema.process_capnp import Usage as WireUsage
 
-__all__ = ["ProcessInfo", "info_fields", "info_of", "reason_fields", "reason_of"]
+__all__ = ["ProcessInfo", "exit_reason_fields", "info_fields", "process_info_from_wire", "reason_of"]
 
 MAX_TEXT_LENGTH: Final = 1000
 """The maximum number of characters retained from a peer's text."""
 
-_STATES: Final[tuple[DisplayState, ...]] = get_args(DisplayState)  # in the order of the schema's `State`
+_DISPLAY_STATES: Final[tuple[DisplayState, ...]] = get_args(
+    DisplayState
+)  # in the order of the schema's `State`
 
 
 @record(frozen=True, slots=True)
@@ -63,7 +65,7 @@ class ProcessInfo:
     usage: UsageTotals | None = None
 
 
-def reason_fields(reason: ExitReason) -> ExitReason_Fields:
+def exit_reason_fields(reason: ExitReason) -> ExitReason_Fields:
     """Convert an exit reason to the fields of a `process.capnp:ExitReason`."""
     match reason:
         case Exited(code):
@@ -127,7 +129,7 @@ def _sanitize_text(received: str) -> str:
     return text if text.isprintable() else "".join(c if c.isprintable() else " " for c in text)
 
 
-def info_of(wire: WireInfo) -> ProcessInfo:
+def process_info_from_wire(wire: WireInfo) -> ProcessInfo:
     """Decode a `ProcessInfo` from another node's message."""
     node = _sanitize_text(wire.node)
     return ProcessInfo(
@@ -136,18 +138,18 @@ def info_of(wire: WireInfo) -> ProcessInfo:
         cid=Cid(bytes(wire.cid)),
         name=wire.name,
         args=tuple(wire.argv),
-        state=_STATES[wire.state] if wire.state < len(_STATES) else "running",
+        state=_DISPLAY_STATES[wire.state] if wire.state < len(_DISPLAY_STATES) else "running",
         created=wire.time / 1000,
         cpu=wire.cpu,
         memory=wire.memory,
         output=wire.output,
         reason=reason_of(wire.reason, node) if wire.has_reason else None,
         node=node,
-        usage=_totals(wire.usage) if wire.has_usage else None,
+        usage=_usage_from_wire(wire.usage) if wire.has_usage else None,
     )
 
 
-def _totals(wire: WireUsage) -> UsageTotals:
+def _usage_from_wire(wire: WireUsage) -> UsageTotals:
     return UsageTotals(wire.cpu, wire.memory, wire.calls, wire.requests, wire.bytes)
 
 
@@ -179,7 +181,7 @@ def info_fields(info: ProcessInfo, node: str = "") -> Info_Fields:
         "node": node or info.node,
     }
     if info.reason is not None:
-        fields["reason"] = reason_fields(info.reason)
+        fields["reason"] = exit_reason_fields(info.reason)
     if (usage := info.usage) is not None:
         fields["usage"] = _usage_fields(usage)
     return fields

@@ -24,7 +24,7 @@ __all__ = ["bind", "convert_arguments"]
 _SCALAR_TYPES: Final = frozenset({str, int, float, bool, bytes})
 
 
-class _Declaration(NamedTuple):
+class _SignatureAndHints(NamedTuple):
     """A function's signature and type hints.
 
     Attributes:
@@ -36,8 +36,8 @@ class _Declaration(NamedTuple):
     positional: tuple[tuple[str, Any], ...] | None
 
 
-_functions: Final[WeakKeyDictionary[object, _Declaration]] = WeakKeyDictionary()
-_methods: Final[WeakKeyDictionary[object, _Declaration]] = WeakKeyDictionary()
+_functions: Final[WeakKeyDictionary[object, _SignatureAndHints]] = WeakKeyDictionary()
+_methods: Final[WeakKeyDictionary[object, _SignatureAndHints]] = WeakKeyDictionary()
 """The declarations of bound methods, by their underlying function."""
 
 
@@ -45,7 +45,7 @@ def convert_arguments(
     function: Callable[..., Any], positional: list[Any], named: dict[str, Any]
 ) -> tuple[Sequence[Any], Mapping[str, Any]]:
     """Return the positional and keyword arguments to call a function with. Raises like `bind`."""
-    parameters = _declaration(function).positional
+    parameters = _signature_and_hints(function).positional
     if (
         parameters is not None
         and named == {}
@@ -53,7 +53,7 @@ def convert_arguments(
         and len(positional) == len(parameters)
     ):
         pairs = zip(positional, parameters, strict=True)
-        return [_convert(value, kind, name) for value, (name, kind) in pairs], named
+        return [_convert_to_type(value, kind, name) for value, (name, kind) in pairs], named
     bound = bind(function, positional, named)
     return bound.args, bound.kwargs
 
@@ -62,21 +62,23 @@ def bind(
     function: Callable[..., Any], positional: list[Any], named: dict[str, Any]
 ) -> inspect.BoundArguments:
     """Bind and convert the arguments. Raises `TypeError` with a message that is safe for the caller."""
-    signature, declared, _ = _declaration(function)
+    signature, declared, _ = _signature_and_hints(function)
     bound = signature.bind(*positional, **named)
     for name, value in bound.arguments.items():
         kind = declared.get(name, Any)
         match signature.parameters[name].kind:
             case inspect.Parameter.VAR_POSITIONAL:
-                bound.arguments[name] = tuple(_convert(item, kind, name) for item in value)
+                bound.arguments[name] = tuple(_convert_to_type(item, kind, name) for item in value)
             case inspect.Parameter.VAR_KEYWORD:
-                bound.arguments[name] = {key: _convert(item, kind, key) for key, item in value.items()}
+                bound.arguments[name] = {
+                    key: _convert_to_type(item, kind, key) for key, item in value.items()
+                }
             case _:
-                bound.arguments[name] = _convert(value, kind, name)
+                bound.arguments[name] = _convert_to_type(value, kind, name)
     return bound
 
 
-def _declaration(function: Callable[..., Any]) -> _Declaration:
+def _signature_and_hints(function: Callable[..., Any]) -> _SignatureAndHints:
     """Return a function's signature and type hints. Reading them takes longer than the rest of a call."""
     cache, key = (_methods, function.__func__) if inspect.ismethod(function) else (_functions, function)
     is_cacheable = inspect.isfunction(key)
@@ -85,7 +87,7 @@ def _declaration(function: Callable[..., Any]) -> _Declaration:
         signature, hints = inspect.signature(function), _type_hints(function)
         is_positional = all(each.kind <= each.POSITIONAL_OR_KEYWORD for each in signature.parameters.values())
         positional = tuple((name, hints.get(name, Any)) for name in signature.parameters)
-        found = _Declaration(signature, hints, positional if is_positional else None)
+        found = _SignatureAndHints(signature, hints, positional if is_positional else None)
         if is_cacheable:
             cache[key] = found
     return found
@@ -101,7 +103,7 @@ def _type_hints(function: Callable[..., Any]) -> dict[str, Any]:
         ) from None
 
 
-def _convert(value: Any, kind: Any, name: str) -> Any:
+def _convert_to_type(value: Any, kind: Any, name: str) -> Any:
     """Convert a value to the type `kind`. Raises `TypeError`, which refers to the value as `name`."""
     if type(value) is kind and kind in _SCALAR_TYPES:
         return value
@@ -111,7 +113,7 @@ def _convert(value: Any, kind: Any, name: str) -> Any:
     if origin in {typing.Union, types.UnionType}:
         return _convert_union(value, inner, kind, name)
     if origin is typing.Annotated:
-        return _convert(value, inner[0], name)
+        return _convert_to_type(value, inner[0], name)
     if origin is typing.Literal:
         if any(value == choice and type(value) is type(choice) for choice in inner):
             return value
@@ -135,7 +137,9 @@ def _convert(value: Any, kind: Any, name: str) -> Any:
     if (isinstance(value, bool) and concrete is not bool) or not isinstance(value, concrete):
         raise _type_error(value, kind, name)
     if isinstance(value, dict) and inner:
-        return {_convert(k, inner[0], name): _convert(v, inner[1], name) for k, v in value.items()}
+        return {
+            _convert_to_type(k, inner[0], name): _convert_to_type(v, inner[1], name) for k, v in value.items()
+        }
     return value
 
 
@@ -144,7 +148,7 @@ def _convert_union(value: Any, kinds: tuple[Any, ...], union: Any, name: str) ->
         return value
     for kind in kinds:
         try:
-            return _convert(value, kind, name)
+            return _convert_to_type(value, kind, name)
         except TypeError:
             continue
     raise _type_error(value, union, name)
@@ -156,8 +160,8 @@ def _convert_items(value: list[Any], concrete: type, inner: tuple[Any, ...], nam
     if concrete is tuple and inner and inner[-1] is not Ellipsis:
         if len(inner) != len(value):
             raise TypeError(f"{name} must have {len(inner)} items, not {len(value)}")
-        return tuple(_convert(item, kind, name) for item, kind in zip(value, inner, strict=True))
-    items = [_convert(item, inner[0], name) for item in value] if inner else value
+        return tuple(_convert_to_type(item, kind, name) for item, kind in zip(value, inner, strict=True))
+    items = [_convert_to_type(item, inner[0], name) for item in value] if inner else value
     return concrete(items) if concrete in {tuple, set, frozenset} else items
 
 
@@ -165,7 +169,7 @@ def _convert_fields(value: Any, concrete: Any, name: str) -> Any:
     declared = typing.get_type_hints(concrete)
     if not isinstance(value, dict) or value.keys() - declared.keys():
         raise TypeError(f"{name} must be a mapping with the keys {', '.join(declared)}")
-    fitted = {key: _convert(item, declared[key], f"{name}.{key}") for key, item in value.items()}
+    fitted = {key: _convert_to_type(item, declared[key], f"{name}.{key}") for key, item in value.items()}
     if dataclasses.is_dataclass(concrete):
         return concrete(**fitted)  # type: ignore[operator]  # it is a class
     if missing := concrete.__required_keys__ - value.keys():

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Iterable
     from contextlib import AbstractAsyncContextManager
 
-__all__ = ["deadline_excluding_approvals", "time_limit"]
+__all__ = ["deadline_excluding_approvals", "timeout_excluding_approvals"]
 
 
 def deadline_excluding_approvals(seconds: float | None, given: Iterable[object]) -> Deadline | None:
@@ -32,7 +32,9 @@ def deadline_excluding_approvals(seconds: float | None, given: Iterable[object])
     return Deadline(seconds, lambda: sum(watch.seconds for watch in watches)) if watches else None
 
 
-def time_limit(seconds: float, given: Iterable[object]) -> AbstractAsyncContextManager[asyncio.Timeout]:
+def timeout_excluding_approvals(
+    seconds: float, given: Iterable[object]
+) -> AbstractAsyncContextManager[asyncio.Timeout]:
     """Like `asyncio.timeout`, but pause while any of the `given` capabilities waits for approval."""
     deadline = deadline_excluding_approvals(seconds, given) if given else None
     return asyncio.timeout(seconds) if deadline is None else _pausing_time_limit(seconds, deadline)

@@ -25,21 +25,21 @@ if TYPE_CHECKING:
     from wetware.schema.core_capnp import Executor, Limits_Fields, Session, SpawnRequest_Builder, Volume
     from wetware.wasm.limits import Limits
 
-__all__ = ["PROTOCOL_REVISION", "arguments_of", "new_request", "session_arguments"]
+__all__ = ["PROTOCOL_REVISION", "decode_spawn_arguments", "new_spawn_request", "session_arguments"]
 
 PROTOCOL_REVISION: Final = 1
 """The protocol revision offered to clients and guests (`core.capnp:Session.local`)."""
 
-_OUTPUTS: Final = {
+_OUTPUT_MODES_TO_WIRE: Final = {
     "null": SpawnRequest.Output.NULL,
     "capture": SpawnRequest.Output.CAPTURE,
     "pipe": SpawnRequest.Output.PIPE,
     "inherit": SpawnRequest.Output.INHERIT,
 }
-_OUTPUT_NAMES: Final = {output: name for name, output in _OUTPUTS.items()}
-_NO_GRANTS: Final = {"local": {"host": ""}}
+_OUTPUT_MODES_FROM_WIRE: Final = {output: name for name, output in _OUTPUT_MODES_TO_WIRE.items()}
+_ARGUMENTS_WITHOUT_SESSION: Final = {"local": {"host": ""}}
 """The arguments for a request without a session. The default of `local` would reveal the host name."""
-_CHANNELS: Final = {
+_CHANNELS_FROM_WIRE: Final = {
     SpawnRequest.Channel.AUTOMATIC: "auto",
     SpawnRequest.Channel.STREAM: "stream",
     SpawnRequest.Channel.LISTENER: "listener",
@@ -69,7 +69,9 @@ class Spawner(Protocol):
 
 
 # --- writing ---
-def new_request(spec: SpawnSpec, spawner: Spawner, *, output: str, inherits: bool) -> SpawnRequest_Builder:
+def new_spawn_request(
+    spec: SpawnSpec, spawner: Spawner, *, output: str, inherits: bool
+) -> SpawnRequest_Builder:
     """Build the `SpawnRequest` for a new process. The caller still has to set the program.
 
     Args:
@@ -119,17 +121,17 @@ def new_request(spec: SpawnSpec, spawner: Spawner, *, output: str, inherits: boo
         extras = request.session.init_extra(len(capabilities))
         for extra, (key, held) in zip(extras, capabilities.items(), strict=True):
             extra.name, extra.client = key, as_capability(held)
-    if dirs := _volumes(given.get("dirs"), spawner):
+    if dirs := _resolve_volumes(given.get("dirs"), spawner):
         for place, (path, granted) in zip(request.init_dirs(len(dirs)), dirs.items(), strict=True):
             place.path, place.volume = path, granted
     return request
 
 
 def _output(kind: Any, *, inherits: bool) -> SpawnRequest.Output:
-    if not isinstance(kind, str) or kind not in _OUTPUTS or (kind == "inherit" and not inherits):
-        kinds = [name for name in _OUTPUTS if inherits or name != "inherit"]
+    if not isinstance(kind, str) or kind not in _OUTPUT_MODES_TO_WIRE or (kind == "inherit" and not inherits):
+        kinds = [name for name in _OUTPUT_MODES_TO_WIRE if inherits or name != "inherit"]
         raise LocalError(f"unsupported output {kind!r}; choose {' or '.join(map(repr, kinds))}")
-    return _OUTPUTS[kind]
+    return _OUTPUT_MODES_TO_WIRE[kind]
 
 
 def _limits(limits: Limits | Limits_Fields | None) -> Limits_Fields:
@@ -153,7 +155,7 @@ def _non_default_limits(limits: Limits) -> Limits_Fields:
     return cast("Limits_Fields", requested)
 
 
-def _volumes(dirs: Any, spawner: Spawner) -> Mapping[str, Volume]:
+def _resolve_volumes(dirs: Any, spawner: Spawner) -> Mapping[str, Volume]:
     if not dirs:
         return {}
     if not hasattr(dirs, "items"):
@@ -165,7 +167,7 @@ def _volumes(dirs: Any, spawner: Spawner) -> Mapping[str, Volume]:
 
 
 # --- reading ---
-def arguments_of(request: SpawnRequest, inherited: Mapping[str, Any]) -> dict[str, Any]:
+def decode_spawn_arguments(request: SpawnRequest, inherited: Mapping[str, Any]) -> dict[str, Any]:
     """Decode a request's spawn arguments, except its program, limits, directories, parent and links.
 
     Args:
@@ -176,7 +178,7 @@ def arguments_of(request: SpawnRequest, inherited: Mapping[str, Any]) -> dict[st
         LocalError: A detached process requests a pipe, which would have no reader.
     """
     arguments: dict[str, Any] = {
-        **(session_arguments(request.session) if request.has_session else _NO_GRANTS),
+        **(session_arguments(request.session) if request.has_session else _ARGUMENTS_WITHOUT_SESSION),
         **{
             name: _detached_copy(value)
             for name in _PASS_THROUGH_ARGUMENTS
@@ -185,7 +187,7 @@ def arguments_of(request: SpawnRequest, inherited: Mapping[str, Any]) -> dict[st
         "name": request.name or None,
         "args": list(request.args),
         "env": {variable.name: variable.value for variable in request.env},
-        "channel": _CHANNELS.get(request.channel, "auto"),
+        "channel": _CHANNELS_FROM_WIRE.get(request.channel, "auto"),
         "numbered": request.numbered,
     }
     if (stdin := request.stdin) == SpawnRequest.Input.PIPE:
@@ -193,7 +195,7 @@ def arguments_of(request: SpawnRequest, inherited: Mapping[str, Any]) -> dict[st
     elif stdin == SpawnRequest.Input.CONTENT:
         arguments["stdin"] = bytes(request.stdin_content)
     for name, requested in (("stdout", request.stdout), ("stderr", request.stderr)):
-        kind = _OUTPUT_NAMES.get(requested, "null")
+        kind = _OUTPUT_MODES_FROM_WIRE.get(requested, "null")
         if kind == "pipe" and request.detached:
             raise LocalError("a detached process cannot pipe its output; capture it instead")
         arguments[name] = inherited[name] if kind == "inherit" else kind

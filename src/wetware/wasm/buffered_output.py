@@ -20,8 +20,8 @@ import ctypes
 from typing import TYPE_CHECKING, Any, Protocol
 
 from wetware.wasm.loading.output_buffering import (
-    ALLOWED_BYTES_OFFSET,
     BUFFER_BYTES,
+    BUFFERED_STREAMS_MASK_OFFSET,
     CONTENT_OFFSET,
     STREAM_OFFSET,
 )
@@ -87,8 +87,8 @@ class BufferedGuestOutput:
     # --- called while the process is not running ---
     def allow(self, descriptor: int, output: Output) -> None:
         """Allow the guest to buffer further writes to a stream. Call this after the host accepts a write."""
-        if hasattr(output, "add") and self.lost is None and self._is_below_limit():
-            self._header[ALLOWED_BYTES_OFFSET // 4] = 1 << descriptor
+        if hasattr(output, "add") and self.lost is None and self._is_below_output_limit():
+            self._header[BUFFERED_STREAMS_MASK_OFFSET // 4] = 1 << descriptor
             if self._watch is not None:
                 self._watch.start_watching(self)
 
@@ -99,7 +99,7 @@ class BufferedGuestOutput:
 
     def disable_buffering(self) -> None:
         """Make the guest stop buffering its output until the next call of `self.allow()`."""
-        self._header[ALLOWED_BYTES_OFFSET // 4] = 0
+        self._header[BUFFERED_STREAMS_MASK_OFFSET // 4] = 0
 
     def flush(self) -> None:
         """Write the buffered output, and empty the buffer. The process must be in a host call."""
@@ -120,7 +120,7 @@ class BufferedGuestOutput:
                 self._write(size)
                 self._flushed_bytes = size
 
-    def _is_below_limit(self) -> bool:
+    def _is_below_output_limit(self) -> bool:
         limit = self._caller.limits.output
         return limit is None or self._caller.output_used + BUFFER_BYTES <= limit
 
@@ -157,7 +157,7 @@ class BufferedGuestOutput:
         self._caller.output_used += size - begin
         try:
             output.add(ctypes.string_at(self._address + CONTENT_OFFSET + begin, size - begin))
-            if not (output.writable(self._caller) and self._is_below_limit()):
+            if not (output.writable(self._caller) and self._is_below_output_limit()):
                 self.disable_buffering()
         except OSError as error:
             self.lost = error

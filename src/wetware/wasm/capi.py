@@ -340,7 +340,7 @@ EXTERN_FUNC: Final = 0
 EXTERN_GLOBAL: Final = 1
 EXTERN_MEMORY: Final = 3
 INSTANCE_SIZE: Final = 16  # wasmtime_instance_t: store id, index
-VAL_PAYLOAD: Final = 8  # the payload's offset in wasmtime_val_t; the kind (u8) is at 0
+VAL_PAYLOAD_OFFSET: Final = 8  # the payload's offset in wasmtime_val_t; the kind (u8) is at 0
 KIND_I32: Final = 0
 KIND_I64: Final = 1
 
@@ -359,7 +359,7 @@ class ByteVec(ctypes.Structure):
         return content
 
 
-def take_error(error: int) -> str:
+def take_error_message(error: int) -> str:
     """Return the message of a `wasmtime_error_t`, and free the error."""
     text = ByteVec()
     error_message(error, ctypes.addressof(text))
@@ -383,4 +383,4 @@ def check(error: int) -> None:
     Use this function only for calls whose failure cannot be caused by a guest.
     """
     if error:
-        raise InternalError(f"wasmtime: {take_error(error)}")
+        raise InternalError(f"wasmtime: {take_error_message(error)}")

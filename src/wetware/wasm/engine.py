@@ -240,7 +240,7 @@ class Engine:
     def close(self) -> None:
         for other in self._companions:
             other.close()
-        self._delete_deferred()
+        self._delete_deferred_stores()
         if self.address:
             capi.engine_delete(self.address)
             self.address = 0
@@ -251,7 +251,7 @@ class Engine:
         out = ctypes.c_size_t()
         error = capi.module_new(self.address, wasm, len(wasm), ctypes.addressof(out))
         if error:
-            raise InvalidModuleError(compiler_message(capi.take_error(error)))
+            raise InvalidModuleError(compiler_message(capi.take_error_message(error)))
         return Module(out.value)
 
     def load(self, path: str | os.PathLike[str]) -> Module:
@@ -259,21 +259,23 @@ class Engine:
 
         The file must be trusted: its code runs with the full privileges of this process.
         """
-        return Module(self._map_or_copy(path, capi.module_deserialize_file, capi.module_deserialize))
+        return Module(self._map_or_copy_code(path, capi.module_deserialize_file, capi.module_deserialize))
 
     def compile_component(self, wasm: bytes) -> Component:
         """Like `compile`, for a component."""
         out = ctypes.c_size_t()
         error = capi.component_new(self.address, wasm, len(wasm), ctypes.addressof(out))
         if error:
-            raise InvalidModuleError(compiler_message(capi.take_error(error)))
+            raise InvalidModuleError(compiler_message(capi.take_error_message(error)))
         return Component(out.value)
 
     def load_component(self, path: str | os.PathLike[str]) -> Component:
         """Like `load`, for native code produced by `Component.serialize`."""
-        return Component(self._map_or_copy(path, capi.component_deserialize_file, capi.component_deserialize))
+        return Component(
+            self._map_or_copy_code(path, capi.component_deserialize_file, capi.component_deserialize)
+        )
 
-    def _map_or_copy(
+    def _map_or_copy_code(
         self, path: str | os.PathLike[str], map_: Callable[..., int], copy: Callable[..., int]
     ) -> int:
         """Memory-map native code from a file.
@@ -283,11 +285,11 @@ class Engine:
         out = ctypes.c_size_t()
         error = map_(self.address, os.fsencode(path), ctypes.addressof(out))
         if error:
-            capi.take_error(error)
+            capi.take_error_message(error)
             content = Path(path).read_bytes()
             error = copy(self.address, content, len(content), ctypes.addressof(out))
         if error:
-            raise InvalidModuleError(compiler_message(capi.take_error(error)))
+            raise InvalidModuleError(compiler_message(capi.take_error_message(error)))
         return out.value
 
     def defer_store_deletion(self, store: int, held: object) -> None:
@@ -297,9 +299,9 @@ class Engine:
         """
         self._deferred_stores.append((store, held))
         if len(self._deferred_stores) > MAX_DEFERRED_STORES:
-            self._delete_deferred()
+            self._delete_deferred_stores()
 
-    def _delete_deferred(self) -> None:
+    def _delete_deferred_stores(self) -> None:
         while self._deferred_stores:
             try:
                 store, _held = self._deferred_stores.popleft()
@@ -310,14 +312,14 @@ class Engine:
     def reclaim(self) -> None:
         """Delete the stores of ended interpreters, and reset their memories for reuse."""
         for other in self._companions:
-            other._delete_deferred()  # noqa: SLF001 - of this class
+            other._delete_deferred_stores()  # noqa: SLF001 - of this class
             other.memories.reclaim()
 
     def free_pooled(self) -> None:
         """Free the memories and stacks that are pooled for reuse."""
         self._free_pools()
         for other in self._companions:
-            other._delete_deferred()  # noqa: SLF001 - of this class
+            other._delete_deferred_stores()  # noqa: SLF001 - of this class
             other._free_pools()  # noqa: SLF001 - as above
 
     def _free_pools(self) -> None:
@@ -336,7 +338,7 @@ def wat_to_wasm(text: bytes) -> bytes:
     vector = capi.ByteVec()
     error = capi.wat2wasm(text, len(text), ctypes.addressof(vector))
     if error:
-        raise InvalidModuleError(capi.take_error(error).strip())
+        raise InvalidModuleError(capi.take_error_message(error).strip())
     return vector.take()
 
 

@@ -52,7 +52,7 @@ __all__ = ["BLOCKED", "ENDED", "SPENT", "Fiber"]
 
 SHORT_WRITES_BEFORE_BUFFERING: Final = 4
 """The number of short writes after which a process buffers its output. Quiet programs rarely write more."""
-RECOUNT_NS: Final = 50_000_000
+DIRTY_PAGE_COUNT_INTERVAL_NS: Final = 50_000_000
 """The CPU time between two counts of a process's dirty image pages, in nanoseconds."""
 SLICE_NS: Final = 5_000_000
 """How long a fiber that keeps making host calls may run before another fiber gets a turn."""
@@ -62,15 +62,15 @@ _TRAP_OFFSET: Final = 0
 _ERROR_OFFSET: Final = 8
 _INSTANCE_OFFSET: Final = 16
 _EXTERN_OFFSET: Final = 32
-_FLAG_OFFSET: Final = 64
+_CALL_DONE_FLAG_OFFSET: Final = 64
 _CONTINUATION_OFFSET: Final = 72
 _MEMORY_OFFSET: Final = 96  # where host calls cache the memory export
 _VALUE_OFFSET: Final = 128
-_BLOCK_BYTES: Final = 160
-_Block = ctypes.c_uint8 * _BLOCK_BYTES
+_NATIVE_BLOCK_BYTES: Final = 160
+_Block = ctypes.c_uint8 * _NATIVE_BLOCK_BYTES
 
 _ADDRESS_STRUCT: Final = struct.Struct("<Q")
-_ERRNO_RESULT: Final = [struct.pack("<B7xi", capi.KIND_I32, errno) for errno in range(80)]
+_PACKED_RESULT_BY_ERRNO: Final = [struct.pack("<B7xi", capi.KIND_I32, errno) for errno in range(80)]
 
 State = Literal["new", "ready", "running", "waiting", "parked", "ended"]
 
@@ -171,7 +171,7 @@ class Fiber(FiberStreams):
         self.memory_bytes = 0
         self.max_memory = 0  # the limit on all memories together, in bytes
         self.unchanged = 0  # bytes of the image that are still shared with other processes
-        self.recount_at = self.cpu_ns + RECOUNT_NS  # when to recompute `unchanged`
+        self.recount_at = self.cpu_ns + DIRTY_PAGE_COUNT_INTERVAL_NS  # when to recompute `unchanged`
         self.stacks: StackUsage | None = None  # set by the engine's allocator if the stacks are large
         self.refused_memory = False
         self.for_host = False  # memory allocated now belongs to the host, and is not counted
@@ -270,14 +270,14 @@ class Fiber(FiberStreams):
 
     def mark_pending(self) -> None:
         """Mark the host call that was just recorded as pending."""
-        self._native[_FLAG_OFFSET] = 0
+        self._native[_CALL_DONE_FLAG_OFFSET] = 0
 
     def complete_call(self, errno: int) -> None:
         """Complete the pending host call with an errno. The next poll resumes the guest."""
         self.attempt = self.waiting_for = None
         if self.results:
-            ctypes.memmove(self.results, _ERRNO_RESULT[errno], 12)
-        self._native[_FLAG_OFFSET] = 1
+            ctypes.memmove(self.results, _PACKED_RESULT_BY_ERRNO[errno], 12)
+        self._native[_CALL_DONE_FLAG_OFFSET] = 1
 
     def count_short_write(self) -> None:
         """Count a short write. After several short writes, the guest starts buffering its output."""
@@ -299,7 +299,7 @@ class Fiber(FiberStreams):
         self.block = block = ctypes.addressof(native)
         self.continuation = block + _CONTINUATION_OFFSET
         _ADDRESS_STRUCT.pack_into(native, _CONTINUATION_OFFSET, PENDING)
-        _ADDRESS_STRUCT.pack_into(native, _CONTINUATION_OFFSET + 8, block + _FLAG_OFFSET)
+        _ADDRESS_STRUCT.pack_into(native, _CONTINUATION_OFFSET + 8, block + _CALL_DONE_FLAG_OFFSET)
         self.store = store = capi.store_new(program.engine.address, 0, 0)
         self.context = context = capi.store_context(store)
         # Without this, the engine would trap the guest at the epoch deadline instead of ending its slice.
@@ -487,7 +487,7 @@ class Fiber(FiberStreams):
 
     def recount_dirty_pages(self) -> Limit | None:
         """Recount the dirty pages of the image. Return the memory limit that is now exceeded, if any."""
-        self.recount_at = self.cpu_ns + RECOUNT_NS
+        self.recount_at = self.cpu_ns + DIRTY_PAGE_COUNT_INTERVAL_NS
         self.unchanged = self.program.engine.memories.unmodified_bytes(self)
         return None if self.owner is None else self._scheduler.charge_growth(self)
 
@@ -496,6 +496,6 @@ class Fiber(FiberStreams):
         for instance, export, which in self.program.refusals(self):
             if self._export(instance, export) == capi.EXTERN_GLOBAL:
                 capi.global_get(self.context, self.block + _EXTERN_OFFSET + 8, self.block + _VALUE_OFFSET)
-                if struct.unpack_from("<i", self._native, _VALUE_OFFSET + capi.VAL_PAYLOAD)[0]:
+                if struct.unpack_from("<i", self._native, _VALUE_OFFSET + capi.VAL_PAYLOAD_OFFSET)[0]:
                     return Limit(which, None, getattr(self.limits, which), str(reason))
         return reason

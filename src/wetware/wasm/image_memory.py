@@ -30,7 +30,13 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 
 from wetware.wasm.dirty_pages import DIRTY_PAGE_SCANNER, PAGE_BYTES, DirtyPageScanner, regions
 from wetware.wasm.memories import PROT_READ_WRITE, Memories, Memory, OutOfAddressSpaceError, protect, unmap
-from wetware.wasm.memory_image import MemoryImage, MemoryRange, differing_ranges, merge_parts, reserve
+from wetware.wasm.memory_image import (
+    MemoryImage,
+    MemoryRange,
+    differing_ranges,
+    merge_nearby_page_ranges,
+    reserve,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -44,7 +50,7 @@ ESTIMATED_DIRTY_BYTES: Final = 4 << 20
 """The number of image bytes that a process typically modifies. With an event loop, 3 MB were measured."""
 MAX_POOLED_MEMORIES: Final = 12
 EVICTION_THRESHOLD_MEMORIES: Final = 8
-MAX_AUXILIARY_BYTES: Final = 1 << 20
+MAX_AUXILIARY_MEMORY_BYTES: Final = 1 << 20
 ADDRESS_SPACE_BYTES: Final = 1 << 32
 """The size of an interpreter's 32-bit address space."""
 MAX_DEFERRED_RESETS: Final = 4
@@ -62,9 +68,9 @@ _memcmp: Final = _libc.memcmp
 _memcmp.argtypes = (_size, _size, _size)
 _memset: Final = _libc.memset
 _memset.restype, _memset.argtypes = None, (_size, ctypes.c_int, _size)
-_ZEROS_SIZE: Final = 64 * PAGE_BYTES
-_zero_buffer: Final = ctypes.create_string_buffer(_ZEROS_SIZE)
-_ZEROS: Final = ctypes.addressof(_zero_buffer)
+_ZERO_BUFFER_BYTES: Final = 64 * PAGE_BYTES
+_zero_buffer: Final = ctypes.create_string_buffer(_ZERO_BUFFER_BYTES)
+_ZERO_BUFFER_ADDRESS: Final = ctypes.addressof(_zero_buffer)
 
 _writev: Final = ctypes.CDLL(None).process_vm_writev
 _writev.restype = ctypes.c_ssize_t
@@ -76,7 +82,7 @@ def is_guest_memory(initial_size: int) -> bool:
 
     See invariant 3 in the module docstring.
     """
-    return initial_size > MAX_AUXILIARY_BYTES
+    return initial_size > MAX_AUXILIARY_MEMORY_BYTES
 
 
 class _LatestSnapshot:
@@ -94,8 +100,10 @@ def _changed_pages(parts: Iterable[MemoryRange], image: MemoryImage) -> Iterator
         inside = max(0, min(size, image.size - begin))
         for at, count in differing_ranges(address, image.address + begin, inside):
             yield MemoryRange(begin + at, count, address + at)
-        for some in range(inside, size, _ZEROS_SIZE):
-            for at, count in differing_ranges(address + some, _ZEROS, min(_ZEROS_SIZE, size - some)):
+        for some in range(inside, size, _ZERO_BUFFER_BYTES):
+            for at, count in differing_ranges(
+                address + some, _ZERO_BUFFER_ADDRESS, min(_ZERO_BUFFER_BYTES, size - some)
+            ):
                 yield MemoryRange(begin + some + at, count, address + some + at)
 
 
@@ -110,7 +118,7 @@ class MemoryCopy:
         self._latest, self._size = memory.latest, memory.size
         # Read this now: a later copy may finish its image first, and that would include later writes.
         self._previous_image = memory.latest.image
-        written = list(merge_parts(memory.dirty_pages(DIRTY_PAGE_SCANNER)))
+        written = list(merge_nearby_page_ranges(memory.dirty_pages(DIRTY_PAGE_SCANNER)))
         # Use huge pages if available: a fault per small page would take longer than the copy itself.
         self._content = mmap.mmap(
             -1, max(sum(part.size for part in written), PAGE_BYTES), mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS
@@ -124,7 +132,7 @@ class MemoryCopy:
             copies.append((at, part.address, part.size))
             at += part.size
         for first in range(0, len(copies), _CopyBatch.MAX_COUNT):
-            _copy_all(_CopyBatch(copies[first : first + _CopyBatch.MAX_COUNT]))
+            _run_copy_batch(_CopyBatch(copies[first : first + _CopyBatch.MAX_COUNT]))
 
     def image(self) -> MemoryImage:
         """Build the image of the memory as it was copied. May run on any thread. Raises `OSError`."""
@@ -193,7 +201,7 @@ class _Memory:
         if written != self._reset_plan[0]:  # usually cached: runs of one program dirty the same pages
             self._reset_plan = written, *self._reset_operations(written)
         _, copies, grown = self._reset_plan
-        _copy_all(copies)
+        _run_copy_batch(copies)
         for begin, size in grown:
             _memset(begin, 0, size)
         self.size, self.latest = image.size, _LatestSnapshot(image)
@@ -201,7 +209,7 @@ class _Memory:
             if _madvise(reached, end - reached, mmap.MADV_DONTNEED):
                 return False
             # The dropped pages are read from the file again, which lacks the image's copied runs.
-            image.put_changes(start, reached - start)
+            image.copy_overlay_pages(start, reached - start)
         return True
 
     def dirty_pages(self, pages: DirtyPageScanner) -> Iterator[MemoryRange]:
@@ -241,7 +249,7 @@ class _CopyBatch:
         self.sources = vectors(*(number for _, source, size in copies for number in (source, size)))
 
 
-def _copy_all(copies: _CopyBatch) -> None:
+def _run_copy_batch(copies: _CopyBatch) -> None:
     """Perform a batch of copies in one system call, which releases the GIL.
 
     If that is not possible, perform the copies one at a time.
@@ -333,7 +341,7 @@ class ImageMemories(Memories):
         memory = self._memory_of(fiber)
         assert memory is not None
         runs, at = [], 0
-        for begin, size, address in merge_parts(
+        for begin, size, address in merge_nearby_page_ranges(
             _changed_pages(memory.dirty_pages(DIRTY_PAGE_SCANNER), memory.latest.image)
         ):
             runs.append((begin, size))

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
     from types import ModuleType
 
-__all__ = ["ReplacedError", "check_installation", "guard_imports"]
+__all__ = ["ReplacedError", "check_installation_unchanged", "guard_imports"]
 
 _PACKAGE_INIT_PATH: Final = Path(wetware.__file__)
 
@@ -41,7 +41,7 @@ _IDENTITY_AT_START: Final = _installation_identity()
 _logged: Final[list[bool]] = []
 
 
-def check_installation() -> None:
+def check_installation_unchanged() -> None:
     """Raise `ReplacedError` if the installed files have changed since startup."""
     if _installation_identity() == _IDENTITY_AT_START:
         return
@@ -61,7 +61,7 @@ class _ImportGuard(MetaPathFinder):
         self, fullname: str, _path: Sequence[str] | None, _target: ModuleType | None = None
     ) -> None:
         if fullname.startswith("wetware."):
-            check_installation()
+            check_installation_unchanged()
 
 
 def guard_imports() -> None:

@@ -25,20 +25,27 @@ from wetware.process.budget import Budget
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-__all__ = ["CAPTURE_BUFFER", "CHANNEL_BUFFER", "INPUT_BUFFER", "LINE_BUFFER", "OUTPUT_QUEUE", "Limits"]
+__all__ = [
+    "CAPTURE_BUFFER_BYTES",
+    "CHANNEL_BUFFER_BYTES",
+    "INPUT_BUFFER_BYTES",
+    "LINE_BUFFER_BYTES",
+    "OUTPUT_QUEUE_BYTES",
+    "Limits",
+]
 
 KIB: Final = 1024
 MIB: Final = 1024 * KIB
 
-CAPTURE_BUFFER: Final = 1 * MIB
+CAPTURE_BUFFER_BYTES: Final = 1 * MIB
 """The number of most recent bytes that a captured stream retains. Older ones are dropped and counted."""
-CHANNEL_BUFFER: Final = 256 * KIB
+CHANNEL_BUFFER_BYTES: Final = 256 * KIB
 """The number of bytes buffered in each direction of a channel before the writer blocks."""
-INPUT_BUFFER: Final = 256 * KIB
+INPUT_BUFFER_BYTES: Final = 256 * KIB
 """The number of bytes buffered in a piped stdin before the writer blocks."""
-LINE_BUFFER: Final = 64 * KIB
+LINE_BUFFER_BYTES: Final = 64 * KIB
 """The length in bytes above which a line is written in chunks."""
-OUTPUT_QUEUE: Final = 256 * KIB
+OUTPUT_QUEUE_BYTES: Final = 256 * KIB
 """The number of bytes queued for a slow terminal or pipe before the guests that write to it block."""
 
 

@@ -206,20 +206,26 @@ class Routing:
             linker, module, instance = self._guest_linker, self._modules.trampolines, router
         elif phase == 1:
             for name in sorted(self._names):
-                self._bind(context, self._guest_linker, router, abi.MODULE_NAME, name, name)
-            self._bind(context, self._router_linker, router, "trampolines", "t", "t")
+                self._define_export_in_linker(
+                    context, self._guest_linker, router, abi.MODULE_NAME, name, name
+                )
+            self._define_export_in_linker(context, self._router_linker, router, "trampolines", "t", "t")
             if "fd_readdir" in self._names:
-                self._bind(context, self._router_linker, router, "trampolines", "list", "list")
+                self._define_export_in_linker(
+                    context, self._router_linker, router, "trampolines", "list", "list"
+                )
                 memory = ctypes.addressof(self._listing_memory)
                 capi.instance_export_get(context, router, b"memory", 6, memory)
             linker, module, instance = self._guest_linker, self._module, guest
         else:
-            self._bind(context, self._router_linker, guest, "guest", "memory", "memory")
+            self._define_export_in_linker(context, self._router_linker, guest, "guest", "memory", "memory")
             linker, module, instance = self._router_linker, self._modules.router, router
         return capi.linker_instantiate_async(linker, context, module.address, instance, trap, error)
 
     @staticmethod
-    def _bind(context: int, linker: int, instance: int, module: str, name: str, export: str) -> None:
+    def _define_export_in_linker(
+        context: int, linker: int, instance: int, module: str, name: str, export: str
+    ) -> None:
         extern = ctypes.create_string_buffer(capi.EXTERN_SIZE)
         at = ctypes.addressof(extern)
         exported, into, called = export.encode(), module.encode(), name.encode()

@@ -10,7 +10,7 @@ from typing import Final
 
 __all__ = ["memfd_create", "pidfd_open", "pidfd_send_signal", "seal_size"]
 
-_MEMFD_CREATE: Final = {"x86_64": 319, "aarch64": 279}
+_MEMFD_CREATE_SYSCALLS: Final = {"x86_64": 319, "aarch64": 279}
 _PIDFD_SEND_SIGNAL, _PIDFD_OPEN = 424, 434  # the same on all architectures
 _MFD_CLOEXEC, _MFD_ALLOW_SEALING = 1, 2
 _F_ADD_SEALS: Final = 1033
@@ -34,7 +34,9 @@ def memfd_create(name: str, *, sealable: bool = False) -> int:
     flags = _MFD_CLOEXEC | (_MFD_ALLOW_SEALING if sealable else 0)
     if hasattr(os, "memfd_create"):
         return os.memfd_create(name, flags)
-    return _syscall(_MEMFD_CREATE.get(platform.machine(), -1), name.encode(), flags)  # -1 gives ENOSYS
+    return _syscall(
+        _MEMFD_CREATE_SYSCALLS.get(platform.machine(), -1), name.encode(), flags
+    )  # -1 gives ENOSYS
 
 
 def seal_size(descriptor: int) -> None:

@@ -9,10 +9,10 @@ Invariants:
    and otherwise on a runner. While the loop has other work, only a tiny first slice runs there. A process
    with granted directories always uses a runner, because file I/O can block. For a prestarted interpreter
    (`host/prestarted.py`), the slice after its startup counts as the first.
-2. A fiber that is woken on the loop's thread continues there once `AFFINITY_THRESHOLD` consecutive slices
-   were short. Slices that are not tiny run there only while no other guest and no loop callback has work. A
-   fiber whose responses always arrive before it has to wait is never woken, so it migrates when it polls for
-   a response (`should_take_over`).
+2. A fiber that is woken on the loop's thread continues there once `SHORT_SLICES_FOR_AFFINITY` consecutive
+   slices were short. Slices that are not tiny run there only while no other guest and no loop callback has
+   work. A fiber whose responses always arrive before it has to wait is never woken, so it migrates when it
+   polls for a response (`should_take_over`).
 3. After a slice has blocked the loop for long, that program's processes must run short slices on runners for
    `BLOCKING_PENALTY_FACTOR` times as long. So no guest can take more than a tenth of the loop's time that
    way.
@@ -47,9 +47,9 @@ if TYPE_CHECKING:
     from wetware.wasm.signal_mask import SignalMask
     from wetware.wasm.thread_hop import Thresholds
 
-__all__ = ["AFFINITY_THRESHOLD", "LoopThread"]
+__all__ = ["SHORT_SLICES_FOR_AFFINITY", "LoopThread"]
 
-AFFINITY_THRESHOLD: Final = 8
+SHORT_SLICES_FOR_AFFINITY: Final = 8
 BLOCKING_PENALTY_FACTOR: Final = 10
 """The penalty for blocking the loop, as a multiple of the time for which it was blocked."""
 
@@ -131,13 +131,13 @@ class LoopThread:
 
         `polling` is the number of busy threads to ignore.
         """
-        if fiber.short_slices < AFFINITY_THRESHOLD or fiber.program.debt > 0 or fiber.has_files:
+        if fiber.short_slices < SHORT_SLICES_FOR_AFFINITY or fiber.program.debt > 0 or fiber.has_files:
             return False
         if fiber.ns_per_response <= self.thresholds.tiny:
             return True
         others = self._ready or self._polling.count(True) > polling
         # A callback that this fiber itself sent from a runner does not count as other work.
-        return not (others or self._other_callbacks() > fiber.called_from_runner)
+        return not (others or self._count_unrelated_callbacks() > fiber.called_from_runner)
 
     def should_start_inline(self, fiber: Fiber) -> bool:
         """Return whether a new process should start immediately on the event loop's thread.
@@ -150,9 +150,9 @@ class LoopThread:
         # For such a program, `brief` excludes the startup, which would block the loop here.
         if program.reads_first and not fiber.store:
             return False
-        return program.first_ns <= self.thresholds.tiny or not self._other_callbacks()
+        return program.first_ns <= self.thresholds.tiny or not self._count_unrelated_callbacks()
 
-    def _other_callbacks(self) -> int:
+    def _count_unrelated_callbacks(self) -> int:
         """Return the number of unrelated callbacks in the event loop's queue, or 0 if that is unknown."""
         return self._callbacks.count_other_callbacks(besides=self._gil_yield.handle)
 
@@ -241,7 +241,7 @@ class LoopThread:
         quantum = self.thresholds.quantum
         try:
             while self._ready and now - begun < quantum:
-                self._run_one()
+                self._run_next_fiber()
                 now = time.monotonic_ns()
                 while self._pending and now - begun < quantum:
                     self._callbacks.call(self._pending.popleft())
@@ -252,7 +252,7 @@ class LoopThread:
             if self._ready:
                 self._loop.call_soon(self._run)
 
-    def _run_one(self) -> None:
+    def _run_next_fiber(self) -> None:
         # A signal handler that raised during a slice would crash the program, or leave the fiber `running`.
         with self._signal_mask:
             self._signal_mask.renew()
@@ -297,7 +297,7 @@ class LoopThread:
             or not self._running
             or self._ready
             or self._processing
-            or self._other_callbacks()
+            or self._count_unrelated_callbacks()
             or time.monotonic_ns() - self._quantum_start > self.thresholds.quantum
         ):
             return False

@@ -56,7 +56,7 @@ MAX_FULL_CLEAR_BYTES: Final = 64 << 10
 HEADROOM_BYTES: Final = 16 << 20
 """The address space that is reserved after a memory, so that the memory can grow in place."""
 
-_PROBE_BYTES: Final = 1 << 46
+_ADDRESS_SPACE_PROBE_BYTES: Final = 1 << 46
 """The address space that 16,000 memories with full reservations would need."""
 
 _MINIMUM, _RESERVED, _GUARD = 8, 24, 32
@@ -118,7 +118,10 @@ def has_address_space() -> bool:
     The address space can be too small under `ulimit -v`, or on aarch64 kernels that limit it to 512 GiB.
     """
     try:
-        unmap(map_pages(0, _PROBE_BYTES, PROT_NONE, ANONYMOUS_MAP_FLAGS), _PROBE_BYTES)
+        unmap(
+            map_pages(0, _ADDRESS_SPACE_PROBE_BYTES, PROT_NONE, ANONYMOUS_MAP_FLAGS),
+            _ADDRESS_SPACE_PROBE_BYTES,
+        )
     except OSError:
         return False
     return True
@@ -228,7 +231,7 @@ class Memories:
         # Keep the callbacks alive, or the engine would call freed code.
         self._callbacks = (
             capi.NEW_MEMORY_CALLBACK(self._new),
-            capi.GET_MEMORY_CALLBACK(self._get),
+            capi.GET_MEMORY_CALLBACK(self._get_address_and_size),
             capi.GROW_MEMORY_CALLBACK(self._grow),
             capi.FINALIZER_CALLBACK(self._end),
         )
@@ -320,7 +323,7 @@ class Memories:
             return wasmtime_error(f"cannot allocate memory: {error}")
         return 0
 
-    def _get(self, number: int, size: int, room: int) -> int:
+    def _get_address_and_size(self, number: int, size: int, room: int) -> int:
         memory = self._live_memories[number]
         _size.from_address(size).value = self._known_sizes[number]
         _size.from_address(room).value = memory.room

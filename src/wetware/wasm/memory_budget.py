@@ -30,10 +30,10 @@ if TYPE_CHECKING:
 
     from wetware.wasm.loading.types import MemoryType, TableType
 
-__all__ = ["ELEMENT_BYTES", "MemoryBudget", "MemoryLimitError", "memory_budget"]
+__all__ = ["TABLE_ELEMENT_BYTES", "MemoryBudget", "MemoryLimitError", "memory_budget"]
 
-ELEMENT_BYTES = 8
-_TABLES_DIVISOR = 16
+TABLE_ELEMENT_BYTES = 8
+_TABLE_BUDGET_DIVISOR = 16
 
 
 class MemoryLimitError(LimitError):
@@ -65,7 +65,7 @@ def memory_budget(memories: Sequence[MemoryType], tables: Sequence[TableType], l
     """
 
     def table_total(cap: int) -> int:
-        return sum(max(t.minimum, min(t.maximum_elements, cap)) for t in tables) * ELEMENT_BYTES
+        return sum(max(t.minimum, min(t.maximum_elements, cap)) for t in tables) * TABLE_ELEMENT_BYTES
 
     # A cap below any declared minimum would make instantiation fail, so the smallest cap is the largest
     # minimum. The other tables could grow to that cap too, so that much must fit.
@@ -74,7 +74,7 @@ def memory_budget(memories: Sequence[MemoryType], tables: Sequence[TableType], l
     if at_first + table_total(low) > limit:
         raise _limit_error(at_first + table_total(low), limit)
     high = max((t.maximum_elements for t in tables), default=0)
-    for_tables = max(table_total(low), min(limit // _TABLES_DIVISOR, limit - at_first))
+    for_tables = max(table_total(low), min(limit // _TABLE_BUDGET_DIVISOR, limit - at_first))
     cap = _largest_cap(table_total, low, high, for_tables)
     return MemoryBudget(limit - table_total(cap), cap, at_first, table_total(cap))
 

@@ -31,7 +31,7 @@ __all__ = [
     "MemoryRange",
     "PageRun",
     "differing_ranges",
-    "merge_parts",
+    "merge_nearby_page_ranges",
     "overlay_runs",
 ]
 
@@ -49,7 +49,7 @@ _MAP_FIXED: Final = 0x10
 _HUGE_PAGE_BYTES: Final = 2 << 20
 _MISALIGNMENT_BYTES: Final = 64 << 10
 
-_BLOCK_BYTES: Final = 8 * PAGE_BYTES
+_COMPARISON_BLOCK_BYTES: Final = 8 * PAGE_BYTES
 """The block size for the first, coarse comparison."""
 
 _size = ctypes.c_size_t
@@ -212,7 +212,7 @@ class MemoryImage:
         return overlay_runs(self.runs, _store_in_new_file(self.parts(small)))
 
     def _map_files(self, address: int) -> None:
-        """Map the image's files copy-on-write at an address, except the ranges that `put_changes` copies."""
+        """Map the image's files copy-on-write at an address. `copy_overlay_pages` adds the other ranges."""
         flags = mmap.MAP_PRIVATE | _MAP_FIXED
         map_pages(address, self._base, PROT_READ_WRITE, flags, self.file.descriptor)
         if self.size > self._base:
@@ -223,9 +223,9 @@ class MemoryImage:
     def map_at(self, address: int) -> None:
         """Map the image copy-on-write at an address."""
         self._map_files(address)
-        self.put_changes(address)
+        self.copy_overlay_pages(address)
 
-    def put_changes(self, address: int, since: int = 0) -> None:
+    def copy_overlay_pages(self, address: int, since: int = 0) -> None:
         """Copy into the memory at `address` those overlay pages that are copied rather than memory-mapped.
 
         Ranges that lie entirely before the offset `since` are skipped.
@@ -241,13 +241,13 @@ def differing_ranges(one: int, other: int, size: int) -> Iterator[tuple[int, int
     If the first and last page of a block both differ, the whole block is yielded: comparing each page would
     take longer than copying it.
     """
-    last = _BLOCK_BYTES - PAGE_BYTES
-    for block in range(0, size, _BLOCK_BYTES):
-        count = min(_BLOCK_BYTES, size - block)
+    last = _COMPARISON_BLOCK_BYTES - PAGE_BYTES
+    for block in range(0, size, _COMPARISON_BLOCK_BYTES):
+        count = min(_COMPARISON_BLOCK_BYTES, size - block)
         if not _memcmp(one + block, other + block, count):
             continue
         if (
-            count == _BLOCK_BYTES
+            count == _COMPARISON_BLOCK_BYTES
             and _memcmp(one + block, other + block, PAGE_BYTES)
             and _memcmp(one + block + last, other + block + last, PAGE_BYTES)
         ):
@@ -258,7 +258,7 @@ def differing_ranges(one: int, other: int, size: int) -> Iterator[tuple[int, int
                 yield page, PAGE_BYTES
 
 
-def merge_parts(parts: Iterable[MemoryRange]) -> Iterator[MemoryRange]:
+def merge_nearby_page_ranges(parts: Iterable[MemoryRange]) -> Iterator[MemoryRange]:
     """Merge page ranges that are close together into one range, which includes the gaps between them."""
     last: MemoryRange | None = None
     for part in parts:
@@ -279,18 +279,18 @@ def merge_parts(parts: Iterable[MemoryRange]) -> Iterator[MemoryRange]:
 def _store_in_new_file(parts: Iterable[MemoryRange]) -> list[PageRun]:
     """Write page ranges to a new in-memory file, and return their locations as `PageRun` objects."""
     file = OwnedFile(memfd_create("ww-memory"))
-    found = list(merge_parts(parts))
+    found = list(merge_nearby_page_ranges(parts))
     runs, offset = [], 0
     for first in range(0, len(found), _IOV_MAX):
         block, start = found[first : first + _IOV_MAX], offset
         for part in block:
             runs.append(PageRun(part.begin, part.size, file, offset))
             offset += part.size
-        _write_all(file.descriptor, [(part.address, part.size) for part in block], start)
+        _write_memory_ranges(file.descriptor, [(part.address, part.size) for part in block], start)
     return runs
 
 
-def _write_all(file: int, parts: list[tuple[int, int]], offset: int) -> None:
+def _write_memory_ranges(file: int, parts: list[tuple[int, int]], offset: int) -> None:
     """Write ranges of host memory, given as (address, size), to a file."""
     while parts:
         written = os.pwritev(file, [(ctypes.c_char * size).from_address(at) for at, size in parts], offset)

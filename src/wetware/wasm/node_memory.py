@@ -30,9 +30,9 @@ from wetware.process.reasons import Limit
 if TYPE_CHECKING:
     from wetware.process.budget import Budgets
 
-__all__ = ["NODE_MEMORY", "NodeMemory", "default_memory"]
+__all__ = ["NODE_MEMORY_LIMIT_NAME", "NodeMemory", "default_node_memory_limit"]
 
-NODE_MEMORY: Final = "node-memory"
+NODE_MEMORY_LIMIT_NAME: Final = "node-memory"
 """The limit's name in errors and exit reasons."""
 DEFAULT_MACHINE_BYTES: Final = 4 * 1024 * 1024 * 1024
 """The memory that a machine is assumed to have if its size cannot be read."""
@@ -83,7 +83,7 @@ class NodeMemory:
                     f"live processes hold {format_size(self.committed)} of this node's memory limit of "
                     f"{format_size(self.allowed)}, and this process needs {format_size(count)}; end some "
                     "processes, or raise the limit of the node",
-                    limit=NODE_MEMORY,
+                    limit=NODE_MEMORY_LIMIT_NAME,
                     used=wanted,
                     allowed=self.allowed,
                 )
@@ -126,7 +126,7 @@ class NodeMemory:
         with self._lock:
             wanted = self.committed + more
             if wanted > self.allowed:
-                return Limit(NODE_MEMORY, wanted, self.allowed)
+                return Limit(NODE_MEMORY_LIMIT_NAME, wanted, self.allowed)
             if fiber.budgets and (over := charge_memory(fiber.budgets, more)) is not None:
                 return over
             self.committed = wanted
@@ -136,7 +136,7 @@ class NodeMemory:
         return None
 
 
-def default_memory() -> int:
+def default_node_memory_limit() -> int:
     """Return three quarters of the memory of this machine, or of the container if that has less."""
     found = [limit for limit in (_physical_memory(), *_cgroup_memory_limits()) if limit]
     total = min(found, default=DEFAULT_MACHINE_BYTES)

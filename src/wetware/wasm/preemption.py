@@ -110,12 +110,12 @@ class Clock(Generic[_FiberT]):
                 if fiber.armed[0] <= deadline:
                     return
                 self._stale_count += 1
-            self._push(deadline, _WAKE_TIMER, fiber)
+            self._push_timer(deadline, _WAKE_TIMER, fiber)
 
-    def expire_at(self, fiber: _FiberT, deadline: int) -> None:
+    def set_fiber_deadline(self, fiber: _FiberT, deadline: int) -> None:
         """End a fiber at a `time.monotonic_ns` time."""
         with self._condition:
-            self._push(deadline, _EXPIRY_TIMER, fiber)
+            self._push_timer(deadline, _EXPIRY_TIMER, fiber)
 
     def forget(self, fiber: _FiberT) -> None:
         """Mark the timers of an ended fiber as stale."""
@@ -127,7 +127,7 @@ class Clock(Generic[_FiberT]):
             if self._stale_count > 64 + len(self._heap) // 2:
                 self._sweep()
 
-    def _push(self, deadline: int, kind: int, fiber: _FiberT) -> None:
+    def _push_timer(self, deadline: int, kind: int, fiber: _FiberT) -> None:
         if self._stale_count > 64 + len(self._heap) // 2:
             self._sweep()
         entry = deadline, next(self._numbers)
@@ -161,7 +161,7 @@ class Clock(Generic[_FiberT]):
                 fiber.expires = None
                 due.append((kind, fiber))
             elif fiber.wanted > now:  # the fiber has since started a later sleep
-                self._push(fiber.wanted, _WAKE_TIMER, fiber)
+                self._push_timer(fiber.wanted, _WAKE_TIMER, fiber)
             else:
                 fiber.armed = None
                 due.append((kind, fiber))
@@ -196,7 +196,7 @@ class Clock(Generic[_FiberT]):
                             idle = 0
                             next_tick = time.monotonic() + TICK_SECONDS
                     due = self._pop_due_entries()
-            # Outside the lock: `expire` may call `expire_at`, which would deadlock on it.
+            # Outside the lock: `expire` may call `set_fiber_deadline`, which would deadlock on it.
             for kind, fiber in due:
                 self._actions[kind](fiber)
             now = time.monotonic()

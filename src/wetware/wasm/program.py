@@ -53,8 +53,10 @@ PENALTY_RESET_FACTOR: Final = 64
 _MAX_CACHED_BUDGETS: Final = 64
 _BUFFER_EXPORT_NAME: Final = BUFFER_MEMORY_EXPORT.encode()
 _CHANNEL_FUNCTIONS: Final = frozenset({"fd_read", "fd_write", "sock_accept", "sock_recv", "sock_send"})
-_DIRECT_PHASES: Final = 1  # the instantiation phases before the first call, without directories
-_ROUTED_PHASES: Final = 3
+_SETUP_PHASES_WITHOUT_DIRECTORIES: Final = (
+    1  # the instantiation phases before the first call, without directories
+)
+_SETUP_PHASES_WITH_DIRECTORIES: Final = 3
 
 
 class ModuleSource(Protocol):
@@ -376,7 +378,11 @@ class CoreProgram(Program):
 
     def start_next_phase(self, fiber: Guest, phase: int, instance: int, trap: int, error: int) -> int | None:
         routing: Routing | None = fiber.keep
-        call = phase + 1 - (_DIRECT_PHASES if routing is None else _ROUTED_PHASES)
+        call = (
+            phase
+            + 1
+            - (_SETUP_PHASES_WITHOUT_DIRECTORIES if routing is None else _SETUP_PHASES_WITH_DIRECTORIES)
+        )
         if call < 0 and routing is not None:
             return routing.begin(fiber, phase + 1, instance, trap, error)
         return fiber.call(self._calls[call]) if call < len(self._calls) else None
@@ -396,7 +402,7 @@ class CoreProgram(Program):
             return 0
         before = ctypes.c_uint64()
         if error := capi.memory_grow(context, scratch + 8, 1, ctypes.addressof(before)):
-            capi.take_error(error)
+            capi.take_error_message(error)
             self.end_output_buffering()
             return 0
         return int(capi.memory_data(context, scratch + 8))

@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING, cast
 if TYPE_CHECKING:
     from types import ModuleType
 
-__all__ = ["import_without_tls"]
+__all__ = ["import_asyncio_without_tls"]
 
 
-def import_without_tls() -> None:
+def import_asyncio_without_tls() -> None:
     """Import asyncio as if Python had no OpenSSL, unless asyncio or `ssl` is already loaded.
 
     `import ssl` still works afterwards. Only asyncio connections with `ssl=…` fail, with a RuntimeError.

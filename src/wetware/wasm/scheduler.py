@@ -8,7 +8,8 @@ Invariants:
 2. Other threads only set a flag (`ending`, `suspended`, `woken`), and queue the fiber if no thread owns it.
    Flags and states change under one lock, which is held for only a few assignments.
 3. The priority order is: fibers to be ended, fibers woken by an event, preempted fibers. After
-   `MAX_WOKEN_STREAK` woken fibers in a row, a preempted one goes first, so that neither kind starves.
+   `MAX_CONSECUTIVE_WOKEN_FIBERS` woken fibers in a row, a preempted one goes first, so that neither kind
+   starves.
 4. Short slices may run on the event loop's own thread; `loop_thread.py` decides which.
 5. A fiber's end is reported on the event loop after its store is released, in batches. If an interpreter ends
    on the loop's thread, a runner deletes its store afterwards.
@@ -37,11 +38,11 @@ from wetware.wasm.loop_thread import LoopThread
 from wetware.wasm.node_memory import NodeMemory
 from wetware.wasm.preemption import Clock
 from wetware.wasm.signal_mask import SignalMask
-from wetware.wasm.thread_hop import Thresholds, measured_hops, median_hop
+from wetware.wasm.thread_hop import Thresholds, measure_thread_switches, median_thread_switch_ns
 
 __all__ = ["Scheduler"]
 
-MAX_WOKEN_STREAK: Final = 64
+MAX_CONSECUTIVE_WOKEN_FIBERS: Final = 64
 MAX_DEADLINE_SECONDS: Final = 1e9
 """The cap on deadlines, which is longer than any node runs."""
 
@@ -82,13 +83,13 @@ class Scheduler:
         self._reporting = False
         count = runners or os.cpu_count() or 1
         self._polling = [False] * (count + 1)  # the last one is the event loop's thread
-        self.clock = Clock(self._any_polling, engine.tick, self.wake, self._expire)
+        self.clock = Clock(self._is_any_thread_polling, engine.tick, self.wake, self._expire)
         self._threads = [
             threading.Thread(target=self._run, args=(index,), name=f"ww-runner-{index}")
             for index in range(count)
         ]
         self.is_daemon = self._threads[0].daemon  # inherited from the creating thread
-        thresholds = Thresholds.of(hop or median_hop(measured_hops()))
+        thresholds = Thresholds.of(hop or median_thread_switch_ns(measure_thread_switches()))
         self.signal_mask = SignalMask.acquire(self)
         self.loop_thread = LoopThread(
             self._loop,
@@ -105,7 +106,7 @@ class Scheduler:
             thread.start()
         _OPEN_SCHEDULERS.add(self)
 
-    def _any_polling(self) -> bool:
+    def _is_any_thread_polling(self) -> bool:
         return True in self._polling
 
     def _runners_have_work(self) -> bool:
@@ -120,7 +121,9 @@ class Scheduler:
         """
         deadline = fiber.limits.deadline
         if deadline is not None:
-            self.clock.expire_at(fiber, time.monotonic_ns() + int(min(deadline, MAX_DEADLINE_SECONDS) * 1e9))
+            self.clock.set_fiber_deadline(
+                fiber, time.monotonic_ns() + int(min(deadline, MAX_DEADLINE_SECONDS) * 1e9)
+            )
         if self.loop_thread.should_start_inline(fiber):
             if fiber.calls is not None and fiber.program.reads_first:
                 # Its host functions could not run now, in the middle of an update of the process table.
@@ -144,7 +147,7 @@ class Scheduler:
             self.loop_thread.run_now(wake)
         finally:
             if not was_reporting:
-                self._report_all()
+                self._report_ended_fibers()
 
     def prestart(self, fiber: Fiber) -> None:
         """Run a fiber ahead of its use, at the lowest priority. Once it blocks, `start` can continue it."""
@@ -197,7 +200,7 @@ class Scheduler:
 
     def _expire(self, fiber: Fiber) -> None:
         if fiber.deadline is not None and (left := fiber.deadline.seconds_left(fiber.cpu_ns / 1e9)):
-            self.clock.expire_at(fiber, time.monotonic_ns() + int(left * 1e9))
+            self.clock.set_fiber_deadline(fiber, time.monotonic_ns() + int(left * 1e9))
             return
         self.end(fiber, Limit("deadline", fiber.limits.deadline, fiber.limits.deadline))
 
@@ -214,12 +217,12 @@ class Scheduler:
         self._tokens.put(True)
         self.loop_thread.runner_has_work()
 
-    def _take(self) -> Fiber | None:
+    def _dequeue_fiber(self) -> Fiber | None:
         """Dequeue the next fiber. Return None if another thread has already taken that fiber."""
         with self._lock:
             if self._fibers_to_end:
                 fiber = self._fibers_to_end.popleft()
-            elif self._woken and (self._streak < MAX_WOKEN_STREAK or not self._preempted):
+            elif self._woken and (self._streak < MAX_CONSECUTIVE_WOKEN_FIBERS or not self._preempted):
                 self._streak += 1
                 fiber = self._woken.popleft()
             elif self._preempted:
@@ -234,21 +237,21 @@ class Scheduler:
 
     def _run(self, index: int) -> None:
         while self._tokens.get() and not self._abandoned:
-            fiber = self._take()
+            fiber = self._dequeue_fiber()
             if fiber is None:
                 continue
             if fiber.owner is None and not fiber.store:  # a prestarted fiber can reuse an ended one's memory
                 self._engine.reclaim()
             reason = self._turn(fiber, index)
             if reason is not None:
-                self._report(fiber, reason)
+                self._queue_exit_report(fiber, reason)
                 self._engine.reclaim()
             del fiber  # an idle runner must not keep the fiber alive
 
     def _run_on_loop(self, fiber: Fiber) -> None:
         reason = self._turn(fiber, len(self._threads))
         if reason is not None:
-            self._report(fiber, reason)
+            self._queue_exit_report(fiber, reason)
 
     def _turn(self, fiber: Fiber, index: int) -> ExitReason | None:
         """Run a fiber until the fiber yields or ends, and return its exit reason if it has ended.
@@ -258,7 +261,7 @@ class Scheduler:
         polling, here = self._polling, index == len(self._threads)
         while True:
             if _pending_exit(fiber) is not None:
-                return self._finish(fiber, here=here)
+                return self._finish_fiber(fiber, here=here)
             if fiber.suspended:
                 with self._lock:
                     if _suspended(fiber) and _pending_exit(fiber) is None:
@@ -300,16 +303,16 @@ class Scheduler:
                 fiber.over = fiber.recount_dirty_pages() or fiber.over
             if fiber.over is not None:
                 fiber.reason = fiber.over
-                return self._finish(fiber, here=here)
+                return self._finish_fiber(fiber, here=here)
             if outcome == ENDED:
-                return self._finish(fiber, here=here)
+                return self._finish_fiber(fiber, here=here)
             cpu = fiber.limits.cpu
             if cpu is not None and fiber.cpu_ns > cpu * 1e9:
                 fiber.reason = Limit("cpu", fiber.cpu_ns / 1e9, cpu)
-                return self._finish(fiber, here=here)
+                return self._finish_fiber(fiber, here=here)
             if overspent is not None:
                 fiber.reason = overspent
-                return self._finish(fiber, here=here)
+                return self._finish_fiber(fiber, here=here)
             with self._lock:
                 # Check under the lock: a flag set just before the state change would otherwise never be read.
                 if _pending_exit(fiber) is not None or fiber.suspended:
@@ -327,7 +330,7 @@ class Scheduler:
                 self.loop_thread.call_soon(partial(self.wake, fiber))
             return None
 
-    def _finish(self, fiber: Fiber, *, here: bool) -> ExitReason:
+    def _finish_fiber(self, fiber: Fiber, *, here: bool) -> ExitReason:
         self.clock.forget(fiber)
         reason = _pending_exit(fiber) or fiber.reason
         assert reason is not None
@@ -337,18 +340,18 @@ class Scheduler:
             fiber.state = "ended"
         return final
 
-    def _report(self, fiber: Fiber, reason: ExitReason) -> None:
+    def _queue_exit_report(self, fiber: Fiber, reason: ExitReason) -> None:
         self._ended.append((fiber, reason))
         with self._lock:
             if self._reporting:
                 return
             self._reporting = True
         try:
-            self._loop.call_soon_threadsafe(self._report_all)
+            self._loop.call_soon_threadsafe(self._report_ended_fibers)
         except RuntimeError:
             self.abandon()  # the event loop closed before the node did
 
-    def _report_all(self) -> None:
+    def _report_ended_fibers(self) -> None:
         with self.signal_mask:
             with self._lock:
                 self._reporting = False
@@ -379,7 +382,7 @@ class Scheduler:
 _OPEN_SCHEDULERS: Final[weakref.WeakSet[Scheduler]] = weakref.WeakSet()
 
 
-def _abandon_all() -> None:
+def _abandon_open_schedulers() -> None:
     for scheduler in list(_OPEN_SCHEDULERS):
         if not scheduler.is_daemon:  # daemons do not block exit; `wetware.run` closes its node later
             scheduler.abandon()
@@ -388,7 +391,7 @@ def _abandon_all() -> None:
 # Without this hook, a program that exits without closing its nodes would wait for their threads forever.
 # `concurrent.futures` uses the same hook.
 if (_register := getattr(threading, "_register_atexit", None)) is not None:
-    _register(_abandon_all)
+    _register(_abandon_open_schedulers)
 
 
 def _abandoned(scheduler: Scheduler) -> bool:

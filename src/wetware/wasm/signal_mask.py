@@ -29,7 +29,7 @@ from collections.abc import Callable
 from types import FrameType
 from typing import Any, Final
 
-__all__ = ["SignalMask", "check_headroom"]
+__all__ = ["SignalMask", "check_recursion_headroom"]
 
 _Handler = Callable[[int, FrameType | None], Any]
 
@@ -121,7 +121,7 @@ class SignalMask:
 _MAIN_THREAD_MASK: Final = SignalMask()
 
 
-def check_headroom() -> None:
+def check_recursion_headroom() -> None:
     """Raise `RecursionError` if the Python stack is too deep to run a fiber's time slice.
 
     Checking in advance prevents the slice from failing halfway.

@@ -6,8 +6,8 @@ Invariants:
 
 1. Each stack has a guard page below it, so native code that recurses too deeply crashes instead of corrupting
    other memory.
-2. A pooled stack is not cleared, because no guest can read a native stack. At most `RETAINED_BYTES` of a
-   large stack stay resident in the pool.
+2. A pooled stack is not cleared, because no guest can read a native stack. At most `RETAINED_STACK_BYTES` of
+   a large stack stay resident in the pool.
 3. The engine calls on whichever thread polls or deletes a fiber. No exception may escape a callback.
 4. A stack larger than `UNCHARGED_STACK_BYTES` belongs to the process that was being polled when it was
    allocated (`StackUsage`). A process has one for each of its wasmtime stores.
@@ -47,7 +47,7 @@ MAX_POOLED_STACKS: Final = 16
 """The maximum number of stacks pooled for reuse."""
 UNCHARGED_STACK_BYTES: Final = 2 << 20
 """The amount of native stack that a process may use without being charged."""
-RETAINED_BYTES: Final = 256 << 10
+RETAINED_STACK_BYTES: Final = 256 << 10
 """The part of an empty stack that stays resident, so that ordinary calls cause no page faults."""
 MEASURE_INTERVAL_NS: Final = 500_000
 """The minimum CPU time between two measurements. It is enough to touch only a few MiB."""
@@ -91,9 +91,9 @@ class _Stack:
         return self.depth
 
     def trim(self) -> None:
-        """Free the pages below `RETAINED_BYTES`. No call may be in progress on the stack."""
-        _madvise(self.top - self.size, self.size - RETAINED_BYTES, mmap.MADV_DONTNEED)
-        self.depth = min(self.depth, RETAINED_BYTES)
+        """Free the pages below `RETAINED_STACK_BYTES`. No call may be in progress on the stack."""
+        _madvise(self.top - self.size, self.size - RETAINED_STACK_BYTES, mmap.MADV_DONTNEED)
+        self.depth = min(self.depth, RETAINED_STACK_BYTES)
 
 
 class StackUsage:
@@ -138,7 +138,7 @@ class StackUsage:
             return Limit("memory", process.limits.memory + excess, process.limits.memory)
         return None
 
-    def trim_main(self) -> None:
+    def trim_main_stack(self) -> None:
         """Free the unused pages of the main thread's stack.
 
         Call this only between two calls into the guest, when that stack is empty.
@@ -167,7 +167,7 @@ class Stacks:
         # Keep the callbacks alive, or the engine would call freed code.
         self._callbacks = (
             capi.NEW_STACK_CALLBACK(self._new),
-            capi.GET_STACK_CALLBACK(self._get),
+            capi.GET_STACK_CALLBACK(self._get_top_and_size),
             capi.FINALIZER_CALLBACK(self._end),
         )
         new, *rest = (ctypes.cast(callback, ctypes.c_void_p).value or 0 for callback in self._callbacks)
@@ -221,7 +221,7 @@ class Stacks:
             return wasmtime_error(f"cannot allocate a stack: {error}")
         return 0
 
-    def _get(self, top: int, size: int) -> int:
+    def _get_top_and_size(self, top: int, size: int) -> int:
         _size.from_address(size).value = self._size
         return top
 

@@ -8,7 +8,8 @@ Invariants:
 1. Thresholds are multiples of a hop, which is the median of several samples taken when a scheduler starts.
    That takes a few hundred microseconds, or little more than `MAX_MEASUREMENT_NS` on a busy machine.
 2. No slice lasts much longer than a clock tick, so the threshold for a long slice is below one tick.
-3. The hop is clamped to `MIN_HOP_NS`..`MAX_HOP_NS`, which bounds the effect of a load spike on all samples.
+3. The hop is clamped to `MIN_THREAD_SWITCH_NS`..`MAX_THREAD_SWITCH_NS`, which bounds the effect of a load
+   spike on all samples.
 """
 
 from __future__ import annotations
@@ -23,11 +24,11 @@ from wetware.wasm.preemption import TICK_SECONDS
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-__all__ = ["Thresholds", "measured_hops", "median_hop"]
+__all__ = ["Thresholds", "measure_thread_switches", "median_thread_switch_ns"]
 
-MIN_HOP_NS: Final = 6_000
+MIN_THREAD_SWITCH_NS: Final = 6_000
 """The duration of a hop on a typical machine of 2024."""
-MAX_HOP_NS: Final = 100_000
+MAX_THREAD_SWITCH_NS: Final = 100_000
 SAMPLE_COUNT: Final = 9
 MAX_MEASUREMENT_NS: Final = 3_000_000
 """The time after which no more samples are taken."""
@@ -68,16 +69,16 @@ class Thresholds(NamedTuple):
         )
 
 
-def median_hop(samples: Iterable[int]) -> int:
+def median_thread_switch_ns(samples: Iterable[int]) -> int:
     """Return the median of measured thread switch times in nanoseconds, clamped to a fixed range.
 
     See invariants 1 and 3 in the module docstring.
     """
     in_order = sorted(samples)
-    return min(max(in_order[(len(in_order) - 1) // 2], MIN_HOP_NS), MAX_HOP_NS)
+    return min(max(in_order[(len(in_order) - 1) // 2], MIN_THREAD_SWITCH_NS), MAX_THREAD_SWITCH_NS)
 
 
-def measured_hops(now: Callable[[], int] = time.monotonic_ns) -> list[int]:
+def measure_thread_switches(now: Callable[[], int] = time.monotonic_ns) -> list[int]:
     """Time several round trips to another thread, and return the one-way times in nanoseconds."""
     there: SimpleQueue[bool] = SimpleQueue()
     back: SimpleQueue[bool] = SimpleQueue()

@@ -27,7 +27,7 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.errors import LimitError
 from wetware.process.reasons import Trapped
 from wetware.wasm import capi
-from wetware.wasm.memory_budget import ELEMENT_BYTES
+from wetware.wasm.memory_budget import TABLE_ELEMENT_BYTES
 from wetware.wasm.memory_maps import MEMORY_MAP_BUDGET, memory_map_count
 from wetware.wasm.slices import BLOCKED, ENDED, SPENT
 from wetware.wasm.wasi.functions import EndOfProcess
@@ -148,7 +148,7 @@ class Threads:
         """
         fiber = self._fiber
         elements = min(table_elements, fiber.program.budget(fiber.limits.memory).table_elements)
-        size = INSTANCE_BYTES + fiber.program.counts[1] * elements * ELEMENT_BYTES
+        size = INSTANCE_BYTES + fiber.program.counts[1] * elements * TABLE_ELEMENT_BYTES
         if (
             self.count >= MAX_THREADS
             or self.memory is None
@@ -236,17 +236,17 @@ class Threads:
             flag, state_pointer, breaker_offset = self._yield_addresses
             # The flag comes first. A thread that is about to free its thread state then calls the host and
             # waits for the lock, so the write below cannot land in freed memory.
-            self._word(flag).value = 1
-            if state := self._word(state_pointer).value:
+            self._guest_memory_word(flag).value = 1
+            if state := self._guest_memory_word(state_pointer).value:
                 # Write only one byte: the running guest may be changing the others.
-                self._word(state + breaker_offset, ctypes.c_uint8).value |= _DROP_GIL_REQUEST
+                self._guest_memory_word(state + breaker_offset, ctypes.c_uint8).value |= _DROP_GIL_REQUEST
 
     def _cancel_yield(self) -> None:
         with self._yield_lock:
             if self._yield_addresses is not None:
-                self._word(self._yield_addresses[0]).value = 0
+                self._guest_memory_word(self._yield_addresses[0]).value = 0
 
-    def _word(self, address: int, kind: Any = ctypes.c_uint32) -> Any:
+    def _guest_memory_word(self, address: int, kind: Any = ctypes.c_uint32) -> Any:
         """Return a view of a word in the guest's memory, or a dummy if the address is out of bounds.
 
         See invariant 7 in the module docstring.
@@ -258,25 +258,25 @@ class Threads:
     def advance(self, until: int) -> int:
         """Run threads until the process ends, the time `until` has passed, or all threads are waiting."""
         try:
-            return self._advance(until)
+            return self._run_threads(until)
         except EndOfProcess as end:
             self._fiber.reason = end.reason
             return ENDED
 
-    def _advance(self, until: int) -> int:
+    def _run_threads(self, until: int) -> int:
         fiber = self._fiber
         if fiber.ending is None:
-            self._retry_waiting()
-        if self._is_running and self._next_ready() is not None:
+            self._retry_blocked_calls()
+        if self._is_running and self._next_ready_thread() is not None:
             self.request_yield()
         has_run = False
         while fiber.ending is None:  # otherwise a host call could take effect after a kill
-            if not self._is_running and not self._load_next():
+            if not self._is_running and not self._switch_to_next_thread():
                 # The threads that ran, or the host's callbacks, may have unblocked another thread.
                 if not (fiber.run_loop_callbacks() or has_run):
                     return self._block()
                 has_run = False
-                self._retry_waiting()
+                self._retry_blocked_calls()
                 continue
             has_run = True
             if not fiber.store:
@@ -286,7 +286,7 @@ class Threads:
                     self._waiting[self.current] = None
                     self._is_running = False
                 elif self._is_yielding:
-                    self._retry_waiting()
+                    self._retry_blocked_calls()
                     self._ready.append(self.current)
                     self._is_running = self._is_yielding = False
             elif capi.call_future_poll(fiber.future):
@@ -308,12 +308,12 @@ class Threads:
         with self._yield_lock:  # the memory is about to be freed
             self._yield_addresses = None
         for thread in list(self._others):
-            self._load(thread)
-            self._delete_current()
-        self._load(self.main)
+            self._switch_to_thread(thread)
+            self._delete_current_thread()
+        self._switch_to_thread(self.main)
 
     # --- scheduling
-    def _load(self, thread: Thread) -> None:
+    def _switch_to_thread(self, thread: Thread) -> None:
         if thread is not self.current:
             fiber = self._fiber
             self.current.attributes = _read_attributes(fiber)
@@ -321,7 +321,7 @@ class Threads:
                 setattr(fiber, name, value)
             self.current = thread
 
-    def _sole_thread(self) -> Thread | None:
+    def _only_allowed_thread(self) -> Thread | None:
         """Return the only thread that may run now, or None if all may."""
         if self._is_idle:
             return self.main
@@ -330,14 +330,14 @@ class Threads:
             return None
         return thread
 
-    def _next_ready(self) -> Thread | None:
-        if (sole := self._sole_thread()) is not None:
+    def _next_ready_thread(self) -> Thread | None:
+        if (sole := self._only_allowed_thread()) is not None:
             return sole if sole in self._ready else None
         return self._ready[0] if self._ready else None
 
-    def _load_next(self) -> bool:
+    def _switch_to_next_thread(self) -> bool:
         """Make the next runnable thread current. Return False if no thread can run."""
-        thread = self._next_ready()
+        thread = self._next_ready_thread()
         if thread is None:
             return False
         self._ready.remove(thread)
@@ -346,7 +346,7 @@ class Threads:
             now = self._fiber.cpu_now_ns()
             self._last_run.cpu_ns += now - self._switched_at_ns
             self._last_run, self._switched_at_ns = thread, now
-        self._load(thread)
+        self._switch_to_thread(thread)
         self._is_running = True
         return True
 
@@ -366,26 +366,26 @@ class Threads:
             self._is_idle = False  # while it is set, only the main thread's call is attempted
         return errno is not None
 
-    def _eligible_waiting(self) -> list[Thread]:
-        sole = self._sole_thread()
+    def _threads_to_retry(self) -> list[Thread]:
+        sole = self._only_allowed_thread()
         return list(self._waiting) if sole is None else [sole]
 
-    def _retry_waiting(self) -> None:
+    def _retry_blocked_calls(self) -> None:
         """Retry the blocked host calls that may be able to complete now. This runs no guest code."""
         loaded, now = self.current, time.monotonic_ns()
-        for thread in self._eligible_waiting():
+        for thread in self._threads_to_retry():
             waits_for_event = thread.parked_at is None and not thread.sleeping
             is_due = thread.deadline is not None and thread.deadline <= now
             # The main thread is always retried, because it may have been interrupted.
             if thread in self._waiting and (waits_for_event or is_due or thread is self.main):
-                self._load(thread)
+                self._switch_to_thread(thread)
                 if self._attempt():
                     self._make_ready(thread)
-        self._load(loaded)
+        self._switch_to_thread(loaded)
 
     def _block(self) -> int:
         """Schedule the fiber's wake-up. Raises `EndOfProcess` if no thread can ever run again."""
-        waiting = self._eligible_waiting()
+        waiting = self._threads_to_retry()
         deadlines = [thread.deadline for thread in waiting if thread.deadline is not None]
         if deadlines:
             self._wake_at(self._fiber, min(deadlines))
@@ -411,7 +411,7 @@ class Threads:
         if thread.started:
             if failure is not None:
                 raise EndOfProcess(failure)
-            self._delete_current()
+            self._delete_current_thread()
             return
         thread.started = failure is None
         assert thread.creator is not None
@@ -421,9 +421,9 @@ class Threads:
             fiber.future = fiber.program.begin_thread(fiber, thread.identifier, *fiber.out_pointers())
             self._ready.append(thread)
         else:
-            self._delete_current()
+            self._delete_current_thread()
 
-    def _delete_current(self) -> None:
+    def _delete_current_thread(self) -> None:
         """Delete the current thread, and make the main thread current instead."""
         fiber, thread = self._fiber, self.current
         if fiber.future:  # before the store, which the future borrows from
@@ -437,4 +437,4 @@ class Threads:
             self.exclusive = None
         MEMORY_MAP_BUDGET.release(self._maps_per_thread)
         fiber.charge_memory(-thread.charged_bytes)
-        self._load(self.main)
+        self._switch_to_thread(self.main)

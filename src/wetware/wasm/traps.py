@@ -57,7 +57,7 @@ def trap_reason(trap: int, error: int) -> Trapped:
         if code is not None and code in _TRAP_MESSAGES:
             return Trapped(_TRAP_MESSAGES[code])
     else:
-        text = capi.take_error(error)
+        text = capi.take_error_message(error)
     last = text.strip().splitlines()[-1].strip() if text.strip() else "unknown trap"
     description = last.partition("wasm trap: ")[2]
     found = _TRAP_MESSAGES[_TRAP_CODES[description]] if description in _TRAP_CODES else last

@@ -11,7 +11,7 @@ from wetware.base import plain_data
 from wetware.capnp.rpc.exceptions import CallError
 from wetware.errors import LocalError
 from wetware.kv.client import Store
-from wetware.kv.core.transaction import MAX_KEYS
+from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
 from wetware.services.blobs.client import Blobs, blobs_of
 from wetware.work.core.records import WORK_PREFIX
 from wetware.work.core.replicas import SERVICE_KEY
@@ -29,7 +29,15 @@ __all__ = ["Access", "ClientAccess", "NodeAccess", "list_queues_and_services"]
 
 T = TypeVar("T")
 
-_CHECKED_ARGUMENTS: Final = ("limits", "network", "dirs", "secrets", "secret_headers", "serve", "grants")
+_POLICY_CHECKED_ARGUMENTS: Final = (
+    "limits",
+    "network",
+    "dirs",
+    "secrets",
+    "secret_headers",
+    "serve",
+    "grants",
+)
 """The arguments that a node checks against its policy. Other arguments may be large, and are not sent."""
 
 
@@ -64,7 +72,7 @@ class ClientAccess:
     async def refusal_reason(self, spec: Mapping[str, Any], /) -> str:
         from wetware.schema.accounts_capnp import Accounts
 
-        checked = plain_data.encode({name: spec[name] for name in _CHECKED_ARGUMENTS if name in spec})
+        checked = plain_data.encode({name: spec[name] for name in _POLICY_CHECKED_ARGUMENTS if name in spec})
 
         async def call_node(node: RemoteNode) -> str:
             if not node.session.accounts:  # nodes of format 4 cannot check in advance
@@ -107,7 +115,7 @@ async def list_queues_and_services(work: Store) -> tuple[list[str], list[str]]:
         found.append(page[0].key.partition("/")[0])
         after = f"{found[-1]}/\U0010ffff"  # skips the remaining records of this name
     services = set[str]()
-    for first in range(0, len(found), MAX_KEYS):
-        keys = [f"{name}/{SERVICE_KEY}" for name in found[first : first + MAX_KEYS]]
+    for first in range(0, len(found), MAX_TRANSACTION_KEYS):
+        keys = [f"{name}/{SERVICE_KEY}" for name in found[first : first + MAX_TRANSACTION_KEYS]]
         services |= {item.key.partition("/")[0] for item in (await work.capability.get(keys=keys)).items}
     return [name for name in found if name not in services], sorted(services)

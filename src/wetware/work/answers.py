@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base import plain_data
 from wetware.errors import LocalError
-from wetware.kv.core.transaction import MAX_KEYS
+from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
 from wetware.work.core.functions import (
     ANSWER_PREFIX,
     EARLY_ANSWER_PREFIX,
@@ -24,7 +24,7 @@ from wetware.work.core.functions import (
 if TYPE_CHECKING:
     from wetware.kv.client import Store
 
-__all__ = ["remove_all", "store_answer"]
+__all__ = ["delete_keys_with_prefix", "store_answer"]
 
 MAX_EARLY_ANSWER_DISTANCE: Final = 10_000
 """The maximum distance between a function's last known wait number and that of an early answer."""
@@ -55,7 +55,7 @@ async def store_answer(store: Store, address: str, answer: Any, *, shown: Wait |
             return False
         early = f"{EARLY_ANSWER_PREFIX}{name}/{function.start_id}/{number}"
         wait = function.asks.get(number)
-        if wait is None and (as_person or not _is_future_wait(function, int(number))):
+        if wait is None and (as_person or not _may_reach_wait_later(function, int(number))):
             return False
         if shown is not None and wait is not None and wait[:2] != [shown.to, shown.what]:
             return False  # a repeated turn has replaced the question since it was listed
@@ -71,7 +71,7 @@ async def store_answer(store: Store, address: str, answer: Any, *, shown: Wait |
     return False
 
 
-def _is_future_wait(function: Function, number: int) -> bool:
+def _may_reach_wait_later(function: Function, number: int) -> bool:
     """Return True if the durable function has not yet reached wait number `number`, but may do so later."""
     if function.turn and not (function.runtime or function.holder or function.asks):
         return False  # an older node saved it, and did not record which waits are over
@@ -83,8 +83,8 @@ def _is_future_wait(function: Function, number: int) -> bool:
     )
 
 
-async def remove_all(store: Store, prefix: str) -> None:
+async def delete_keys_with_prefix(store: Store, prefix: str) -> None:
     """Delete all keys with this prefix."""
     keys = [item.key async for item in store.items(prefix)]
-    for first in range(0, len(keys), MAX_KEYS):
-        await store.delete(*keys[first : first + MAX_KEYS])
+    for first in range(0, len(keys), MAX_TRANSACTION_KEYS):
+        await store.delete(*keys[first : first + MAX_TRANSACTION_KEYS])

@@ -129,7 +129,9 @@ class WorkExtension(Extension):
     async def joined(self) -> AsyncIterator[None]:
         store = self._kv.store
         self.secrets.use_ring(self._cluster.keys())
-        sealing = asyncio.create_task(self.secrets.follow_rotations(lambda: store.exists), name="secrets")
+        sealing = asyncio.create_task(
+            self.secrets.reencrypt_on_key_rotation(lambda: store.exists), name="secrets"
+        )
         working = asyncio.create_task(self._run_worker(), name="work")
         try:
             yield

@@ -68,7 +68,7 @@ class FunctionQuestions:
 
     async def list(self) -> Sequence[Question]:
         """Return the unanswered questions, oldest first."""
-        found = [wait async for _, wait in self._waits()]
+        found = [wait async for _, wait in self._unanswered_questions()]
         names = {account: self.name_of(account) for account in {wait.place.account for wait in found}}
         return [
             Question(
@@ -84,7 +84,7 @@ class FunctionQuestions:
 
     async def answer(self, question: str, answer: object) -> bool:
         """Answer a question. Return False if it is no longer open."""
-        async for store, wait in self._waits():
+        async for store, wait in self._unanswered_questions():
             if wait.id == question:
                 return await store_answer(store, wait.address, answer, shown=wait)
         return False
@@ -107,7 +107,7 @@ class FunctionQuestions:
         except CompactedError:
             return
 
-    async def _waits(self) -> AsyncIterator[tuple[Store, Wait]]:
+    async def _unanswered_questions(self) -> AsyncIterator[tuple[Store, Wait]]:
         """Yield each unanswered question that is addressed to a person.
 
         Each question comes with the key prefix under which the asking account's functions are stored.

@@ -33,10 +33,10 @@ from wetware.errors import LimitError, LocalError
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import MAX_TRANSACTION, CompactedError
 from wetware.process.reasons import Exited, Killed, Trapped
-from wetware.sandbox.function_source import last_function, source_of
+from wetware.sandbox.function_source import last_function_name, source_of
 from wetware.sandbox.source_text import reject_file_name
 from wetware.spawn.host_objects import exported
-from wetware.work.answers import remove_all, store_answer
+from wetware.work.answers import delete_keys_with_prefix, store_answer
 from wetware.work.core.functions import (
     ANSWER_PREFIX,
     ATTEMPTS_PREFIX,
@@ -61,7 +61,7 @@ from wetware.work.guest_objects import FunctionsObject
 from wetware.work.jobs import JobResult
 from wetware.work.queue_records import QueueRecords
 from wetware.work.results import pack, unpack
-from wetware.work.stored_spec import CommonWorkSpec, blobs_in, stored_spec
+from wetware.work.stored_spec import CommonWorkSpec, referenced_blobs, stored_spec
 from wetware.work.trace_links import trace_submission
 
 if TYPE_CHECKING:
@@ -134,7 +134,7 @@ class FunctionState:
     warnings: tuple[str, ...] = ()
 
 
-class _Results(QueueRecords):
+class _FunctionResultRecords(QueueRecords):
     _tasks = FUNCTION_PREFIX
     _results = RESULT_PREFIX
     _attempts = ATTEMPTS_PREFIX
@@ -154,14 +154,14 @@ class Functions:
 
     def __init__(self, access: Access) -> None:
         self._access = access
-        self._queue = _Results(access, FUNCTIONS_QUEUE)
+        self._queue = _FunctionResultRecords(access, FUNCTIONS_QUEUE)
 
     @property
     def capability(self) -> Server:
         """The capability that a guest receives when this object is granted to it; see `FunctionsObject`."""
         return exported(FunctionsObject(self))
 
-    async def _request(self, request: Callable[[Store], Awaitable[T]]) -> T:
+    async def _with_function_records(self, request: Callable[[Store], Awaitable[T]]) -> T:
         return await self._access.with_records(lambda work: request(work.narrowed(f"{FUNCTIONS_QUEUE}/")))
 
     async def start(
@@ -199,7 +199,7 @@ class Functions:
         """Start a registered function. Unlike `start`, this never treats `function` as source code."""
         key = f"{REGISTERED_PREFIX}{function}"
         valid = function.isidentifier() and len(function) <= MAX_NAME_LENGTH
-        if not valid or (found := await self._request(lambda store: store.get(key))) is None:
+        if not valid or (found := await self._with_function_records(lambda store: store.get(key))) is None:
             raise LocalError(
                 f"no function is registered as {function[:MAX_NAME_LENGTH]!r}: see `functions.register`"
             )
@@ -223,11 +223,11 @@ class Functions:
             f"{DIGEST_PREFIX}{name}": digest,
         }
         with trace_submission(FUNCTIONS_QUEUE, ATTEMPTS_PREFIX, [name]) as links:
-            write = partial(Store.commit, expect=absent, put=put | links, blobs=blobs_in(given.spec))
-            outcome = await self._request(write)
+            write = partial(Store.commit, expect=absent, put=put | links, blobs=referenced_blobs(given.spec))
+            outcome = await self._with_function_records(write)
         if outcome or any(item.value == content for item in outcome.found):
             return name
-        stored = await self._request(lambda store: store.get(f"{DIGEST_PREFIX}{name}"))
+        stored = await self._with_function_records(lambda store: store.get(f"{DIGEST_PREFIX}{name}"))
         if stored is None or stored.value != digest:
             raise LocalError(
                 f"function {name!r} was already started with different code, arguments or settings: "
@@ -256,7 +256,7 @@ class Functions:
             )
         put = {f"{REGISTERED_PREFIX}{name}": _encode_definition(given)}
         self._queue.warn(await self._access.refusal_reason(given.spec))
-        await self._request(partial(Store.commit, put=put, blobs=blobs_in(given.spec)))
+        await self._with_function_records(partial(Store.commit, put=put, blobs=referenced_blobs(given.spec)))
         return name
 
     async def registered(self) -> list[str]:
@@ -266,13 +266,13 @@ class Functions:
     async def unregister(self, name: str) -> None:
         """Unregister a function. Instances that have already been started keep running."""
         _check_name(name)
-        await self._request(lambda store: store.delete(f"{REGISTERED_PREFIX}{name}"))
+        await self._with_function_records(lambda store: store.delete(f"{REGISTERED_PREFIX}{name}"))
 
     async def _items(self, prefix: str) -> list[Item]:
         async def listed(store: Store) -> list[Item]:
             return [item async for item in store.items(prefix)]
 
-        return await self._request(listed)
+        return await self._with_function_records(listed)
 
     async def states(self) -> AsyncIterator[FunctionState]:
         """Yield the state of each function: first the unfinished ones, then the others, each by name."""
@@ -288,7 +288,7 @@ class Functions:
         reasons = await self._queue.waiting()
         for name, content in active.items():
             if name not in ended:  # else it ended between the two listings
-                yield _active_state(name, content, answered, reasons)
+                yield _unfinished_function_state(name, content, answered, reasons)
         for name, content in ended.items():
             try:
                 reason = unpack(FunctionOutcome.read(content).result)["reason"]
@@ -307,10 +307,14 @@ class Functions:
         """
         warned: set[str] = set()
         while True:
-            since = await self._request(Store.revision)
+            since = await self._with_function_records(Store.revision)
             if (found := await self.result(name)) is not None:
                 return found
-            if (record := await self._request(lambda store: store.get(f"{FUNCTION_PREFIX}{name}"))) is None:
+            if (
+                record := await self._with_function_records(
+                    lambda store: store.get(f"{FUNCTION_PREFIX}{name}")
+                )
+            ) is None:
                 if (found := await self.result(name)) is not None:
                     return found
                 raise LocalError(f"there is no function {name!r}")
@@ -320,7 +324,9 @@ class Functions:
                     warned.add(warning)
                     _log.warning("the function %r may wait forever: %s", name, warning)
             with contextlib.suppress(CompactedError):
-                await self._request(partial(Store.changes, prefix=f"{FUNCTION_PREFIX}{name}", since=since))
+                await self._with_function_records(
+                    partial(Store.changes, prefix=f"{FUNCTION_PREFIX}{name}", since=since)
+                )
 
     def results(self, after: int = 0, *, follow: bool = False) -> AsyncIterator[JobResult]:
         """Yield the results of all functions, like `Jobs.results`."""
@@ -335,7 +341,7 @@ class Functions:
         async def read(store: Store) -> tuple[Item | None, Item | None]:
             return await store.get(f"{FUNCTION_PREFIX}{name}"), await store.get(f"{STATE_PREFIX}{name}")
 
-        function, item = await self._request(read)
+        function, item = await self._with_function_records(read)
         if function is None:
             return None
         state = State() if item is None else State.read(item.value)
@@ -355,7 +361,7 @@ class Functions:
             LocalError: the function is no longer waiting for this answer, the answer was already given, or
                 there is no such function.
         """
-        if not await self._request(partial(store_answer, address=str(address), answer=answer)):
+        if not await self._with_function_records(partial(store_answer, address=str(address), answer=answer)):
             raise LocalError(
                 f"no function expects an answer at {address!r}: an answer was already sent, the function "
                 "has stopped waiting, or the function does not exist"
@@ -368,13 +374,18 @@ class Functions:
         """
         for name in names:
             _check_name(name)
-        return sum([await self._request(partial(_cancel, name=name)) for name in dict.fromkeys(names)])
+        return sum(
+            [
+                await self._with_function_records(partial(_cancel_function, name=name))
+                for name in dict.fromkeys(names)
+            ]
+        )
 
     async def remove(self, *names: str) -> None:
         """Kill functions without running their cleanup code, and delete them and their results."""
         for name in names:
             _check_name(name)
-            await self._request(partial(_remove, name=name))
+            await self._with_function_records(partial(_delete_function_records, name=name))
 
 
 def _build_definition(
@@ -392,7 +403,7 @@ def _build_definition(
     if isinstance(function, str):
         source = function.removeprefix("\ufeff")
         reject_file_name(source)
-        called = last_function(source)
+        called = last_function_name(source)
     else:
         source, called = source_of(function, variables), function.__name__
     # The capabilities come last, so that the same start has the same bytes in all versions.
@@ -414,7 +425,7 @@ def _encode_definition(given: FunctionDefinition) -> bytes:
     return content
 
 
-def _active_state(
+def _unfinished_function_state(
     name: str, content: bytes, answered: set[str], reasons: list[WaitingReason]
 ) -> FunctionState:
     try:
@@ -447,7 +458,7 @@ def _format_age(since: float) -> str:
     return format_duration(max(0, round(time.time() - since)))
 
 
-async def _cancel(store: Store, name: str) -> bool:
+async def _cancel_function(store: Store, name: str) -> bool:
     while (found := await store.get(f"{FUNCTION_PREFIX}{name}")) is not None:
         task = Function.read(found.value)
         put, delete = {f"{CANCEL_PREFIX}{name}/{task.start_id}": b""}, []
@@ -463,10 +474,10 @@ async def _cancel(store: Store, name: str) -> bool:
     return False
 
 
-async def _remove(store: Store, name: str) -> None:
+async def _delete_function_records(store: Store, name: str) -> None:
     await store.delete(*(f"{kind}{name}" for kind in (FUNCTION_PREFIX, DEFINITION_PREFIX, STATE_PREFIX)))
     for kind in (ANSWER_PREFIX, EARLY_ANSWER_PREFIX, CANCEL_PREFIX):  # before the name can be used again
-        await remove_all(store, f"{kind}{name}/")
+        await delete_keys_with_prefix(store, f"{kind}{name}/")
     await store.delete(f"{RESULT_PREFIX}{name}", f"{DIGEST_PREFIX}{name}", f"{ATTEMPTS_PREFIX}{name}")
 
 

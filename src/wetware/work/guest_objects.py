@@ -16,7 +16,7 @@ from functools import wraps
 from typing import TYPE_CHECKING, Any, Final, ParamSpec, TypeVar
 
 from wetware.errors import BrokenError, LimitError, WetwareError
-from wetware.kv.client import item_of
+from wetware.kv.client import item_from_message
 from wetware.services.blobs.core.blob_cid import BlobCid
 
 if TYPE_CHECKING:
@@ -199,7 +199,7 @@ class StoreObject:
         An empty page means that there are no more items.
         """
         page = await self._store.capability.list(prefix=prefix, after=after)
-        return [_item(item_of(found)) for found in page.items]
+        return [_item(item_from_message(found)) for found in page.items]
 
     @_with_builtin_errors
     async def put(self, key: str, value: bytes | str) -> int:

@@ -26,7 +26,7 @@ __all__ = [
     "check_size",
     "parse_rate",
     "validate_files",
-    "validate_items",
+    "validate_job_items",
 ]
 __all__ += ["check_types", "distinct_keys", "source_of"]
 
@@ -73,7 +73,7 @@ def check_size(what: str, content: bytes, maximum: int) -> None:
         )
 
 
-def validate_items(queue: str, jobs: object) -> dict[str, Any]:
+def validate_job_items(queue: str, jobs: object) -> dict[str, Any]:
     """Validate the `jobs` argument, a mapping or an iterable of keys, and return the items by key."""
     if isinstance(jobs, str | bytes) or not isinstance(jobs, Iterable):
         raise LocalError(f"`add` takes a list of keys or a mapping of keys to items: use add([{jobs!r:.60}])")

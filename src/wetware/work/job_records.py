@@ -20,10 +20,10 @@ if TYPE_CHECKING:
 __all__ = [
     "read_attempt_history",
     "read_attempts",
+    "read_job_state",
     "read_result",
     "read_result_and_blob",
     "read_retention",
-    "read_state",
 ]
 
 
@@ -61,7 +61,7 @@ def read_attempts(item: Item | None, version: int | None = None) -> tuple[Attemp
     )
 
 
-def read_state(item: Item, runs: Item | None, reasons: Iterable[WaitingReason]) -> JobState:
+def read_job_state(item: Item, runs: Item | None, reasons: Iterable[WaitingReason]) -> JobState:
     """Return the state of a job from its record or its result. An unreadable record raises no error."""
     key = item.key.partition("/")[2]
     if item.key.startswith(DONE_PREFIX):

@@ -29,7 +29,7 @@ from wetware.base import plain_data
 from wetware.base.renamed import renamed_keywords
 from wetware.errors import LocalError, WetwareError
 from wetware.kv.client import Store
-from wetware.kv.core.transaction import MAX_KEYS
+from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
 from wetware.process.reasons import Killed
 from wetware.services.blobs.client import Blobs
 from wetware.services.blobs.core.blob_cid import BlobCid
@@ -50,7 +50,7 @@ from wetware.work.core.records import (
 )
 from wetware.work.core.records import ITEM_PREFIX as ITEM_BLOB
 from wetware.work.core.replicas import SERVICE_KEY
-from wetware.work.core.timetable import SCHEDULE_PREFIX, Timetable, standard_cron, start_timetable
+from wetware.work.core.timetable import SCHEDULE_PREFIX, Timetable, normalize_cron_expression, start_timetable
 from wetware.work.core.waiting import WaitingReason
 from wetware.work.guest_objects import QueueObject
 from wetware.work.job_checks import (
@@ -62,19 +62,19 @@ from wetware.work.job_checks import (
     parse_rate,
     source_of,
     validate_files,
-    validate_items,
+    validate_job_items,
 )
 from wetware.work.job_records import (
     read_attempt_history,
     read_attempts,
+    read_job_state,
     read_result,
     read_retention,
-    read_state,
 )
 from wetware.work.job_types import Attempt, JobResult, JobSpec, JobState
 from wetware.work.queue_records import QueueRecords
 from wetware.work.results import pack
-from wetware.work.stored_spec import blobs_in, seconds_of, stored_spec
+from wetware.work.stored_spec import duration_to_seconds, referenced_blobs, stored_spec
 from wetware.work.trace_links import trace_submission
 
 if TYPE_CHECKING:
@@ -92,11 +92,11 @@ MAX_PROGRAM_BYTES: Final = 512 * 1024
 MAX_INLINE_ITEM_BYTES: Final = 256 * 1024
 """The maximum size of an item in the job's record. A larger item is stored as a blob."""
 MAX_ITEM_BYTES: Final = 16 * 1024 * 1024
-_BATCH_SIZE: Final = MAX_KEYS // 4
+_BATCH_SIZE: Final = MAX_TRANSACTION_KEYS // 4
 """The number of jobs per transaction. Each job needs up to four of the transaction's keys."""
 
 
-_ORDER_STEP_SECONDS: Final = 1e-6
+_DUE_TIME_STEP_SECONDS: Final = 1e-6
 """The offset between the due times of jobs that are added together. It preserves their order."""
 _TIMESTAMP_LENGTH: Final = len(" 2026-12-23T03:00:00Z")
 _JOB_RECORD_KINDS: Final = (JOB_PREFIX, DONE_PREFIX, EXPIRY_PREFIX, ITEM_BLOB, ATTEMPT_HISTORY_PREFIX)
@@ -168,7 +168,7 @@ class Jobs(QueueRecords):
             max_attempts,
             concurrency or 0,
             0.0 if rate is None else parse_rate(rate),
-            0.0 if keep is None else seconds_of(keep),
+            0.0 if keep is None else duration_to_seconds(keep),
             named=needs_newer_node(stored, "capabilities"),
             grants="grants" in stored,
         )
@@ -183,18 +183,18 @@ class Jobs(QueueRecords):
         # Update the results first: if this call is interrupted, a retry still finds the old setting and
         # finishes the work.
         if use.keep != next((read_retention(item) for item in before.values()), None):
-            await self._set_expiry(use.keep)
+            await self._set_result_expiry(use.keep)
         change = partial(
             Store.commit,
             expect={SERVICE_KEY: 0},
             put={use.kind: content},
             delete=[other],
-            blobs=blobs_in(stored),
+            blobs=referenced_blobs(stored),
         )
         if not await self._send_request(change):
             raise LocalError(f"{self.name!r} is the name of a service: choose another name for the queue")
 
-    async def _set_expiry(self, keep: float) -> None:
+    async def _set_result_expiry(self, keep: float) -> None:
         """Make each stored result expire `keep` seconds after its job ended. 0 disables expiry."""
         if not keep:
             await self._delete([item.key for item in await self._items(EXPIRY_PREFIX)])
@@ -240,9 +240,9 @@ class Jobs(QueueRecords):
             LimitError: an item is too large, or the store is full. Jobs are added in batches; the message
                 says how many were added before the store filled up.
         """
-        items = validate_items(self.name, jobs)
+        items = validate_job_items(self.name, jobs)
         check_integer("priority", priority)
-        due = time.time() + seconds if (seconds := seconds_of(delay)) else 0.0
+        due = time.time() + seconds if (seconds := duration_to_seconds(delay)) else 0.0
         check_types(Mapping, files=files or {})
         if (files or {}).keys() - items.keys():
             raise LocalError(
@@ -251,7 +251,7 @@ class Jobs(QueueRecords):
             )
         own = {key: validate_files(each) for key, each in (files or {}).items()}
         records = {
-            key: Job(item=item, priority=priority, due=due + position * _ORDER_STEP_SECONDS)
+            key: Job(item=item, priority=priority, due=due + position * _DUE_TIME_STEP_SECONDS)
             for position, (key, item) in enumerate(items.items())
         }
         contents = {key: job.content() for key, job in records.items()}
@@ -333,7 +333,7 @@ class Jobs(QueueRecords):
         )
         reasons = await self._waiting_reasons() if jobs else []
         for key, item in (*(each for each in jobs.items() if each[0] not in results), *results.items()):
-            yield read_state(item, runs.get(key), reasons)
+            yield read_job_state(item, runs.get(key), reasons)
 
     async def state(self, key: str) -> JobState | None:
         """Return the state of a job; None if there is no such job."""
@@ -342,7 +342,9 @@ class Jobs(QueueRecords):
         return (
             None
             if item is None
-            else read_state(item, found.get(f"{ATTEMPT_HISTORY_PREFIX}{key}"), await self._waiting_reasons())
+            else read_job_state(
+                item, found.get(f"{ATTEMPT_HISTORY_PREFIX}{key}"), await self._waiting_reasons()
+            )
         )
 
     async def has_program(self) -> bool:
@@ -435,9 +437,9 @@ class Jobs(QueueRecords):
         check_integer("priority", priority)
         zone_name: Any = getattr(zone, "key", zone)
         check_types(str, cron=cron, zone=zone_name)
-        seconds = 0.0 if every is None else seconds_of(every)
+        seconds = 0.0 if every is None else duration_to_seconds(every)
         wanted = Timetable(
-            every=seconds, cron=standard_cron(cron), zone=zone_name, item=item, priority=priority
+            every=seconds, cron=normalize_cron_expression(cron), zone=zone_name, item=item, priority=priority
         )
         times = start_timetable(replace(wanted, skip_if_running=bool(skip_if_running)), time.time())
         check_size(f"the item of {key!r}", times.content(), MAX_INLINE_ITEM_BYTES)

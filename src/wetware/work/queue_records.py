@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING, ClassVar, Final, TypeVar
 
 from wetware.base import plain_data
 from wetware.errors import LocalError
-from wetware.kv.client import Store, item_of
+from wetware.kv.client import Store, item_from_message
 from wetware.kv.core.transaction import CompactedError, Item
 from wetware.work.core.records import ATTEMPT_HISTORY_PREFIX, DONE_PREFIX, JOB_PREFIX
-from wetware.work.core.waiting import WAITING_PREFIX, WaitingReason
+from wetware.work.core.waiting import WAITING_REASON_PREFIX, WaitingReason
 from wetware.work.job_records import read_attempts, read_result_and_blob
 from wetware.work.node.names import content_of
 
@@ -67,7 +67,9 @@ class QueueRecords:
         """Read the given keys at a single revision, and return the existing records by key."""
 
         async def get(store: Store) -> dict[str, Item]:
-            return {each.key: item_of(each) for each in (await store.capability.get(keys=keys)).items}
+            return {
+                each.key: item_from_message(each) for each in (await store.capability.get(keys=keys)).items
+            }
 
         return await self._send_request(get)
 
@@ -77,7 +79,7 @@ class QueueRecords:
     async def waiting(self) -> list[WaitingReason]:
         """Return the reasons that nodes have reported for not starting this queue's jobs or schedules."""
         found = []
-        for item in await self._items(WAITING_PREFIX):
+        for item in await self._items(WAITING_REASON_PREFIX):
             with contextlib.suppress(LocalError):
                 found.append(WaitingReason.read(item.value))
         return found
@@ -97,7 +99,11 @@ class QueueRecords:
         """Return the result of a job, or None if it has none (`state` explains why)."""
         found = await self._get(f"{self._results}{key}", f"{self._attempts}{key}")
         done = found.get(f"{self._results}{key}")
-        return None if done is None else await self._with_attempts(done, found.get(f"{self._attempts}{key}"))
+        return (
+            None
+            if done is None
+            else await self._load_result_with_attempts(done, found.get(f"{self._attempts}{key}"))
+        )
 
     async def results(self, after: int = 0, *, follow: bool = False) -> AsyncGenerator[JobResult, None]:
         """Yield the stored results, oldest first, and then each new one as its job finishes.
@@ -117,7 +123,7 @@ class QueueRecords:
             runs = await self._by_key(self._attempts) if listed else {}
             for item in sorted(listed, key=lambda item: item.version):
                 after = item.version
-                yield await self._with_attempts(item, runs.get(item.key.partition("/")[2]))
+                yield await self._load_result_with_attempts(item, runs.get(item.key.partition("/")[2]))
             if unfinished:
                 await self.warn_if_waiting()
             if not unfinished and not follow:
@@ -131,11 +137,13 @@ class QueueRecords:
                     for key, value, version in events:
                         if key.startswith(self._attempts) and value is not None:  # it precedes its result
                             runs = {key.removeprefix(self._attempts): Item(key, value, version, 0)}
-                        elif key.startswith(WAITING_PREFIX) and value is not None:
+                        elif key.startswith(WAITING_REASON_PREFIX) and value is not None:
                             await self.warn_if_waiting()
                         elif key.startswith(self._results) and value is not None and version > since:
                             after, its_runs = version, runs.get(key.partition("/")[2])
-                            yield await self._with_attempts(Item(key, value, version, 0), its_runs)
+                            yield await self._load_result_with_attempts(
+                                Item(key, value, version, 0), its_runs
+                            )
                         elif key.startswith(self._tasks):
                             (unfinished.discard if value is None else unfinished.add)(key)
                     if len(unfinished) > _BATCH_ABOVE_UNFINISHED_JOBS > len(events):
@@ -153,5 +161,5 @@ class QueueRecords:
             )
         return result
 
-    async def _with_attempts(self, done: Item, runs: Item | None) -> JobResult:
+    async def _load_result_with_attempts(self, done: Item, runs: Item | None) -> JobResult:
         return await self._load_result(done.key, done.version, done.value, read_attempts(runs, done.version))

@@ -14,7 +14,7 @@ from wetware.errors import LocalError, WetwareError
 from wetware.process.reasons import Exited, Limit
 from wetware.schema.process_capnp import ExitReason as WireReason
 from wetware.services.blobs.core.blob_cid import BlobCid
-from wetware.spawn.process_info import reason_fields, reason_of
+from wetware.spawn.process_info import exit_reason_fields, reason_of
 from wetware.work.core.records import RECORD_FORMAT
 
 if TYPE_CHECKING:
@@ -28,7 +28,7 @@ __all__ = [
     "MAX_INLINE_BYTES",
     "MAX_OUTPUT_BYTES",
     "PackedResult",
-    "encode_overflow",
+    "encode_result_blob",
     "pack",
     "pack_result",
     "unpack",
@@ -44,14 +44,14 @@ _FORMAT_WITH_BLOBS: Final = 3
 
 
 def _encode_reason(reason: ExitReason) -> bytes:
-    return bytes(frame(WireReason.new(**reason_fields(reason))))
+    return bytes(frame(WireReason.new(**exit_reason_fields(reason))))
 
 
 _SUCCESS_REASON: Final = Exited(0)
 _ENCODED_SUCCESS: Final = _encode_reason(_SUCCESS_REASON)
 
 
-def _is_small(value: Any, *others: object) -> bool:
+def _clearly_fits_in_record(value: Any, *others: object) -> bool:
     """Return True if a result obviously fits into its record, so that its size need not be measured."""
     if any(others):
         return False
@@ -76,10 +76,10 @@ def pack(
 ) -> bytes:
     """Encode a result. An oversized value or display is dropped, and the exit reason reports the limit.
 
-    `large` is the CID of the blob from `encode_overflow`. An item that is stored as a blob is passed as a
+    `large` is the CID of the blob from `encode_result_blob`. An item that is stored as a blob is passed as a
     `BlobCid`.
     """
-    if not _is_small(value, display):
+    if not _clearly_fits_in_record(value, display):
         if (size := len(plain_data.encode(value, large_numbers=True))) > MAX_INLINE_BYTES:
             value, display, reason = None, (), Limit("value", size, MAX_INLINE_BYTES)
         elif display and (size := size + len(plain_data.encode(display))) > MAX_INLINE_BYTES:
@@ -108,14 +108,14 @@ def pack(
     )
 
 
-def encode_overflow(
+def encode_result_blob(
     value: Any, display: Sequence[Mapping[str, str | bytes]], files: Mapping[str, bytes] | None = None
 ) -> bytes:
     """Encode a result's value, images and files for storage in a blob.
 
     Return empty bytes if they are small enough to be stored in the result's record.
     """
-    if _is_small(value, display, files):
+    if _clearly_fits_in_record(value, display, files):
         return b""
     parts = {"value": value, "display": display, **({"files": files} if files else {})}
     content = plain_data.encode(parts, large_numbers=True)
@@ -145,7 +145,7 @@ async def pack_result(
     """
     reason, large = result.reason, ""
     parts: dict[str, Any] = {"value": result.value, "display": result.display, "files": dict(result.files)}
-    if part := encode_overflow(**parts):
+    if part := encode_result_blob(**parts):
         parts = {}
         try:
             large = str(await blobs().put(part, pin=False, name=name))

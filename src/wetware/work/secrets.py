@@ -49,7 +49,7 @@ class Secrets:
             LimitError: the value is too large, or the account has too many secrets.
         """
         check_name(name)
-        if not _is_text(value):
+        if not _is_valid_environment_value(value):
             raise LocalError(
                 "invalid secret value: use text without zero bytes, and encode other data as base64"
             )
@@ -65,6 +65,6 @@ class Secrets:
         await self._ask(lambda secrets: secrets.remove(name=name))
 
 
-def _is_text(value: object) -> bool:
+def _is_valid_environment_value(value: object) -> bool:
     """Return whether an environment variable can hold a value: valid Unicode without a zero byte."""
     return isinstance(value, str) and "\0" not in value and value == value.encode(errors="replace").decode()

@@ -31,7 +31,7 @@ from wetware.kv.client import Store
 from wetware.serving.settings import Serve
 from wetware.spawn.host_objects import exported
 from wetware.work.access import list_queues_and_services
-from wetware.work.answers import remove_all
+from wetware.work.answers import delete_keys_with_prefix
 from wetware.work.core.records import PROGRAM_KEY, QUEUE_CONFIG_KEY, needs_newer_node
 from wetware.work.core.replicas import (
     PLACEMENT_KEY,
@@ -43,9 +43,9 @@ from wetware.work.core.replicas import (
     replica_of,
 )
 from wetware.work.core.replicas import Service as DesiredState
-from wetware.work.core.waiting import WAITING_PREFIX, WaitingReason
+from wetware.work.core.waiting import WAITING_REASON_PREFIX, WaitingReason
 from wetware.work.guest_objects import ServiceObject
-from wetware.work.stored_spec import CommonWorkSpec, blobs_in, stored_spec
+from wetware.work.stored_spec import CommonWorkSpec, referenced_blobs, stored_spec
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
@@ -196,7 +196,7 @@ class Service:
         """The capability that a guest receives when this object is granted to it; see `ServiceObject`."""
         return exported(ServiceObject(self))
 
-    async def _request(self, request: Callable[[Store], Awaitable[T]]) -> T:
+    async def _with_service_records(self, request: Callable[[Store], Awaitable[T]]) -> T:
         return await self._access.with_records(lambda work: request(work.narrowed(f"{self.name}/")))
 
     @renamed_keywords(copies="replicas")
@@ -244,10 +244,10 @@ class Service:
                 **{f"{REPLICA_PREFIX}{number}": Replica().content() for number in range(count)},
             }
             absent = {SERVICE_KEY: 0, QUEUE_CONFIG_KEY: 0, PROGRAM_KEY: 0}
-            if await self._request(partial(Store.commit, expect=absent, put=put, blobs=blobs)):
+            if await self._with_service_records(partial(Store.commit, expect=absent, put=put, blobs=blobs)):
                 self._updated_to = 0
                 return
-        await self._update(version, blobs, keep_surge=max_surge is None, restart=False)
+        await self._update_to_version(version, blobs, keep_surge=max_surge is None, restart=False)
         if replicas is not None:
             await self.scale(replicas)
 
@@ -275,9 +275,11 @@ class Service:
             LocalError: there is no such service, an argument is invalid, or the program cannot be read.
         """
         version, blobs = await self._build_version(program, where, max_surge, spec, fetch=fetch_packages)
-        await self._update(version, blobs, keep_surge=max_surge is None, restart=True)
+        await self._update_to_version(version, blobs, keep_surge=max_surge is None, restart=True)
 
-    async def _update(self, version: Version, blobs: list[str], *, keep_surge: bool, restart: bool) -> None:
+    async def _update_to_version(
+        self, version: Version, blobs: list[str], *, keep_surge: bool, restart: bool
+    ) -> None:
         def change(wished: DesiredState, found: _Records) -> _Change | None:
             current = None
             with contextlib.suppress(LocalError, KeyError):  # an update must be able to replace a damaged one
@@ -319,11 +321,11 @@ class Service:
         if SERVICE_KEY not in found:
             raise self._not_found_error()
         # Delete the service record first, so that the replicas stop even if this call is interrupted.
-        await self._request(
+        await self._with_service_records(
             lambda store: store.delete(SERVICE_KEY, *(key for key in found if key.startswith(REPLICA_PREFIX)))
         )
         for prefix in (REPLICA_PREFIX, VERSION_PREFIX, PLACEMENT_KEY):
-            await self._request(partial(remove_all, prefix=prefix))
+            await self._with_service_records(partial(delete_keys_with_prefix, prefix=prefix))
 
     async def state(self) -> ServiceState:
         """Return the state of the service and its replicas. Raises `LocalError` if it does not exist."""
@@ -342,7 +344,9 @@ class Service:
         for key, (value, _) in found.items():
             with contextlib.suppress(LocalError):
                 waiting += (
-                    [WaitingReason.read(value).describe_with_time()] if key.startswith(WAITING_PREFIX) else []
+                    [WaitingReason.read(value).describe_with_time()]
+                    if key.startswith(WAITING_REASON_PREFIX)
+                    else []
                 )
         return ServiceState(
             self.name, wished.copies, wished.version, wished.trouble, where, tuple(copies), tuple(waiting)
@@ -382,12 +386,14 @@ class Service:
         Raises `LocalError` once the service is removed.
         """
         while True:
-            since = await self._request(Store.revision)
+            since = await self._with_service_records(Store.revision)
             yield await self.state()
             events: list[Any] = []
             while not events:
                 try:
-                    events, since = await self._request(partial(Store.changes, prefix="", since=since))
+                    events, since = await self._with_service_records(
+                        partial(Store.changes, prefix="", since=since)
+                    )
                 except RemoteError:  # the watch has fallen behind compaction: read the state again
                     break
 
@@ -395,7 +401,7 @@ class Service:
         async def listed(store: Store) -> dict[str, tuple[bytes, int]]:
             return {item.key: (item.value, item.version) async for item in store.items()}
 
-        return await self._request(listed)
+        return await self._with_service_records(listed)
 
     async def _commit_change(
         self, change: Callable[[DesiredState, _Records], _Change | None], blobs: Sequence[str] = ()
@@ -413,7 +419,7 @@ class Service:
             wished, put, delete = changed
             put = {SERVICE_KEY: wished.content(), **put}
             write = partial(Store.commit, expect={SERVICE_KEY: revision}, put=put, delete=delete, blobs=blobs)
-            if await self._request(write):
+            if await self._with_service_records(write):
                 return
 
     def _not_found_error(self) -> LocalError:
@@ -452,19 +458,19 @@ class Service:
                     "behind a proxy that terminates TLS"
                 )
             stored["serve"] = asdict(serve)
-        source = await program_bytes(await _with_packages(program) if fetch else program)
+        source = await program_bytes(await _bundle_script_packages(program) if fetch else program)
         if refusal := await self._access.refusal_reason(stored):
             _log.warning("the service %r has to wait or run elsewhere: %s", self.name, refusal)
         name = "program" if isinstance(program, bytes) else Path(program).name
         version = Version(b"", "", name, list(where), stored, named=needs_newer_node(stored, "capabilities"))
         version = replace(version, max_surge=max_surge or 0, grants="grants" in stored)
         if len(source) <= MAX_INLINE_PROGRAM_BYTES:
-            return replace(version, source=source), blobs_in(stored)
+            return replace(version, source=source), referenced_blobs(stored)
         cid = str(await self._access.blobs(lambda blobs: blobs.put(source, pin=False, name=name)))
-        return replace(version, blob=cid), [cid, *blobs_in(stored)]
+        return replace(version, blob=cid), [cid, *referenced_blobs(stored)]
 
 
-async def _with_packages(program: str | Path | bytes) -> str | Path | bytes:
+async def _bundle_script_packages(program: str | Path | bytes) -> str | Path | bytes:
     """Bundle a Python file with the packages in its `# /// script` header; return other programs as is."""
     if isinstance(program, bytes) or Path(program).suffix != ".py":
         return program

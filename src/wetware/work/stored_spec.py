@@ -9,7 +9,7 @@ from dataclasses import asdict
 from typing import Any, Final, TypedDict
 
 from wetware.base.keyword_arguments import check_names
-from wetware.base.renamed import with_current_names
+from wetware.base.renamed import rename_former_keys
 from wetware.base.units import parse_duration
 from wetware.errors import LocalError
 from wetware.services.blobs.core.blob_cid import BlobCid
@@ -17,7 +17,7 @@ from wetware.wasm.limits import Limits
 from wetware.work.grant_spec import split_grants
 from wetware.work.node.secret_store import check_name
 
-__all__ = ["CommonWorkSpec", "blobs_in", "seconds_of", "stored_spec"]
+__all__ = ["CommonWorkSpec", "duration_to_seconds", "referenced_blobs", "stored_spec"]
 
 MAX_DURATION_SECONDS: Final = 100 * 365 * 86400.0
 """The maximum duration, the same as for durations given as text. Listings cannot show much later dates."""
@@ -65,15 +65,17 @@ def stored_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[
                 f"jobs, services and durable functions cannot take `{name}` as an argument, since they may "
                 "run after this program has exited: use `network=True` or `capabilities` instead"
             )
-    spec = with_current_names(spec, {"patience": "call_timeout"})
+    spec = rename_former_keys(spec, {"patience": "call_timeout"})
     check_names(spec, declared, function)
     _check_types(spec)
     stored = {"patience" if name == "call_timeout" else name: value for name, value in spec.items()}
     split_grants(stored)
-    _check_objects(stored.get("capabilities") or {})
+    _check_capabilities_are_named(stored.get("capabilities") or {})
     _check_secrets(stored)
     if "patience" in stored:
-        stored["patience"] = math.inf if stored["patience"] is None else seconds_of(stored["patience"])
+        stored["patience"] = (
+            math.inf if stored["patience"] is None else duration_to_seconds(stored["patience"])
+        )
     if stored.get("limits") is not None:
         limits = asdict(Limits.of(stored["limits"]))
         if zero := [name for name, value in limits.items() if value == 0]:
@@ -91,7 +93,7 @@ def stored_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[
     return stored
 
 
-def seconds_of(given: float | str | dt.timedelta) -> float:
+def duration_to_seconds(given: float | str | dt.timedelta) -> float:
     """Convert a duration to seconds. Raises `LocalError` if it is invalid."""
     try:
         if isinstance(given, dt.timedelta):
@@ -130,7 +132,7 @@ def _check_types(spec: Mapping[str, Any]) -> None:
         raise LocalError(f"stdin is a {type(spec['stdin']).__name__}: use text or bytes")
 
 
-def _check_objects(objects: Mapping[str, object]) -> None:
+def _check_capabilities_are_named(objects: Mapping[str, object]) -> None:
     for variable, name in objects.items():
         if not isinstance(name, str):
             raise LocalError(
@@ -156,7 +158,7 @@ def _check_secrets(stored: Mapping[str, Any]) -> None:
             check_name(name)
 
 
-def blobs_in(stored: Mapping[str, Any]) -> list[str]:
+def referenced_blobs(stored: Mapping[str, Any]) -> list[str]:
     """Return the blobs that stored arguments refer to. They stay pinned for as long as the record exists."""
     return [what["blob"] for what in (stored.get("dirs") or {}).values() if isinstance(what, dict)]
 

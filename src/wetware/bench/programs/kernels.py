@@ -85,7 +85,7 @@ def nbody(size: int) -> int:
     return int(-energy * 1e6 + 0.5)
 
 
-def json_again(size: int) -> int:
+def json_round_trip(size: int) -> int:
     record = (
         '{"id": %d, "name": "item %d", "price": %d.5, "tags": ["new", "red"], "sold": false, "next": null}'
     )
@@ -105,7 +105,7 @@ KERNELS = {
     "sieve": sieve,
     "matrix": matrix,
     "nbody": nbody,
-    "json": json_again,
+    "json": json_round_trip,
     "sha256": sha256,
 }
 

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from wetware.capnp.rpc.membrane import Membrane, wrapped_by
+from wetware.capnp.rpc.membrane import Membrane, unwrap_outer_membrane
 
 if TYPE_CHECKING:
     from wetware.capnp.rpc.core.capability import Cap
@@ -43,13 +43,13 @@ class Delegations:
         for known, membrane in list(self._membranes.items()):
             size = membrane.size
             if not size and not membrane.under_way:
-                self._remove(known)
+                self._remove_membrane(known)
             total += size
             own += size if giver in known else 0
         if own >= MAX_CAPABILITIES_PER_GIVER or total >= MAX_CAPABILITIES:
             return None
         givers = frozenset({giver})
-        wrapped = wrapped_by(cap)
+        wrapped = unwrap_outer_membrane(cap)
         if wrapped is not None and wrapped[0] in self._givers:
             givers, cap = givers | self._givers[wrapped[0]], wrapped[1]
         if givers not in self._membranes:
@@ -59,15 +59,17 @@ class Delegations:
 
     def __contains__(self, cap: Cap) -> bool:
         """Return whether `cap` was handed off, or was obtained through a handed-off capability."""
-        wrapped = wrapped_by(cap)
+        wrapped = unwrap_outer_membrane(cap)
         return wrapped is not None and wrapped[0] in self._givers
 
     def revoke(self, giver: bytes, reason: str) -> None:
         """Revoke all capabilities that `giver` has handed off, and fail their calls in flight."""
-        for membrane in [self._remove(givers) for givers in list(self._membranes) if giver in givers]:
+        for membrane in [
+            self._remove_membrane(givers) for givers in list(self._membranes) if giver in givers
+        ]:
             membrane.revoke(reason)
 
-    def _remove(self, givers: frozenset[bytes]) -> Membrane:
+    def _remove_membrane(self, givers: frozenset[bytes]) -> Membrane:
         membrane = self._membranes.pop(givers)
         del self._givers[membrane]
         return membrane

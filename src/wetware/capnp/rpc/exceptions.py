@@ -3,7 +3,7 @@
 1. A call fails with a `CallError`, whose `kind` is one of the protocol's four (rpc.capnp, `Exception.Type`).
 2. Each kind also belongs to wetware's hierarchy: `overloaded` is a `LimitError`, `disconnected` a
    `BrokenError`, and the others are `RemoteError`s.
-3. A peer receives only a kind and one line of text (`encode_for_peer`). For an exception that is not a
+3. A peer receives only a kind and one line of text (`encode_error_for_peer`). For an exception that is not a
    `WetwareError` it gets only the type, because the message may contain paths or secrets.
 """
 
@@ -34,7 +34,7 @@ __all__ = [
     "UnansweredError",
     "UnimplementedError",
     "call_error",
-    "encode_for_peer",
+    "encode_error_for_peer",
 ]
 
 EXCEPTION_KINDS: Final = ("failed", "overloaded", "disconnected", "unimplemented")
@@ -112,7 +112,7 @@ def call_error(kind: int, reason: str) -> CallError:
     return cls(reason[:MAX_REASON_LENGTH])
 
 
-def encode_for_peer(error: BaseException) -> tuple[int, str]:
+def encode_error_for_peer(error: BaseException) -> tuple[int, str]:
     """Return the exception kind's number and the message to send to a peer for `error`.
 
     The message never includes a traceback. For an exception that is not one of wetware's, it names only the

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.capnp import hooks
 from wetware.capnp.rpc.core.capability import Answer
-from wetware.capnp.rpc.exceptions import CallCancelledError, call_error, encode_for_peer
+from wetware.capnp.rpc.exceptions import CallCancelledError, call_error, encode_error_for_peer
 from wetware.capnp.wire.message import MessageBuilder
 from wetware.errors import LocalError, WetwareError
 
@@ -176,4 +176,4 @@ def settle_with_error(call: LocalCall, error: BaseException, failures: FailureLo
         server = call.cap.server if call.cap is not None else None
         failures.record(f"a handler of {type(server).__qualname__}", error)
     # local and remote callers get the same error, without this one's traceback
-    call.finish(None, call_error(*encode_for_peer(error)))
+    call.finish(None, call_error(*encode_error_for_peer(error)))

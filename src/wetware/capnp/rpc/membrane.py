@@ -52,7 +52,16 @@ if TYPE_CHECKING:
     from wetware.capnp.runtime import Server
     from wetware.capnp.wire.message import MessageReader
 
-__all__ = ["Check", "Crossing", "Membrane", "deciding", "methods", "only", "unwrap_membranes", "wrapped_by"]
+__all__ = [
+    "Check",
+    "Crossing",
+    "Membrane",
+    "deciding",
+    "methods",
+    "only",
+    "unwrap_membranes",
+    "unwrap_outer_membrane",
+]
 
 C = TypeVar("C", bound=Client)
 
@@ -123,10 +132,10 @@ class _AllowList:
 
     def __call__(self, crossing: Crossing) -> None:
         if crossing.inward and (crossing.interface_id, crossing.method_id) not in self.allowed:
-            raise _not_permitted()
+            raise _method_not_permitted_error()
 
 
-def _not_permitted() -> FailedError:
+def _method_not_permitted_error() -> FailedError:
     return FailedError("this capability does not permit the method")
 
 
@@ -180,7 +189,7 @@ class Membrane:
         self.patient = patient
         self._done = done
         self._allowed = check.allowed if isinstance(check, _AllowList) and done is None else None
-        self._wrappers: weakref.WeakValueDictionary[tuple[int, bool], _Wrapper] = (
+        self._wrappers: weakref.WeakValueDictionary[tuple[int, bool], _WrappedCapability] = (
             weakref.WeakValueDictionary()
         )
         self.under_way: set[_ForwardedAnswer | _PendingCheckAnswer] = set()
@@ -213,7 +222,7 @@ class Membrane:
 
         `inward` is true if calls on the returned capability go into the membrane.
         """
-        if isinstance(cap, _Wrapper) and cap.membrane is self:
+        if isinstance(cap, _WrappedCapability) and cap.membrane is self:
             # already wrapped, or returning to its own side
             return cap if cap.inward == inward else cap.inner.resolved()
         if self.revoked is not None:
@@ -221,10 +230,10 @@ class Membrane:
         key = (id(cap), inward)
         known = self._wrappers.get(key)
         if known is None:
-            depth = cap.depth + 1 if isinstance(cap, _Wrapper) else 1
+            depth = cap.depth + 1 if isinstance(cap, _WrappedCapability) else 1
             if depth > MAX_NESTING:
                 return BrokenCap(FailedError(f"the capability is wrapped in more than {MAX_NESTING} proxies"))
-            known = self._wrappers[key] = _Wrapper(self, cap, depth, inward=inward)
+            known = self._wrappers[key] = _WrappedCapability(self, cap, depth, inward=inward)
         return known
 
     @property
@@ -256,7 +265,7 @@ class Membrane:
         allowed = self._allowed
         if allowed is not None:
             if inward and (interface_id, method_id) not in allowed:
-                return failed_answer(_not_permitted())
+                return failed_answer(_method_not_permitted_error())
         elif self._check is not None or self._done is not None:
             crossing = Crossing(interface_id, method_id, content, inward)
             decided = self._apply_check(crossing)
@@ -298,7 +307,7 @@ class Membrane:
             try:
                 results = self._check(crossing)
             except Exception as error:  # noqa: BLE001 - it is logged
-                return failed_answer(check_failure_error(error))
+                return failed_answer(error_from_failed_check(error))
             if results is not None:
                 return results if isinstance(results, Awaitable) else settled_answer(results)
         return None
@@ -335,26 +344,26 @@ def deciding(capabilities: Iterable[object]) -> list[Stopwatch]:
     for capability in capabilities:
         hook = hook_of(capability) if isinstance(capability, Client) else None
         cap = None if hook is None else hook.resolved()
-        while isinstance(cap, _Wrapper):  # membranes can be nested
+        while isinstance(cap, _WrappedCapability):  # membranes can be nested
             if cap.membrane.patient:
                 watches[id(cap.membrane)] = cap.membrane.deciding
             cap = cap.inner
     return list(watches.values())
 
 
-def wrapped_by(cap: Cap) -> tuple[Membrane, Cap] | None:
+def unwrap_outer_membrane(cap: Cap) -> tuple[Membrane, Cap] | None:
     """Return the outermost membrane around `cap` and the capability inside it, or None if not wrapped."""
-    return (cap.membrane, cap.inner) if isinstance(cap, _Wrapper) and cap.inward else None
+    return (cap.membrane, cap.inner) if isinstance(cap, _WrappedCapability) and cap.inward else None
 
 
 def unwrap_membranes(cap: Cap) -> Cap:
     """Return the capability behind all membranes."""
-    while isinstance(cap, _Wrapper):
+    while isinstance(cap, _WrappedCapability):
         cap = cap.inner.resolved()
     return cap
 
 
-def check_failure_error(error: Exception) -> WetwareError:
+def error_from_failed_check(error: Exception) -> WetwareError:
     """Convert an exception from a membrane's check to the error that the caller receives.
 
     Log the exception if it is unexpected.
@@ -365,7 +374,7 @@ def check_failure_error(error: Exception) -> WetwareError:
     return FailedError("the call was refused")
 
 
-class _Wrapper(Cap):
+class _WrappedCapability(Cap):
     """A proxy for a capability, whose calls are checked by a membrane."""
 
     __slots__ = ("depth", "inner", "inward", "membrane")
@@ -497,7 +506,7 @@ class _PendingCheckAnswer(QueuedAnswer):
         if self.done:
             return
         if isinstance(error, Exception):
-            self.settle(None, check_failure_error(error))
+            self.settle(None, error_from_failed_check(error))
         elif error is not None:
             self.settle(None, error)
         elif (results := deciding.result()) is not None:

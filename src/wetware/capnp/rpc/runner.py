@@ -225,4 +225,4 @@ def _write_before_waiting(_answer: hooks.Answer) -> None:
 
 
 set_inline_waiter(_write_before_waiting)
-client.set_server_hook(hook_for)
+client.set_server_hook_factory(hook_for)

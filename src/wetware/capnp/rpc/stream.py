@@ -33,8 +33,8 @@ __all__ = [
     "StreamingCall",
     "drained",
     "null_client_error",
+    "send_streaming_call",
     "set_window",
-    "start_stream",
     "window_waiter",
 ]
 
@@ -99,7 +99,7 @@ class StreamingCall(Awaitable[None]):
         return self._flow.wait(self._flow.window)
 
 
-def start_stream(
+def send_streaming_call(
     hook: hooks.Hook, interface_id: int, method_id: int, content: hooks.Content
 ) -> Awaitable[None]:
     """Send a streaming call."""

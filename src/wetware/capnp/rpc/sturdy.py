@@ -36,7 +36,7 @@ __all__ = ["Sealer", "SturdyRef", "SturdyRefs"]
 
 _NONCE_BYTES: Final = 16
 _TAG_BYTES: Final = 32
-_HEADER: Final = Struct("<Bd")
+_TOKEN_HEADER_FORMAT: Final = Struct("<Bd")
 _KIND_NAMED: Final = 0
 _KIND_LIVE: Final = 1
 
@@ -214,14 +214,14 @@ class SturdyRefs:
             self.revoked.add(self._digest(ref))
 
     def _seal(self, kind: int, name: bytes, expires: float | None) -> SturdyRef:
-        return SturdyRef(self._sealer.seal(_HEADER.pack(kind, expires or 0.0) + name))
+        return SturdyRef(self._sealer.seal(_TOKEN_HEADER_FORMAT.pack(kind, expires or 0.0) + name))
 
     def _open(self, ref: SturdyRef) -> tuple[int | None, bytes, float]:
         text = self._sealer.open(ref.reveal())
-        if text is None or len(text) < _HEADER.size:
+        if text is None or len(text) < _TOKEN_HEADER_FORMAT.size:
             return None, b"", 0.0
-        kind, expires = _HEADER.unpack_from(text)
-        return kind, text[_HEADER.size :], expires
+        kind, expires = _TOKEN_HEADER_FORMAT.unpack_from(text)
+        return kind, text[_TOKEN_HEADER_FORMAT.size :], expires
 
     @staticmethod
     def _digest(ref: SturdyRef) -> bytes:

@@ -46,7 +46,7 @@ _MAX_QUEUED_BYTES: Final = 1 << 20
 _SOCKET_BUFFER_BYTES: Final = 1 << 20
 """The kernel's send buffer size for a Unix socket, in bytes."""
 
-_MAX_JOINED_BYTES: Final = 128 << 10
+_MAX_JOINED_WRITE_BYTES: Final = 128 << 10
 """Chunks up to this total size in bytes are joined into one write."""
 
 _COALESCE_BYTES: Final = 4 << 10
@@ -55,7 +55,7 @@ _COALESCE_BYTES: Final = 4 << 10
 _COALESCE_MIN_ANSWERS: Final = 100
 """Coalescing starts above this many outstanding answers, which always fill `_COALESCE_BYTES`."""
 
-_COALESCE_SECONDS: Final = 0.001
+_MAX_COALESCE_DELAY_SECONDS: Final = 0.001
 """The maximum delay from coalescing, in seconds."""
 
 
@@ -163,7 +163,7 @@ class Link:
         """Resume handling queued messages, because the transport has flushed its write buffer."""
         if self.peer.held and not self._work_scheduled and not self.blocked:
             self._work_scheduled = True
-            self.runner.loop.call_soon(self._process_queued)
+            self.runner.loop.call_soon(self._process_queued_messages)
         self.update_flow_control()
 
     def ended(self, why: str) -> None:
@@ -203,10 +203,10 @@ class Link:
         if more:
             if not self._work_scheduled and not self.blocked:
                 self._work_scheduled = True
-                self.runner.loop.call_soon(self._process_queued)
+                self.runner.loop.call_soon(self._process_queued_messages)
             self.update_flow_control()
 
-    def _process_queued(self) -> None:
+    def _process_queued_messages(self) -> None:
         self._work_scheduled = False
         if self.blocked:
             return
@@ -363,7 +363,9 @@ class StreamLink(Link):
             except OSError:  # not supported on this system
                 self._tcp = None
             else:
-                self._coalescing = self.runner.loop.call_later(_COALESCE_SECONDS, self._stop_coalescing)
+                self._coalescing = self.runner.loop.call_later(
+                    _MAX_COALESCE_DELAY_SECONDS, self._stop_coalescing
+                )
 
     def _stop_coalescing(self) -> None:
         """Reset `SO_RCVLOWAT`, so that the kernel reports incoming bytes immediately again."""
@@ -388,7 +390,7 @@ class StreamLink(Link):
         else:
             size = sum(map(len, pieces))
             self._written += size
-            if size <= _MAX_JOINED_BYTES:
+            if size <= _MAX_JOINED_WRITE_BYTES:
                 transport.write(b"".join(pieces))
             else:
                 for piece in pieces:

@@ -88,7 +88,7 @@ class WriteBatcher:
                 if ready:
                     if not last:
                         break
-                    callbacks.run_ready()
+                    callbacks.run_first_ready_callback()
                 elif pending:
                     callbacks.call(pending.popleft())
                 else:
@@ -102,9 +102,9 @@ class WriteBatcher:
         self._pending_writers.append(connection)
         if not self._flush_due:
             self._flush_due = True
-            self.call_soon(self._flush_due_now)
+            self.call_soon(self._run_scheduled_flush)
 
-    def _flush_due_now(self) -> None:
+    def _run_scheduled_flush(self) -> None:
         self._flush_due = False
         self.flush()
 

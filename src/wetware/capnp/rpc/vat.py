@@ -206,7 +206,7 @@ class Vat:
         connection.link.closed.add_done_callback(lambda _: self.connections.discard(connection))
         return connection
 
-    def _pending_connection(self, runner: Runner, *, incoming: bool) -> Connection:
+    def _create_pending_connection(self, runner: Runner, *, incoming: bool) -> Connection:
         """Create a connection whose transport is not open yet. Its link will be the transport's protocol."""
 
         def made(link: StreamLink) -> None:
@@ -232,7 +232,7 @@ class Vat:
         made: list[Connection] = []  # one per address of the host that is tried
 
         def protocol() -> StreamProtocol:
-            made.append(self._pending_connection(runner, incoming=False))
+            made.append(self._create_pending_connection(runner, incoming=False))
             return cast("StreamLink", made[-1].link).protocol
 
         try:
@@ -329,7 +329,9 @@ class Vat:
         runner = Runner.current()
         try:
             server = await opening(
-                lambda: cast("StreamLink", self._pending_connection(runner, incoming=True).link).protocol
+                lambda: (
+                    cast("StreamLink", self._create_pending_connection(runner, incoming=True).link).protocol
+                )
             )
         except OSError as error:
             raise LocalError(f"cannot listen: {error}") from error

@@ -90,17 +90,17 @@ class AnyPointerBuilder(AnyPointerReader):
         elif isinstance(value, (AnyPointerReader, ListReader)):
             if value._m is not self._m:
                 clear(self._m, self._s, self._p)
-                _copy(self._m, self._s, self._p, value)
+                _copy_list_or_target(self._m, self._s, self._p, value)
                 return
             apart = Arena()  # copy first: the value may be part of the object being replaced
-            _copy(apart, apart.segment, 8, value)
+            _copy_list_or_target(apart, apart.segment, 8, value)
             clear(self._m, self._s, self._p)
             copy_pointer(self._m, self._s, self._p, apart, apart.segment, 8)
         else:
             self.set_client(value)
 
 
-def _copy(m: Arena, s: bytearray, p: int, value: AnyPointerReader | ListReader[Any]) -> None:
+def _copy_list_or_target(m: Arena, s: bytearray, p: int, value: AnyPointerReader | ListReader[Any]) -> None:
     """Copy a list or a pointer's target.
 
     Then set the null pointer at byte `p` of segment `s` to point to the copy.

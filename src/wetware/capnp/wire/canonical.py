@@ -47,7 +47,7 @@ def canonical(value: StructReader) -> bytes:
     return bytes(memoryview(out.segment)[WORD_BYTES:])
 
 
-def truncated_sizes(value: StructReader) -> tuple[int, int]:
+def truncated_section_sizes(value: StructReader) -> tuple[int, int]:
     """Return the sizes in bytes of a struct's data and pointer sections, without trailing zero words."""
     data = bytes(value._s[value._o : value._p]).rstrip(b"\0")
     pointers = bytes(value._s[value._p : value._e]).rstrip(b"\0")
@@ -56,7 +56,7 @@ def truncated_sizes(value: StructReader) -> tuple[int, int]:
 
 def put_struct(out: Arena, p: int, value: StructReader) -> None:
     """Write a struct, and set the pointer at byte `p` to point to it."""
-    dw, pw = truncated_sizes(value)
+    dw, pw = truncated_section_sizes(value)
     s, o = allocate_and_point(out, out.segment, p, dw + pw, 0, dw >> 3 | pw >> 3 << 16)
     fill(out, s, o, dw, pw, value)
 
@@ -108,7 +108,7 @@ def put_list(out: Arena, p: int, m: MessageReader | Arena, found: ListLocation, 
 
     data = pointers = 0
     for e in places:
-        more, further = truncated_sizes(element(e))
+        more, further = truncated_section_sizes(element(e))
         data, pointers = max(data, more), max(pointers, further)
     size = n * (data + pointers)
     s, o = allocate_and_point(out, out.segment, p, WORD_BYTES + size, 1, size & ~7 | 7)

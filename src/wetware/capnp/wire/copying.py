@@ -31,7 +31,15 @@ if TYPE_CHECKING:
     from wetware.capnp.wire.segments import Segment
     from wetware.capnp.wire.struct_builder import StructBuilder
 
-__all__ = ["copy_if_aliased", "copy_into", "copy_pointer", "copy_struct", "move_struct", "snapshot", "wipe"]
+__all__ = [
+    "copy_if_aliased",
+    "copy_into_struct",
+    "copy_pointer",
+    "copy_struct",
+    "reallocate_undersized_struct",
+    "snapshot",
+    "wipe",
+]
 
 B = TypeVar("B", bound="StructBuilder")
 R = TypeVar("R", bound=StructReader)
@@ -73,7 +81,7 @@ def copy_fields(m: Arena, t: bytearray, o: int, q: int, e: int, value: StructRea
         copy_pointer(m, t, q + at, source, s, p + at, value._d)
 
 
-def copy_into(target: StructBuilder, value: object) -> None:
+def copy_into_struct(target: StructBuilder, value: object) -> None:
     """Overwrite an existing struct with a copy of `value`."""
     if not isinstance(value, StructReader):
         raise refusal("a struct", value)
@@ -188,7 +196,7 @@ def copy_list(
         t[to : to + size] = s[o : o + size]
 
 
-def move_struct(kind: type[B], found: StructReader, m: Arena, s: bytearray, p: int) -> B:
+def reallocate_undersized_struct(kind: type[B], found: StructReader, m: Arena, s: bytearray, p: int) -> B:
     """Move a struct that is smaller than its schema requires to a new allocation of the required size.
 
     `p` is the byte offset of the pointer to the struct.

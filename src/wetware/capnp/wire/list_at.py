@@ -23,7 +23,7 @@ __all__ = ["COMPOSITE_SIZE_CODE", "ListLocation", "list_at"]
 # Data and pointer bytes per element, by size code. Bits (code 1) count as zero bytes.
 DATA_BYTES_BY_SIZE_CODE: Final = (0, 0, 1, 2, 4, 8, 0)
 COMPOSITE_SIZE_CODE: Final = 7
-EMPTY_ELEMENT_COST: Final = 64
+EMPTY_ELEMENT_COST_WORDS: Final = 64
 """The traversal cost in words of a zero-size element. A tiny message could claim millions of them."""
 
 ListLocation = tuple["Segment", int, int, int, int, int, int]
@@ -65,7 +65,7 @@ def list_at(m: MessageReader | Arena, s: Segment, p: int, depth: int) -> ListLoc
         if n * step > (words - 1) << 3:
             raise DecodeError("a list of structs declares more elements than it contains")
         if not step:
-            words += n * EMPTY_ELEMENT_COST
+            words += n * EMPTY_ELEMENT_COST_WORDS
         o += 8
     else:
         dw = DATA_BYTES_BY_SIZE_CODE[code]
@@ -83,7 +83,7 @@ def list_at(m: MessageReader | Arena, s: Segment, p: int, depth: int) -> ListLoc
             words = 0
         if o + (words << 3) > len(s):
             raise DecodeError("list pointer is out of bounds")
-        words = words + 1 if code else n * EMPTY_ELEMENT_COST + 1
+        words = words + 1 if code else n * EMPTY_ELEMENT_COST_WORDS + 1
     if words <= LARGE_OBJECT_WORDS:
         m.budget -= words
         if m.budget < 0:

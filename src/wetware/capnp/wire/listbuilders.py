@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from wetware.capnp.client import hook_of
 from wetware.capnp.errors import refusal
-from wetware.capnp.wire.copying import copy_if_aliased, copy_into, wipe
+from wetware.capnp.wire.copying import copy_if_aliased, copy_into_struct, wipe
 from wetware.capnp.wire.lists import (
     AnyPointerList,
     BoolList,
@@ -63,7 +63,7 @@ class ListBuilder(ListReader[T]):
         """Set an element like `_put`, but in a newly allocated list."""
         self._put(index, value)
 
-    def _slot(self, index: int) -> int:
+    def _element_pointer_offset(self, index: int) -> int:
         """Return the byte offset of an element's pointer."""
         return self._o + index * self._step + self._dw
 
@@ -120,7 +120,7 @@ class TextListBuilder(TextList, ListBuilder[str]):
             data = value.encode()
         except (UnicodeEncodeError, AttributeError):
             raise refusal("an element of List(Text)", value) from None
-        put_bytes(self._m, self._s, self._slot(index), data, 1)
+        put_bytes(self._m, self._s, self._element_pointer_offset(index), data, 1)
 
 
 class DataListBuilder(DataList, ListBuilder[memoryview]):
@@ -129,7 +129,7 @@ class DataListBuilder(DataList, ListBuilder[memoryview]):
     __slots__ = ()
 
     def _put(self, index: int, value: bytes | bytearray | memoryview) -> None:
-        put_bytes(self._m, self._s, self._slot(index), value, 0)
+        put_bytes(self._m, self._s, self._element_pointer_offset(index), value, 0)
 
 
 class StructListBuilder(StructList[T], ListBuilder[T]):
@@ -150,7 +150,7 @@ class StructListBuilder(StructList[T], ListBuilder[T]):
             wipe(element)
             element._fill(**value)
         else:
-            copy_into(element, value)
+            copy_into_struct(element, value)
 
     def _put_new(self, index: int, value: Any) -> None:
         self.put_into(self._get(index), value)
@@ -161,7 +161,7 @@ class StructListBuilder(StructList[T], ListBuilder[T]):
         if isinstance(value, dict):
             element._fill(**value)
         else:
-            copy_into(element, value)
+            copy_into_struct(element, value)
 
 
 class ListListBuilder(ListList[T], ListBuilder[ListReader[T]]):
@@ -170,15 +170,17 @@ class ListListBuilder(ListList[T], ListBuilder[ListReader[T]]):
     __slots__ = ()
 
     def _get(self, index: int) -> ListBuilder[T]:
-        inner: ListBuilder[T] = self._t.inner.get_at(self._m, self._s, self._slot(index))
+        inner: ListBuilder[T] = self._t.inner.get_at(self._m, self._s, self._element_pointer_offset(index))
         return inner
 
     def _put(self, index: int, value: Any) -> None:
-        self._t.inner.write_at(self._m, self._s, self._slot(index), value)
+        self._t.inner.write_at(self._m, self._s, self._element_pointer_offset(index), value)
 
     def init(self, index: int, count: int) -> ListBuilder[T]:
         """Allocate and return an inner list of `count` elements at `index`."""
-        inner: ListBuilder[T] = self._t.inner.init_at(self._m, self._s, self._slot(index), count)
+        inner: ListBuilder[T] = self._t.inner.init_at(
+            self._m, self._s, self._element_pointer_offset(index), count
+        )
         return inner
 
 
@@ -188,7 +190,7 @@ class ClientListBuilder(ClientList[T], ListBuilder[T]):
     __slots__ = ()
 
     def _put(self, index: int, value: Any) -> None:
-        put_cap(self._m, self._s, self._slot(index), hook_of(value))
+        put_cap(self._m, self._s, self._element_pointer_offset(index), hook_of(value))
 
 
 class AnyPointerListBuilder(AnyPointerList, ListBuilder[Any]):
@@ -197,7 +199,7 @@ class AnyPointerListBuilder(AnyPointerList, ListBuilder[Any]):
     __slots__ = ()
 
     def _get(self, index: int) -> Any:
-        return self._t.pointer_builder(self._m, self._s, self._slot(index))
+        return self._t.pointer_builder(self._m, self._s, self._element_pointer_offset(index))
 
     def _put(self, index: int, value: Any) -> None:
         self._get(index).set(value)

@@ -19,7 +19,7 @@ from collections.abc import Iterator, Sequence
 from struct import unpack_from
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, overload
 
-from wetware.capnp.wire.notation import join_truncated, value_text
+from wetware.capnp.wire.notation import format_field_value, join_truncated
 from wetware.capnp.wire.pointers import blob_at, cap_at, text_of
 
 if TYPE_CHECKING:
@@ -86,7 +86,7 @@ class ListReader(Base[T]):
         return f"<{type(self).__name__} of {self._n}>"
 
     def __str__(self) -> str:
-        return join_truncated((value_text(value) for value in self), "[]")
+        return join_truncated((format_field_value(value) for value in self), "[]")
 
     def _get(self, index: int) -> T:
         raise NotImplementedError

@@ -13,10 +13,10 @@ if TYPE_CHECKING:
 __all__ = [
     "MAX_OUTPUT_CHARACTERS",
     "enumerant",
+    "format_field_value",
     "join_truncated",
     "quote_text",
     "to_camel_case",
-    "value_text",
 ]
 
 ESCAPES = {'"': '\\"', "\\": "\\\\", "\n": "\\n", "\r": "\\r", "\t": "\\t"}
@@ -50,7 +50,7 @@ def enumerant(value: Enum) -> str:
     return spelled.get(value.name) or to_camel_case(value.name)
 
 
-def value_text(value: Any) -> str:
+def format_field_value(value: Any) -> str:
     """Format the value of a field or a list element."""
     if isinstance(value, str):
         return quote_text(value[:MAX_OUTPUT_CHARACTERS])

@@ -27,12 +27,12 @@ if TYPE_CHECKING:
 __all__ = ["PackedFramer", "Unpacker", "pack", "unpack"]
 
 # every byte that is not zero becomes one
-NONZERO_TO_ONE = bytes([0]) + bytes([1]) * 255
+NONZERO_TO_ONE_TABLE = bytes([0]) + bytes([1]) * 255
 # gathers the lowest bits of eight bytes into the highest byte
 BIT_GATHER_MULTIPLIER = 0x0102040810204080
 UINT64_MASK = (1 << 64) - 1
 # for each tag, the positions of the non-zero bytes
-NONZERO_POSITIONS = tuple(tuple(i for i in range(8) if tag >> i & 1) for tag in range(256))
+NONZERO_POSITIONS_BY_TAG = tuple(tuple(i for i in range(8) if tag >> i & 1) for tag in range(256))
 # the output size at which `Unpacker` yields a chunk
 CHUNK_BYTES = 64 << 10
 
@@ -66,7 +66,7 @@ def pack(data: bytes | bytearray | memoryview) -> bytes:
         elif count:
             out.append(
                 (
-                    int.from_bytes(word.translate(NONZERO_TO_ONE), "little") * BIT_GATHER_MULTIPLIER
+                    int.from_bytes(word.translate(NONZERO_TO_ONE_TABLE), "little") * BIT_GATHER_MULTIPLIER
                     & UINT64_MASK
                 )
                 >> 56
@@ -115,7 +115,7 @@ class Unpacker:
                 self._verbatim -= n
             else:
                 tag = data[at]
-                places = NONZERO_POSITIONS[tag]
+                places = NONZERO_POSITIONS_BY_TAG[tag]
                 need = 1 + len(places) + (tag in (0, 255))
                 if at + need > size:
                     self._buffer = data[at:]

@@ -263,16 +263,16 @@ def write_pointer(m: Arena, s: bytearray, p: int, t: bytearray, o: int, low: int
             pack_pointer(t, pad, -4, 0)
         else:
             pack_pointer(t, pad, (o - pad - 8) >> 1 | low, high)
-        pack_far(s, p, pad, ids[id(t)], 2)
+        write_far_pointer(s, p, pad, ids[id(t)], 2)
         return
     u, pad = m.allocate(segments[-1], 2 * WORD_BYTES)
     number = len(m.segments) - 1
-    pack_far(u, pad, o, ids[id(t)], 2)
+    write_far_pointer(u, pad, o, ids[id(t)], 2)
     pack_pointer(u, pad + WORD_BYTES, low, high)
-    pack_far(s, p, pad, number, 6)
+    write_far_pointer(s, p, pad, number, 6)
 
 
-def pack_far(s: bytearray, p: int, at: int, segment: int, kind: int) -> None:
+def write_far_pointer(s: bytearray, p: int, at: int, segment: int, kind: int) -> None:
     """Write a far pointer (kind 2) or a double-far pointer (kind 6) that points to byte `at` of a segment."""
     low = (at - WORD_BYTES) | kind
     pack_pointer(s, p, low - (1 << 32) if low >> 31 else low, segment)

@@ -136,11 +136,11 @@ def get_struct(kind: type[B], m: Arena, s: bytearray, p: int, default: bytes | N
     if unpack_pointer(s, p) == (0, 0):
         made = new_struct(kind, m, s, p)
         if default is not None:
-            copying.copy_into(made, MessageReader([default]).root(StructReader))
+            copying.copy_into_struct(made, MessageReader([default]).root(StructReader))
         return made
     found = struct_at(kind, m, s, p, 64)
     dw, pw = kind._size
     o, q, e = found._o, found._p, found._e
     if q - o >= dw << 3 and e - q >= pw << 3:
         return found
-    return copying.move_struct(kind, found, m, s, p)
+    return copying.reallocate_undersized_struct(kind, found, m, s, p)

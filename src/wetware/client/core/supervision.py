@@ -215,9 +215,9 @@ class Supervision:
     @property
     def next_deadline(self) -> float | None:
         """The time at which to call `advance`; None if no timer is needed."""
-        if self._finished or self._count[_STATE_STOPPING] or self._next_to_stop() is not None:
+        if self._finished or self._count[_STATE_STOPPING] or self._next_child_to_stop() is not None:
             return None
-        child = self._next_to_start()
+        child = self._next_child_to_start()
         if child is None:
             return None
         return child.not_before if self._one_for_one else self._not_before
@@ -277,7 +277,7 @@ class Supervision:
 
     def stop(self, now: float) -> list[Instruction]:
         """Stop all children."""
-        self._close()
+        self._begin_shutdown()
         return self._step(now)
 
     # --- decisions ---
@@ -291,7 +291,7 @@ class Supervision:
                 f"{child.name} {why}; restart limit exceeded: {len(ends)} exits within {self._period:g} s "
                 f"(maximum {self._intensity})"
             )
-            self._close()
+            self._begin_shutdown()
             return
         child.failures = 1 if steady else child.failures + 1
         child.not_before = now + self._backoff.delay(child.failures)
@@ -303,7 +303,7 @@ class Supervision:
                 self._disable_restart(other)
             self._queue_for_stopping(other)
 
-    def _close(self) -> None:
+    def _begin_shutdown(self) -> None:
         self._closing = True
         for child in self._children:
             self._disable_restart(child)
@@ -313,13 +313,13 @@ class Supervision:
         """Return the instructions that are due now."""
         if self._finished or self._count[_STATE_STOPPING]:
             return []
-        last = self._next_to_stop()
+        last = self._next_child_to_stop()
         if last is not None:
             last.to_stop = False
             self._set_state(last, _STATE_STOPPING)
             return [Stop(last.name)]
         due = []
-        while (child := self._next_to_start()) is not None:
+        while (child := self._next_child_to_start()) is not None:
             if (child.not_before if self._one_for_one else self._not_before) > now:
                 break
             heappop(self._to_start)
@@ -361,14 +361,14 @@ class Supervision:
             child.to_stop = True
             heappush(self._to_stop, -child.at)
 
-    def _next_to_stop(self) -> _Child | None:
+    def _next_child_to_stop(self) -> _Child | None:
         """Return the last child, in start order, that is due to be stopped."""
         heap = self._to_stop
         while heap and not self._children[-heap[0]].to_stop:
             heappop(heap)
         return self._children[-heap[0]] if heap else None
 
-    def _next_to_start(self) -> _Child | None:
+    def _next_child_to_start(self) -> _Child | None:
         """Return the next child to start. Only `one-for-one` starts several children concurrently."""
         heap = self._to_start
         if not self._one_for_one and self._count[_STATE_STARTING]:

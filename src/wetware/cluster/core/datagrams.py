@@ -49,8 +49,8 @@ __all__ = [
     "TokenBucket",
 ]
 
-_HEADER: Final = Struct(">32sQQQ")
-HEADER_BYTES: Final = SEAL_OVERHEAD_BYTES + _HEADER.size
+_HEADER_FORMAT: Final = Struct(">32sQQQ")
+HEADER_BYTES: Final = SEAL_OVERHEAD_BYTES + _HEADER_FORMAT.size
 """The per-datagram overhead in bytes."""
 SESSION_ID_BYTES: Final = 8
 MAX_DATAGRAM_BYTES: Final = 65_000
@@ -182,7 +182,7 @@ class Datagrams:
 
     def _seal(self, theirs: int, message: bytes, nonce: bytes) -> bytes:
         self._counter += 1
-        head = _HEADER.pack(self.me.public_key, self._session, self._counter, theirs)
+        head = _HEADER_FORMAT.pack(self.me.public_key, self._session, self._counter, theirs)
         return self.ring.seal(self._purpose, head + message, nonce)
 
     def receive(self, datagram: bytes) -> ReceivedDatagram | None:
@@ -195,9 +195,9 @@ class Datagrams:
         except SealError:
             self.foreign += 1
             return None
-        key, session, counter, mine = _HEADER.unpack_from(content)
+        key, session, counter, mine = _HEADER_FORMAT.unpack_from(content)
         sender = PeerId.from_public_key(key)
-        message = content[_HEADER.size :]
+        message = content[_HEADER_FORMAT.size :]
         if sender == self.me or not session:
             return None
         if not self._window(sender, session).accept(counter):

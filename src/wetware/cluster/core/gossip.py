@@ -195,7 +195,7 @@ class Gossip:
         """Suspect and probe a node immediately, because a connection to it was lost."""
         now = self._clock.read(now)
         if self.detector.suspect(peer, now):
-            self._suspect(peer, now)
+            self._suspect_and_probe_node(peer, now)
         return self._take_instructions()
 
     # --- time ------------------------------------------------------------------------------------------
@@ -239,7 +239,7 @@ class Gossip:
             self._probe(peer, now)
         if now >= self._next_overdue:
             self._next_overdue = now + settings.interval
-            self._probe_overdue(now)
+            self._probe_overdue_nodes(now)
         if now >= self._next_sync:
             self._next_sync = now + settings.sync * self._random.uniform(0.5, 1.0)
             for peer in self._ring.sample(self._random, 1):
@@ -272,7 +272,7 @@ class Gossip:
             self._instructions.append(Left(record.beat.peer, "expired"))
         found = self.detector.advance(now)
         for peer in found.suspected:
-            self._suspect(peer, now)
+            self._suspect_and_probe_node(peer, now)
         unheard, patience = now - self._last_heard, self.detector.max_timeout_multiplier
         if found.dead:
             # Count the nodes that were just declared dead, although they are no longer watched. Otherwise a
@@ -310,7 +310,7 @@ class Gossip:
         self._remove_member(peer, record.beat.version, now, obituary)
         self._instructions.append(Left(peer, "dead"))
 
-    def _suspect(self, peer: PeerId, now: float) -> None:
+    def _suspect_and_probe_node(self, peer: PeerId, now: float) -> None:
         self._instructions.append(Suspected(peer))
         self._probe(peer, now)
 
@@ -323,7 +323,7 @@ class Gossip:
         for asked in (peer, *self._ring.sample(self._random, self.settings.helpers, peer)):
             self._send(asked, probe)
 
-    def _probe_overdue(self, now: float) -> None:
+    def _probe_overdue_nodes(self, now: float) -> None:
         """Probe nodes whose heartbeats are overdue, since gossip may not have delivered them here."""
         overdue = [
             record.beat
@@ -384,7 +384,9 @@ class Gossip:
             return
         tombstone = self._tombstones.get(peer)
         if tombstone is not None:
-            fresh = beat.epoch > tombstone.version[0] or self.member_list.is_recent(age, beat.lag)
+            fresh = beat.epoch > tombstone.version[0] or self.member_list.is_recent_heartbeat_age(
+                age, beat.lag
+            )
             if beat.version <= tombstone.version or not fresh:
                 if tombstone.obituary is not None and beat.version <= tombstone.version and sender != peer:
                     self._send(sender, News(obituaries=(tombstone.obituary,)))
@@ -427,10 +429,10 @@ class Gossip:
         started.
         """
         if self._own.supersede(beat):
-            self._announce(now)
+            self._renew_and_gossip_heartbeat(now)
             self._instructions.append(Superseded(self.epoch, self._own.superseded))
 
-    def _announce(self, now: float) -> None:
+    def _renew_and_gossip_heartbeat(self, now: float) -> None:
         """Renew this node's heartbeat, and gossip the new heartbeat immediately."""
         self._own.renew(now, self.lag)
         self._dissemination.forward_change(self._own.current(now)[0])
@@ -440,14 +442,14 @@ class Gossip:
         if peer == self.me:
             if obituary.epoch == self.epoch:
                 if self._own.refute_obituary(obituary):
-                    self._announce(now)
+                    self._renew_and_gossip_heartbeat(now)
                 self._send(sender, News((self._own.current(now),)))
             return
         record = self.table.get(peer)
         if (
             record is not None
             and record.beat.version > obituary.version
-            and self.member_list.is_fresh(record, now)
+            and self.member_list.has_recent_heartbeat(record, now)
         ):
             self._send(sender, News(tuple(self.member_list.heartbeats([peer], now))))
             return
@@ -466,7 +468,7 @@ class Gossip:
         if record.beat.version > obituary.version:
             # This node has a newer heartbeat than the obituary's author had, so probe before believing it.
             if self.member_list.suspect(peer, now):
-                self._suspect(peer, now)
+                self._suspect_and_probe_node(peer, now)
             return
         self._remove_member(peer, max(record.beat.version, obituary.version), now, obituary)
         self._instructions.append(Left(peer, "left" if obituary.by == peer else "dead"))

@@ -65,7 +65,9 @@ MAX_TEXT_LENGTH: Final = 256
 """The maximum length of a host name or a `meta` entry."""
 
 HEARTBEAT_PURPOSE: Final = EnvelopePurpose("ww.heartbeat", b"\xde\xeb")
-_LIMITS: Final = Limits(traversal_words=2048, nesting=4, segments=1, message_bytes=2 * MAX_PAYLOAD_BYTES)
+_DECODE_LIMITS: Final = Limits(
+    traversal_words=2048, nesting=4, segments=1, message_bytes=2 * MAX_PAYLOAD_BYTES
+)
 _MAX_UINT64: Final = (1 << 64) - 1
 
 
@@ -182,7 +184,7 @@ def read_heartbeat(signed: bytes) -> UnverifiedHeartbeat:
     signed = bytes(signed)
     try:
         opened, signature = parse_envelope(signed, HEARTBEAT_PURPOSE)
-        wire = Wire.read(unpack(opened.payload, limits=_LIMITS), _LIMITS)
+        wire = Wire.read(unpack(opened.payload, limits=_DECODE_LIMITS), _DECODE_LIMITS)
         if len(wire.meta) > MAX_META_ENTRIES:
             raise HeartbeatError(f"heartbeat has too many metadata entries (maximum {MAX_META_ENTRIES})")
         beat = Heartbeat(

@@ -55,7 +55,7 @@ LOGIN_TIMEOUT_SECONDS: Final = 5.0
 _KEY_HASH_BYTES: Final = 32
 # The Go middleware's signature domain, with a payload type that is unique to channel-bound challenges.
 LOGIN_PURPOSE: Final = EnvelopePurpose("ww.auth", b"\xde\xea\x01")
-_LIMITS: Final = Limits(traversal_words=1024, nesting=4, segments=1, message_bytes=MAX_PAYLOAD_BYTES)
+_DECODE_LIMITS: Final = Limits(traversal_words=1024, nesting=4, segments=1, message_bytes=MAX_PAYLOAD_BYTES)
 
 
 class LoginError(RemoteError):
@@ -196,7 +196,7 @@ def _check(challenge: bytes, channel: Channel) -> None:
             f"login challenge is too large: {len(challenge)} bytes (maximum {MAX_PAYLOAD_BYTES})"
         )
     try:
-        read = Challenge.read(challenge, _LIMITS)
+        read = Challenge.read(challenge, _DECODE_LIMITS)
         nonce, server, client = bytes(read.nonce), bytes(read.server), bytes(read.client)
         keys = bytes(read.server_key), bytes(read.client_key)
     except WetwareError:

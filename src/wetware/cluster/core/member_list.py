@@ -121,16 +121,16 @@ class MemberList:
         record, tombstone = self.table.get(peer), self.tombstones.get(peer)
         return record.beat.version if record else tombstone.version if tombstone else None
 
-    def is_recent(self, age: float, lag: int) -> bool:
+    def is_recent_heartbeat_age(self, age: float, lag: int) -> bool:
         """Return whether a heartbeat that is `age` seconds old is still recent, given the sender's `lag`.
 
         An overloaded node reports a higher lag, which extends its timeouts.
         """
         return age < self._settings.suspect_after * (1 + lag)
 
-    def is_fresh(self, record: Record, now: float) -> bool:
+    def has_recent_heartbeat(self, record: Record, now: float) -> bool:
         """Return whether a member's last heartbeat is recent."""
-        return self.is_recent(now - record.heard, record.beat.lag)
+        return self.is_recent_heartbeat_age(now - record.heard, record.beat.lag)
 
     def heartbeats(self, peers: Iterable[PeerId], now: float) -> list[tuple[Heartbeat, float]]:
         """Return (newest heartbeat, age) for each of the given nodes.

@@ -39,7 +39,7 @@ import math
 from dataclasses import dataclass, field, fields, replace
 from typing import TYPE_CHECKING, Any, Final, Literal
 
-from wetware.base.renamed import FORMER_LEASH_RULES, with_current_names
+from wetware.base.renamed import FORMER_LEASH_RULES, rename_former_keys
 from wetware.base.text import parse_toml
 from wetware.base.units import parse_duration, parse_size
 from wetware.cluster.keys.identity import PeerId
@@ -202,23 +202,25 @@ class Policy:
         """
         tree = parse_toml(text)
         _check_keys("the policy", tree, {"login", "accounts"})
-        login = _table("login", tree.get("login", {}))
+        login = _require_table("login", tree.get("login", {}))
         _check_keys("[login]", login, {"policy", "grant", "limits", "leash"})
         rule = login.get("policy", "deny")
         if rule not in _LOGIN_RULES:
             raise LocalError(f"[login]: invalid policy {rule!r}: use one of {', '.join(_LOGIN_RULES)}")
         limits = _limits("[login]", login.get("limits", {}), AccountLimits())
-        leashes = _leashes("[login]", login.get("leash", {}))
-        default = replace(_grant("[login]", login.get("grant", []), grants), limits=limits, leashes=leashes)
+        leashes = _parse_leashes("[login]", login.get("leash", {}))
+        default = replace(
+            _parse_grant("[login]", login.get("grant", []), grants), limits=limits, leashes=leashes
+        )
         accounts: dict[PeerId, Grant | None] = {}
         names: dict[str, PeerId] = {}
-        for name, entry in _table("accounts", tree.get("accounts", {})).items():
+        for name, entry in _require_table("accounts", tree.get("accounts", {})).items():
             where = f"[accounts.{name[:60]!r}]"
             try:
                 account = PeerId.parse(name)
             except LocalError as error:
                 raise LocalError(f"{where}: {error}") from None
-            _check_keys(where, _table(where, entry), {"name", "grant", "limits", "leash", "deny"})
+            _check_keys(where, _require_table(where, entry), {"name", "grant", "limits", "leash", "deny"})
             if (alias := entry.get("name")) is not None:
                 if not isinstance(alias, str) or not alias.strip() or alias in names:
                     raise LocalError(f"{where}: invalid name {alias!r}: use a unique, non-empty string")
@@ -226,9 +228,9 @@ class Policy:
             deny = entry.get("deny", False)
             if not isinstance(deny, bool):
                 raise LocalError(f"{where}: deny must be true or false")
-            grant = _grant(where, entry["grant"], grants) if "grant" in entry else default
+            grant = _parse_grant(where, entry["grant"], grants) if "grant" in entry else default
             limits = _limits(where, entry.get("limits", {}), default.limits)
-            leashes = {**default.leashes, **_leashes(where, entry.get("leash", {}))}
+            leashes = {**default.leashes, **_parse_leashes(where, entry.get("leash", {}))}
             accounts[account] = None if deny else replace(grant, limits=limits, leashes=leashes)
         return cls(rule, default, accounts, names)
 
@@ -251,12 +253,12 @@ class Policy:
         If the policy grants everything to everyone, accounts have no names. In that case, every account
         matches any name that is not a peer id.
         """
-        if self.rule == "allow" and not self.accounts and self.default.everything and not _is_peer(name):
+        if self.rule == "allow" and not self.accounts and self.default.everything and not _is_peer_id(name):
             return True
         return self.names.get(name) == account or name == str(account)
 
 
-def _is_peer(name: str) -> bool:
+def _is_peer_id(name: str) -> bool:
     try:
         PeerId.parse(name)
     except LocalError:
@@ -264,7 +266,7 @@ def _is_peer(name: str) -> bool:
     return True
 
 
-def _table(where: str, value: Any) -> dict[str, Any]:
+def _require_table(where: str, value: Any) -> dict[str, Any]:
     if not isinstance(value, dict):
         raise LocalError(f"{where} must be a table")
     return value
@@ -281,7 +283,8 @@ def _check_keys(where: str, table: dict[str, Any], known: set[str]) -> None:
 def _limits(where: str, value: Any, base: AccountLimits) -> AccountLimits:
     where = f"limits of {where}"
     kinds = {
-        name: name.partition(":")[0] if name.startswith("store:") else name for name in _table(where, value)
+        name: name.partition(":")[0] if name.startswith("store:") else name
+        for name in _require_table(where, value)
     }
     _check_keys(where, dict.fromkeys(kinds.values()), {field.name for field in fields(AccountLimits)})
     parsed: dict[str, Any] = {
@@ -292,11 +295,11 @@ def _limits(where: str, value: Any, base: AccountLimits) -> AccountLimits:
     return replace(base, **parsed, store=store)
 
 
-def _leashes(where: str, value: Any) -> Mapping[str, Mapping[str, Any]]:
-    _check_keys(f"leash of {where}", _table(f"leash of {where}", value), LEASHABLE_GRANTS)
+def _parse_leashes(where: str, value: Any) -> Mapping[str, Mapping[str, Any]]:
+    _check_keys(f"leash of {where}", _require_table(f"leash of {where}", value), LEASHABLE_GRANTS)
     for name, rules in value.items():
         leash = f"leash.{name} of {where}"
-        _check_keys(leash, with_current_names(_table(leash, rules), FORMER_LEASH_RULES), _LEASH_RULES)
+        _check_keys(leash, rename_former_keys(_require_table(leash, rules), FORMER_LEASH_RULES), _LEASH_RULES)
     return dict(value)
 
 
@@ -316,7 +319,7 @@ def _limit(where: str, name: str, limit: Any) -> int | float:
     return limit  # type: ignore[no-any-return]  # checked above
 
 
-def _grant(where: str, value: Any, grants: Collection[str] | None) -> Grant:
+def _parse_grant(where: str, value: Any, grants: Collection[str] | None) -> Grant:
     if value == "all":
         return Grant(everything=True)
     if value == TENANT_GRANT:
@@ -329,7 +332,7 @@ def _grant(where: str, value: Any, grants: Collection[str] | None) -> Grant:
         grants = {*grants, TENANT_GRANT}
         unknown = [name for name in value if not _is_granted(name, grants)]
         if unknown:
-            raise LocalError(f"{where} has an unknown grant: {_describe_unknown(unknown, grants)}")
+            raise LocalError(f"{where} has an unknown grant: {_describe_unknown_grants(unknown, grants)}")
     return Grant(frozenset(value))
 
 
@@ -338,7 +341,7 @@ def _is_granted(name: str, grants: Collection[str]) -> bool:
     return bool(rest and kind + colon in grants) or (name in grants and not name.endswith(":"))
 
 
-def _describe_unknown(unknown: list[str], grants: Collection[str]) -> str:
+def _describe_unknown_grants(unknown: list[str], grants: Collection[str]) -> str:
     """Describe unknown grants for an error message, with suggestions and the list of valid names."""
     known = sorted(f"{each}NAME" if each.endswith(":") else each for each in grants)
     parsed = []

@@ -136,7 +136,7 @@ def query(
             )
         else:
             ends.append(constraint.index)
-    return _walk(snapshot, kind, selector, ends, limit, reverse=reverse)
+    return _iter_matching_records(snapshot, kind, selector, ends, limit, reverse=reverse)
 
 
 def first(
@@ -146,7 +146,7 @@ def first(
     return next(query(snapshot, selector, constraints, reverse=reverse), None)
 
 
-def _walk(
+def _iter_matching_records(
     snapshot: Snapshot,
     kind: IndexKind,
     selector: Selector,

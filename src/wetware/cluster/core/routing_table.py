@@ -210,7 +210,7 @@ class Table:
                 used=len(self._records) + 1,
                 allowed=self.max_records,
             )
-        self._copy_if_shared()
+        self._copy_records_if_shared()
         self._records[beat.peer] = record
         if old is None:
             outcome = UpsertOutcome.ADDED
@@ -225,14 +225,14 @@ class Table:
         if old is None or record.deadline < old.deadline:
             # the deadline is earlier than any in the heap, so it needs its own entry
             heapq.heappush(self._due, (record.deadline, beat.peer.binary, beat.peer))
-            self._compact()
+            self._compact_heap()
         return outcome
 
     def remove(self, peer: PeerId) -> Record | None:
         """Remove a node and return its record, or None if it is unknown."""
         if peer not in self._records:
             return None
-        self._copy_if_shared()
+        self._copy_records_if_shared()
         record = self._records.pop(peer)
         self._indices = Indices()
         return record
@@ -257,13 +257,13 @@ class Table:
         self._now = max(self._now, now)
         return self._now
 
-    def _copy_if_shared(self) -> None:
+    def _copy_records_if_shared(self) -> None:
         """Copy the records before modifying them if a snapshot shares them."""
         if self._shared:
             self._records = dict(self._records)
             self._shared = False
 
-    def _compact(self) -> None:
+    def _compact_heap(self) -> None:
         """Rebuild the heap once stale entries from departed nodes make it much larger than the table."""
         if len(self._due) > 2 * len(self._records) + 64:
             self._due = [(r.deadline, peer.binary, peer) for peer, r in self._records.items()]

@@ -36,12 +36,12 @@ __all__ = ["KEY_BYTES", "NONCE_BYTES", "SEAL_OVERHEAD_BYTES", "ClusterKey", "Key
 
 KEY_BYTES: Final = 32
 NONCE_BYTES: Final = 24
-_VERSION: Final = b"\x01"
-_ID_BYTES: Final = 4
+_SEAL_FORMAT_VERSION: Final = b"\x01"
+_KEY_ID_BYTES: Final = 4
 _TAG_BYTES: Final = 16
-_PREFIX: Final = "ww1-"
+_KEY_TEXT_PREFIX: Final = "ww1-"
 _CHECKSUM_BYTES: Final = 3
-SEAL_OVERHEAD_BYTES: Final = len(_VERSION) + _ID_BYTES + NONCE_BYTES + _TAG_BYTES
+SEAL_OVERHEAD_BYTES: Final = len(_SEAL_FORMAT_VERSION) + _KEY_ID_BYTES + NONCE_BYTES + _TAG_BYTES
 """The number of bytes that encryption adds to a message."""
 
 
@@ -63,7 +63,7 @@ class ClusterKey:
         if len(secret) != KEY_BYTES:
             raise LocalError(f"a cluster key must be {KEY_BYTES} bytes long, not {len(secret)}")
         self._secret = secret
-        self.id = self.derive("id")[:_ID_BYTES]
+        self.id = self.derive("id")[:_KEY_ID_BYTES]
 
     @classmethod
     def parse(cls, text: str) -> ClusterKey:
@@ -74,12 +74,12 @@ class ClusterKey:
         """
         text = text.strip()
         try:
-            raw = base64.b32decode(text[len(_PREFIX) :].replace("-", "").upper())
+            raw = base64.b32decode(text[len(_KEY_TEXT_PREFIX) :].replace("-", "").upper())
         except ValueError:
             raw = b""
         secret, check = raw[:KEY_BYTES], raw[KEY_BYTES:]
         if (
-            not text.startswith(_PREFIX)
+            not text.startswith(_KEY_TEXT_PREFIX)
             or len(raw) != KEY_BYTES + _CHECKSUM_BYTES
             or check != _checksum(secret)
         ):
@@ -91,7 +91,7 @@ class ClusterKey:
     def show(self) -> str:
         """Return the key as text. Anyone who has it can join the cluster."""
         text = base64.b32encode(self._secret + _checksum(self._secret)).decode().lower()
-        return _PREFIX + "-".join(text[at : at + 8] for at in range(0, len(text), 8))
+        return _KEY_TEXT_PREFIX + "-".join(text[at : at + 8] for at in range(0, len(text), 8))
 
     def derive(self, purpose: str, context: bytes = b"") -> bytes:
         """Derive a 32-byte key. Keys for different purposes or contexts are independent."""
@@ -131,7 +131,7 @@ class KeyRing:
             raise LocalError(f"a nonce must be {NONCE_BYTES} bytes long, not {len(nonce)}")
         key = self.keys[0]
         cipher = ChaCha20Poly1305(key.derive(purpose, nonce))
-        head = _VERSION + key.id
+        head = _SEAL_FORMAT_VERSION + key.id
         return head + nonce + cipher.encrypt(bytes(12), content, head)
 
     def ring_for_sealed(self, sealed: bytes) -> KeyRing:
@@ -143,7 +143,7 @@ class KeyRing:
             SealError: the key is not in this ring.
         """
         for key in self.keys:
-            if key.id == sealed[len(_VERSION) : len(_VERSION) + _ID_BYTES]:
+            if key.id == sealed[len(_SEAL_FORMAT_VERSION) : len(_SEAL_FORMAT_VERSION) + _KEY_ID_BYTES]:
                 return KeyRing([key])
         raise SealError("the data was sealed with another cluster's key, or was modified in transit")
 
@@ -156,8 +156,8 @@ class KeyRing:
         from cryptography.exceptions import InvalidTag
         from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
 
-        start = len(_VERSION) + _ID_BYTES
-        if len(sealed) < SEAL_OVERHEAD_BYTES or sealed[:1] != _VERSION:
+        start = len(_SEAL_FORMAT_VERSION) + _KEY_ID_BYTES
+        if len(sealed) < SEAL_OVERHEAD_BYTES or sealed[:1] != _SEAL_FORMAT_VERSION:
             raise SealError("these bytes were not sealed with a cluster key")
         head, nonce, content = (
             sealed[:start],

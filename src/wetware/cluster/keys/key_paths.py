@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 __all__ = ["account_key", "cluster_key_path", "data_path", "load_ring", "save_ring"]
 
-_HEADER: Final = (
+_KEY_FILE_HEADER: Final = (
     b"# wetware cluster key: anyone who reads it can join the cluster. The first key is active.\n"
 )
 
@@ -80,5 +80,5 @@ def save_ring(path: Path, ring: KeyRing, *, replace: bool) -> bool:
     """Write a key ring. Return False if the file already exists and `replace` is false."""
     if not path.parent.exists():
         private_directory(path.parent, variable="WW_CLUSTER_KEY", readable=False)
-    content = _HEADER + b"".join(key.show().encode() + b"\n" for key in ring.keys)
+    content = _KEY_FILE_HEADER + b"".join(key.show().encode() + b"\n" for key in ring.keys)
     return write_private(path, content, replace=replace)

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
 __all__ = [
-    "ADDRESS_KEY",
+    "ADDRESS_META_KEY",
     "ANY_HOST",
     "Address",
     "address_of",
@@ -22,7 +22,7 @@ __all__ = [
     "parse_address",
 ]
 
-ADDRESS_KEY: Final = "ww.addr"
+ADDRESS_META_KEY: Final = "ww.addr"
 """The metadata key under which a heartbeat names an address of its node."""
 ANY_HOST: Final = "*"
 """The wildcard host for listening on all of this machine's IPv4 and IPv6 addresses."""
@@ -138,7 +138,7 @@ def advertised_addresses(meta: Iterable[str]) -> list[Address]:
     found = []
     for entry in meta:
         key, _, value = entry.partition("=")
-        if key == ADDRESS_KEY:
+        if key == ADDRESS_META_KEY:
             try:
                 address = parse_address(value)
             except LocalError:

@@ -38,7 +38,7 @@ class CertificateError(RemoteError):
     """The peer's certificate is not a valid node certificate."""
 
 
-def _certificate(subject: str, key: PeerId, *, authority: bool) -> Certificate:
+def _build_certificate(subject: str, key: PeerId, *, authority: bool) -> Certificate:
     from cryptography import x509
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 
@@ -84,7 +84,7 @@ def authority_pem() -> str:
     from cryptography.hazmat.primitives.serialization import Encoding
 
     return (
-        _certificate(_AUTHORITY_NAME, NodeKey(_AUTHORITY_KEY_SEED).peer, authority=True)
+        _build_certificate(_AUTHORITY_NAME, NodeKey(_AUTHORITY_KEY_SEED).peer, authority=True)
         .public_bytes(Encoding.PEM)
         .decode()
     )
@@ -95,7 +95,7 @@ def node_pem(key: NodeKey) -> bytes:
     from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
     private = key.private_key().private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
-    return private + _certificate(str(key.peer), key.peer, authority=False).public_bytes(Encoding.PEM)
+    return private + _build_certificate(str(key.peer), key.peer, authority=False).public_bytes(Encoding.PEM)
 
 
 def peer_of_certificate(der: bytes) -> PeerId:

@@ -104,12 +104,12 @@ class Discovery:
             now = loop.time()
             if self._searches_other_machines and now - seen >= _NETWORK_CHECK_SECONDS:
                 seen = now
-                if self._check_networks():
+                if self._detect_address_change():
                     call = ExponentialBackoff(_MIN_RETRY_SECONDS, 30.0, self._random)
             if self._local is not None and look.claim_attempt(now):
                 self._greet_local_nodes(now)
             if self._groups and call.claim_attempt(now):
-                self._greet_groups()
+                self._greet_multicast_groups()
             async with asyncio.TaskGroup() as calls:  # a slow DNS lookup must not delay the others
                 for address in self._static:
                     if self._backoff(address).claim_attempt(now):
@@ -126,7 +126,7 @@ class Discovery:
         """Whether discovery searches for nodes on other machines."""
         return bool(self._groups or self._static)
 
-    def _check_networks(self) -> bool:
+    def _detect_address_change(self) -> bool:
         """Check this machine's own addresses. Return True if they have changed since the last check."""
         before, self._networks = self._networks, own_addresses()
         if before == self._networks:
@@ -135,7 +135,7 @@ class Discovery:
             self._backoffs.pop(address, None)
         return True
 
-    def _greet_groups(self) -> None:
+    def _greet_multicast_groups(self) -> None:
         """Send a discovery datagram to each multicast group, including on newly added network interfaces."""
         problem: OSError | None = None
         called = False

@@ -19,7 +19,7 @@ from wetware.errors import LocalError
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-__all__ = ["Endpoint", "bind_pair", "own_addresses", "reachable_hosts", "resolve_address"]
+__all__ = ["Endpoint", "bind_tcp_and_udp", "own_addresses", "reachable_hosts", "resolve_address"]
 
 _MAX_BIND_ATTEMPTS: Final = 32
 _MAX_PUBLISHED_ADDRESSES: Final = 8
@@ -63,9 +63,9 @@ class Endpoint:
             self._advertise = await self._resolve_own_name("--advertise", self._advertise)
         if not self.address.is_numeric and not self.address.is_loopback:
             await self._resolve_own_name("--listen", self.address)
-        stream, datagram = await bind_pair(self.address)
+        stream, datagram = await bind_tcp_and_udp(self.address)
         self.address = Address(*stream.getsockname()[:2])
-        beside = await bind_ipv6_pair(self.address.port) if self.dual_stack else None
+        beside = await bind_ipv6_tcp_and_udp(self.address.port) if self.dual_stack else None
         self.dual_stack = beside is not None
         if beside is None:
             return [stream], [datagram]
@@ -124,7 +124,7 @@ def _check_ipv6_brackets(advertised: Address) -> None:
             )
 
 
-async def bind_pair(address: Address) -> tuple[socket.socket, socket.socket]:
+async def bind_tcp_and_udp(address: Address) -> tuple[socket.socket, socket.socket]:
     """Bind a TCP socket and a UDP socket to the same port. Port 0 selects a port that is free for both.
 
     Raises:
@@ -211,12 +211,12 @@ def own_addresses() -> frozenset[str]:
     return frozenset([*_interface_addresses(socket.AF_INET), *_interface_addresses(socket.AF_INET6)])
 
 
-async def bind_ipv6_pair(port: int) -> tuple[socket.socket, socket.socket] | None:
+async def bind_ipv6_tcp_and_udp(port: int) -> tuple[socket.socket, socket.socket] | None:
     """Bind IPv6 sockets to the same port as the IPv4 ones. Return None if IPv6 is unavailable."""
     if not socket.has_ipv6:
         return None
     try:
-        return await bind_pair(Address("::", port))
+        return await bind_tcp_and_udp(Address("::", port))
     except LocalError:
         return None
 

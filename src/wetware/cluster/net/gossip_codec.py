@@ -57,7 +57,7 @@ MAX_MESSAGE_BYTES: Final = 128 << 10
 MAX_ITEMS_PER_MESSAGE: Final = 4096
 
 OBITUARY_PURPOSE: Final = EnvelopePurpose("ww.obituary", b"\xde\xec")
-_LIMITS: Final = Limits(
+_GOSSIP_MESSAGE_LIMITS: Final = Limits(
     traversal_words=4 * MAX_MESSAGE_BYTES // 8, nesting=6, segments=1, message_bytes=MAX_MESSAGE_BYTES
 )
 _OBITUARY_LIMITS: Final = Limits(traversal_words=256, nesting=4, segments=1, message_bytes=1024)
@@ -197,7 +197,7 @@ def read_gossip(data: bytes, core: Gossip, checked: VerifiedHeartbeatCache | Non
     if len(data) > MAX_MESSAGE_BYTES:
         raise GossipError(f"gossip message is too long: {len(data)} bytes (maximum {MAX_MESSAGE_BYTES})")
     try:
-        wire = Wire.read(unpack(bytes(data), limits=_LIMITS), _LIMITS)
+        wire = Wire.read(unpack(bytes(data), limits=_GOSSIP_MESSAGE_LIMITS), _GOSSIP_MESSAGE_LIMITS)
         sender = PeerId(bytes(wire.sender))
         if wire.which == "news":
             return _parse_news(sender, wire.news, core, checked)

@@ -15,11 +15,11 @@ from wetware.errors import WetwareError
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Iterable
 
-__all__ = ["STAGGER_SECONDS", "race"]
+__all__ = ["NEXT_ATTEMPT_DELAY_SECONDS", "race"]
 
 R = TypeVar("R")
 
-STAGGER_SECONDS: Final = 0.25
+NEXT_ATTEMPT_DELAY_SECONDS: Final = 0.25
 """The delay in seconds before the next attempt starts alongside the current one."""
 
 
@@ -46,7 +46,9 @@ async def race(
             if waiting:
                 running.add(loop.create_task(waiting.popleft()()))
             done, _ = await asyncio.wait(
-                running, timeout=STAGGER_SECONDS if waiting else None, return_when=asyncio.FIRST_COMPLETED
+                running,
+                timeout=NEXT_ATTEMPT_DELAY_SECONDS if waiting else None,
+                return_when=asyncio.FIRST_COMPLETED,
             )
             for task in done:
                 running.discard(task)

@@ -29,7 +29,7 @@ from wetware.cluster.core.handshake import (
     seal_reply,
 )
 from wetware.cluster.keys.cluster_key import NONCE_BYTES
-from wetware.cluster.net.local_socket import is_local, is_own_user, listen_locally
+from wetware.cluster.net.local_socket import is_unix_transport, listen_locally, peer_is_same_user
 from wetware.cluster.net.secure_connection import TlsConnection, start_tls
 from wetware.errors import WetwareError
 
@@ -185,7 +185,7 @@ class _UnauthenticatedPeer(asyncio.BufferedProtocol):
         """Send the challenge to a peer that has connected."""
         transport = cast("asyncio.Transport", transport)  # uvloop's transports do not subclass it
         self._transport = transport
-        if is_local(transport) and not is_own_user(transport.get_extra_info("socket")):
+        if is_unix_transport(transport) and not peer_is_same_user(transport.get_extra_info("socket")):
             transport.abort()
             return
         self._timer = asyncio.get_running_loop().call_later(HELLO_TIMEOUT_SECONDS, self.refuse)

@@ -21,12 +21,12 @@ from typing import Any, Final
 
 from wetware.cluster.net.addresses import Address
 
-__all__ = ["connect_locally", "is_local", "is_own_user", "listen_locally"]
+__all__ = ["connect_locally", "is_unix_transport", "listen_locally", "peer_is_same_user"]
 
 _CREDENTIALS_FORMAT: Final = struct.Struct("3i")  # pid, user, group
 _OVERFLOW_UID: Final = 65534
 """The kernel's overflow uid: any user outside this user namespace, as seen from a container."""
-_LOOPBACK: Final = {socket.AF_INET: "127.0.0.1", socket.AF_INET6: "::1"}
+_LOOPBACK_HOST_BY_FAMILY: Final = {socket.AF_INET: "127.0.0.1", socket.AF_INET6: "::1"}
 
 
 def _abstract_socket_name(address: Address) -> bytes:
@@ -41,7 +41,7 @@ def listen_locally(beside: socket.socket) -> socket.socket | None:
     """
     address = Address(*beside.getsockname()[:2])
     if address.is_wildcard:
-        address = Address(_LOOPBACK[beside.family], address.port)
+        address = Address(_LOOPBACK_HOST_BY_FAMILY[beside.family], address.port)
     if not (address.is_loopback and hasattr(socket, "SO_PEERCRED")):
         return None
     made = socket.socket(socket.AF_UNIX)
@@ -64,7 +64,7 @@ def connect_locally(address: Address) -> socket.socket | None:
     made.setblocking(False)
     try:
         made.connect(_abstract_socket_name(address))
-        if is_own_user(made):
+        if peer_is_same_user(made):
             return made
     except OSError:  # nothing listens there, or its backlog is full
         pass
@@ -72,13 +72,13 @@ def connect_locally(address: Address) -> socket.socket | None:
     return None
 
 
-def is_own_user(sock: Any) -> bool:
+def peer_is_same_user(sock: Any) -> bool:
     """Whether the process at the other end of a Unix socket runs as this process's user."""
     content = sock.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _CREDENTIALS_FORMAT.size)
     return bool(_CREDENTIALS_FORMAT.unpack(content)[1] == os.geteuid() != _OVERFLOW_UID)
 
 
-def is_local(transport: Any) -> bool:
+def is_unix_transport(transport: Any) -> bool:
     """Whether a transport is that of a Unix socket."""
     sock = transport.get_extra_info("socket")
     return sock is not None and sock.family == getattr(socket, "AF_UNIX", None)

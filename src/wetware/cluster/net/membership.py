@@ -5,8 +5,8 @@ Invariants:
 1. The core makes all decisions. This module seals and sends its messages, passes it incoming datagrams, and
    advances its clock every `settings.tick`, after reading the datagrams that have arrived.
 2. A member's address is the source of its latest fresh datagram, or else the one in its heartbeat
-   (`ww.addr`). Up to `_MAX_HELD_MESSAGES` messages to a peer with an unknown session wait for the reply to a
-   greeting.
+   (`ww.addr`). Up to `_MAX_PENDING_MESSAGES_PER_PEER` messages to a peer with an unknown session wait for the
+   reply to a greeting.
 3. Waking up costs more than the work that follows. An idle node therefore reads datagrams only once per tick.
    During activity, and briefly afterwards, it reads them immediately
    (test_idle_node_is_not_woken_by_datagrams).
@@ -37,7 +37,7 @@ from wetware.cluster.core.datagrams import (
 from wetware.cluster.core.gossip import Gossip
 from wetware.cluster.core.messages import Joined, Left, News, Send, Updated
 from wetware.cluster.keys.cluster_key import NONCE_BYTES
-from wetware.cluster.net.addresses import ADDRESS_KEY, address_of, advertised_addresses
+from wetware.cluster.net.addresses import ADDRESS_META_KEY, address_of, advertised_addresses
 from wetware.cluster.net.gossip_codec import GossipError, VerifiedHeartbeatCache, read_gossip, write_gossip
 from wetware.cluster.net.udp import UdpSocket
 from wetware.errors import WetwareError
@@ -54,7 +54,7 @@ if TYPE_CHECKING:
     from wetware.cluster.net.addresses import Address
     from wetware.cluster.net.gossip_codec import KeyGossipSigner
 
-__all__ = ["ADDRESS_KEY", "Event", "Membership", "addresses_of", "events_of", "has_nodes"]
+__all__ = ["ADDRESS_META_KEY", "Event", "Membership", "addresses_of", "events_of", "wait_for_node_count"]
 
 _PREFERRED_MESSAGE_BYTES: Final = 1200 - HEADER_BYTES - 96
 """The preferred maximum message size, which avoids IP fragmentation on any network."""
@@ -62,12 +62,12 @@ _ENTRY_OVERHEAD_BYTES: Final = 32
 """The encoding overhead in bytes of each heartbeat or obituary in a message."""
 _LOW_LATENCY_SECONDS: Final = 1.0
 """How long the node stays in low-latency mode after an event. In that mode it reads datagrams on arrival."""
-_MAX_HELD_MESSAGES: Final = 16
-_HOLD_TIMEOUT_SECONDS: Final = 2.0
+_MAX_PENDING_MESSAGES_PER_PEER: Final = 16
+_PENDING_MESSAGE_TIMEOUT_SECONDS: Final = 2.0
 _MAX_SOURCE_ADDRESSES: Final = 16_384
 _PEER_RATE_LIMIT: Final = (4000, 4000)
 """The rate limit for datagrams from one peer's address: per second, and burst."""
-_MAX_INTRODUCTIONS: Final = 4
+_MAX_INTRODUCTION_ATTEMPTS: Final = 4
 _GREETING_RETRY_SECONDS: Final = 0.3
 """Seconds before a peer that has not answered a greeting gets another one."""
 _MAX_QUEUED_EVENTS: Final = 4096
@@ -190,10 +190,12 @@ class Membership:
         for udp in self._sockets.values():
             udp.read()
         now = self._clock()
-        self._execute(self.core.advance(now, behind=self._has_backlog))
+        self._execute_instructions(self.core.advance(now, behind=self._has_backlog))
         self._verified_heartbeats.resize_for(len(self.core.table))
         for peer in [
-            p for p, held in self._held_messages.items() if held[-1][0] < now - _HOLD_TIMEOUT_SECONDS
+            p
+            for p, held in self._held_messages.items()
+            if held[-1][0] < now - _PENDING_MESSAGE_TIMEOUT_SECONDS
         ]:
             del self._held_messages[peer]
             self._greeted_at.pop(peer, None)
@@ -206,7 +208,7 @@ class Membership:
             if peer in self.core.table or not left:
                 del self._pending_introductions[peer]
             elif now >= due:
-                self._introduce(peer, now, left - 1)
+                self._send_introduction(peer, now, left - 1)
 
     async def close(self, *, leave: bool = True) -> None:
         """Stop the protocol. By default, announce to the other nodes that this one is leaving."""
@@ -215,7 +217,7 @@ class Membership:
         self._timer.cancel()
         self._timer = None
         if leave:
-            self._execute(self.core.leave(self._clock()))
+            self._execute_instructions(self.core.leave(self._clock()))
         for udp in self._sockets.values():
             udp.close()
 
@@ -256,19 +258,19 @@ class Membership:
 
     def connection_lost(self, peer: PeerId) -> None:
         """Probe a node immediately, because a connection to it has broken."""
-        self._execute(self.core.connection_lost(peer, self._clock()))
+        self._execute_instructions(self.core.connection_lost(peer, self._clock()))
 
     def greet(self, address: Any) -> None:
         """Send a greeting to a socket address, so that a cluster node at that address discovers this node."""
         self._note_activity()
-        self._send_datagram(self._datagrams.greeting(self._nonce()), address)
+        self._send_datagram(self._datagrams.greeting(self._next_nonce()), address)
 
     def greet_group(self, group: Any) -> None:
         """Send a discovery datagram to a multicast group, on every network interface of this machine."""
         self._note_activity()
-        udp = self._sockets.get(_family(group))
+        udp = self._sockets.get(_address_family(group))
         if udp is not None:
-            udp.send_on_all_interfaces(self._datagrams.greeting(self._nonce()), group)
+            udp.send_on_all_interfaces(self._datagrams.greeting(self._next_nonce()), group)
 
     # --- what comes in ---
     def receive(self, datagram: bytes, source: Any) -> bool:
@@ -285,7 +287,7 @@ class Membership:
             self._note_activity()
             if self._reply_limiter.try_acquire(now):
                 # Reply to the session in the datagram: its sender accepts no other greeting as a response.
-                self._send_datagram(self._datagrams.reply(heard, self._nonce()), source)
+                self._send_datagram(self._datagrams.reply(heard, self._next_nonce()), source)
         else:
             self._handle_datagram(heard, source, now)
         return True
@@ -305,7 +307,7 @@ class Membership:
                 and sender not in self._pending_introductions
                 and self._introductions.try_acquire(now)
             ):
-                self._introduce(sender, now, _MAX_INTRODUCTIONS)
+                self._send_introduction(sender, now, _MAX_INTRODUCTION_ATTEMPTS)
             return
         try:
             incoming = read_gossip(heard.message, self.core, self._verified_heartbeats)
@@ -313,15 +315,15 @@ class Membership:
             log.debug("invalid gossip message from %s: %s", sender, error)
             return
         if incoming.sender == sender:
-            self._execute(self.core.receive(sender, incoming.message, now))
+            self._execute_instructions(self.core.receive(sender, incoming.message, now))
 
-    def _introduce(self, peer: PeerId, now: float, left: int) -> None:
+    def _send_introduction(self, peer: PeerId, now: float, left: int) -> None:
         """Send this node's heartbeat to a peer.
 
         Until the peer becomes a member, this is retried up to `left` more times.
         """
         self._pending_introductions[peer] = (
-            now + _GREETING_RETRY_SECONDS * (1 + _MAX_INTRODUCTIONS - left),
+            now + _GREETING_RETRY_SECONDS * (1 + _MAX_INTRODUCTION_ATTEMPTS - left),
             left,
         )
         for message in self.core.greeting(now):
@@ -340,7 +342,7 @@ class Membership:
             self._addresses.pop(self._sources.popitem(last=False)[1], None)
 
     # --- what goes out ---
-    def _execute(self, instructions: Iterable[Instruction]) -> None:
+    def _execute_instructions(self, instructions: Iterable[Instruction]) -> None:
         written: dict[int, list[bytes]] = {}  # one message often goes to several nodes
         for instruction in instructions:
             if isinstance(instruction, Send):
@@ -349,7 +351,7 @@ class Membership:
                 if pieces is None:
                     pieces = written[id(message)] = _encode_packets(self.core.me, message)
                 for piece in pieces:
-                    self._deliver(instruction.to, piece)
+                    self._send_packet_to_peer(instruction.to, piece)
             else:
                 if isinstance(instruction, Updated) and instruction.restarted:
                     self._forget_stale_address(instruction.peer)
@@ -365,9 +367,9 @@ class Membership:
 
     def _send(self, to: PeerId, message: Message) -> None:
         for piece in _encode_packets(self.core.me, message):
-            self._deliver(to, piece)
+            self._send_packet_to_peer(to, piece)
 
-    def _deliver(self, to: PeerId, piece: bytes) -> None:
+    def _send_packet_to_peer(self, to: PeerId, piece: bytes) -> None:
         source = self._socket_address(to)
         if source is None:
             return
@@ -377,7 +379,7 @@ class Membership:
         now = self._clock()
         held = self._held_messages.setdefault(to, [])
         held.append((now, piece))
-        del held[:-_MAX_HELD_MESSAGES]
+        del held[:-_MAX_PENDING_MESSAGES_PER_PEER]
         if now - self._greeted_at.get(to, float("-inf")) >= _GREETING_RETRY_SECONDS:
             self._greeted_at[to] = now
             self.greet(source)
@@ -389,19 +391,19 @@ class Membership:
             return source
         record = self.core.table.get(peer)
         for address in addresses_of(record) if record is not None else ():
-            if _family((address.host,)) in self._sockets:
+            if _address_family((address.host,)) in self._sockets:
                 return (address.host, address.port)
         return None
 
     def _seal_and_send(self, to: PeerId, piece: bytes, source: Any) -> None:
-        self._send_datagram(self._datagrams.message(to, piece, self._nonce()), source)
+        self._send_datagram(self._datagrams.message(to, piece, self._next_nonce()), source)
 
     def _send_datagram(self, datagram: bytes, address: Any) -> None:
-        udp = self._sockets.get(_family(address))
+        udp = self._sockets.get(_address_family(address))
         if udp is not None:
             udp.send(datagram, address)
 
-    def _nonce(self) -> bytes:
+    def _next_nonce(self) -> bytes:
         if not self._nonces:
             self._nonces = os.urandom(NONCE_BYTES * 64)
         nonce, self._nonces = self._nonces[:NONCE_BYTES], self._nonces[NONCE_BYTES:]
@@ -418,7 +420,7 @@ class Membership:
                 log.exception("a membership subscriber failed")
 
 
-def _family(address: Any) -> socket.AddressFamily:
+def _address_family(address: Any) -> socket.AddressFamily:
     return socket.AF_INET6 if ":" in address[0] else socket.AF_INET
 
 
@@ -476,7 +478,7 @@ async def events_of(membership: Membership) -> AsyncIterator[Event]:
         unsubscribe()
 
 
-async def has_nodes(membership: Membership, count: int) -> None:
+async def wait_for_node_count(membership: Membership, count: int) -> None:
     """Wait until there are at least `count` nodes, this one included."""
     enough = asyncio.Event()
 

@@ -45,12 +45,12 @@ class Group:
         self.address = address
         self._joined: set[int] = set()
         self._problem = OSError(errno.ENODEV, "no network interface supports it")
-        self.sock = socket.socket(self._family, socket.SOCK_DGRAM)
+        self.sock = socket.socket(self._address_family, socket.SOCK_DGRAM)
         try:
             self.sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             with contextlib.suppress(AttributeError, OSError):
                 self.sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
-            if self._family == socket.AF_INET6:
+            if self._address_family == socket.AF_INET6:
                 self.sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
                 self.sock.bind(("::", address.port))
             else:
@@ -60,7 +60,7 @@ class Group:
             raise
 
     @property
-    def _family(self) -> socket.AddressFamily:
+    def _address_family(self) -> socket.AddressFamily:
         return socket.AF_INET6 if ":" in self.address.host else socket.AF_INET
 
     def join(self) -> None:
@@ -83,8 +83,8 @@ class Group:
             raise self._problem
 
     def _join(self, interface: int) -> None:
-        group = socket.inet_pton(self._family, self.address.host)
-        if self._family == socket.AF_INET6:
+        group = socket.inet_pton(self._address_family, self.address.host)
+        if self._address_family == socket.AF_INET6:
             member = group + struct.pack("@I", interface)
             self.sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_JOIN_GROUP, member)
         else:

@@ -270,7 +270,7 @@ class Peers:
             del self._connections[peer]
         if not self._closed:
             self._membership.connection_lost(peer)
-            self._notify_lost(peer, "the connection was lost")
+            self._notify_peer_lost(peer, "the connection was lost")
 
     def _on_membership_event(self, event: Event) -> None:
         if isinstance(event, Left) and event.why == "left":
@@ -279,7 +279,7 @@ class Peers:
             loop = asyncio.get_running_loop()
             for connection in self._connections.pop(event.peer, {}):
                 loop.call_later(LEAVE_GRACE_SECONDS, connection.kill, "the node has left")
-            self._notify_lost(event.peer, "the node has left")
+            self._notify_peer_lost(event.peer, "the node has left")
         elif isinstance(event, Left):
             why = {"dead": "the node is dead", "expired": "the node stopped sending heartbeats"}
             self.abort_connections(event.peer, why[event.why])
@@ -298,9 +298,9 @@ class Peers:
         self._sessions.pop(peer, None)
         for connection in self._connections.pop(peer, {}):
             connection.kill(why)
-        self._notify_lost(peer, why)
+        self._notify_peer_lost(peer, why)
 
-    def _notify_lost(self, peer: PeerId, why: str) -> None:
+    def _notify_peer_lost(self, peer: PeerId, why: str) -> None:
         for callback in list(self._lost_callbacks.values()):
             try:
                 callback(peer, why)

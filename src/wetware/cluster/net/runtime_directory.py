@@ -100,7 +100,7 @@ class Registration:
         self._write()
 
     def _write(self) -> None:
-        _ensure_private(self._path.parent)
+        _ensure_private_directory(self._path.parent)
         draft = self._path.with_name(f".{self._path.name}.{secrets.token_hex(8)}")
         try:
             descriptor = os.open(draft, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
@@ -152,24 +152,24 @@ class RuntimeDirectory:
         self._secret: bytes | None = None
         for place in others:
             with contextlib.suppress(LocalError):
-                self.path = _ensure_usable(place)
+                self.path = _ensure_usable_directory(place)
                 break
         else:
-            self.path = _ensure_usable(last)
-        self._nodes = _ensure_private(self.path / "nodes")
+            self.path = _ensure_usable_directory(last)
+        self._nodes = _ensure_private_directory(self.path / "nodes")
 
     def key(self) -> ClusterKey:
         """Return the key that this user's local nodes share. If the key file was deleted, restore it."""
         path = self.path / "runtime.key"
         if self._secret is not None and not path.exists():
-            _ensure_private(self.path)
+            _ensure_private_directory(self.path)
             write_private(path, self._secret, replace=False)
         self._secret = load_or_create_secret(path)
         return ClusterKey(self._secret)
 
     def folder(self, name: str) -> Path:
         """Return a subfolder, creating it if necessary."""
-        return _ensure_private(self.path / name)
+        return _ensure_private_directory(self.path / name)
 
     def register(self, entry: Entry) -> Registration:
         """Write a node's entry to the directory, and return the registration that keeps it there."""
@@ -196,11 +196,11 @@ class RuntimeDirectory:
         return sorted(found, key=lambda entry: entry.started, reverse=True)
 
 
-def _ensure_private(path: Path) -> Path:
+def _ensure_private_directory(path: Path) -> Path:
     return private_directory(path, variable="WW_RUNTIME", readable=False)
 
 
-def _ensure_usable(path: Path) -> Path:
+def _ensure_usable_directory(path: Path) -> Path:
     """Make a run-time directory, or check an existing one.
 
     Raises:
@@ -210,7 +210,7 @@ def _ensure_usable(path: Path) -> Path:
         raise LocalError(
             f"{path} is a symbolic link that belongs to another user: set WW_RUNTIME to another directory"
         )
-    return _ensure_private(path)
+    return _ensure_private_directory(path)
 
 
 def _read(path: Path) -> Entry | None:

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, cast
 
 from wetware.capnp.rpc.socket_transport import SocketTransport, from_asyncio_transport
-from wetware.cluster.net.local_socket import is_local
+from wetware.cluster.net.local_socket import is_unix_transport
 from wetware.cluster.net.tls_transport import TlsTransport
 from wetware.errors import BrokenError
 
@@ -55,7 +55,7 @@ async def start_tls(
     except BaseException:
         raw.abort()
         raise
-    if isinstance(raw, SocketTransport) and is_local(raw):
+    if isinstance(raw, SocketTransport) and is_unix_transport(raw):
         raw.extra["ssl_object"] = transport.get_extra_info("ssl_object")
         raw.defer_to_next_protocol(transport.detach())
         return TlsConnection(cast("asyncio.Transport", raw), peer, name)

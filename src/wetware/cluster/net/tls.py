@@ -44,7 +44,7 @@ _ALPN_PROTOCOL: Final = "ww/1"
 class _PeerCheckingSSLObject(ssl.SSLObject):
     """An `SSLObject` whose handshake fails unless the remote end is the expected peer."""
 
-    context: _Context
+    context: _PeerCheckingSSLContext
     peer: PeerId | None = None
 
     def do_handshake(self) -> None:
@@ -62,7 +62,7 @@ class _PeerCheckingSSLObject(ssl.SSLObject):
         self.peer = peer
 
 
-class _Context(ssl.SSLContext):
+class _PeerCheckingSSLContext(ssl.SSLContext):
     sslobject_class = _PeerCheckingSSLObject
 
     me: PeerId
@@ -85,7 +85,7 @@ class Tls:
             expected: the peer that must be at the other end.
             server: whether this end has accepted the connection.
         """
-        context = _Context(ssl.PROTOCOL_TLS_SERVER if server else ssl.PROTOCOL_TLS_CLIENT)
+        context = _PeerCheckingSSLContext(ssl.PROTOCOL_TLS_SERVER if server else ssl.PROTOCOL_TLS_CLIENT)
         context.me, context.expected = self.me, expected
         context.minimum_version = ssl.TLSVersion.TLSv1_3
         context.check_hostname = False  # the peer is identified by its key
@@ -94,7 +94,7 @@ class Tls:
         context.set_alpn_protocols([_ALPN_PROTOCOL])
         if server:
             context.num_tickets = 0
-        with _as_file(self._pem) as path:
+        with _temporary_file_with(self._pem) as path:
             context.load_cert_chain(path)
         return context
 
@@ -112,7 +112,7 @@ def channel_of(connection: Connection) -> Channel:
 
 
 @contextlib.contextmanager
-def _as_file(content: bytes) -> Iterator[str]:
+def _temporary_file_with(content: bytes) -> Iterator[str]:
     """Yield the path of a temporary file with this content, for libraries that accept only paths."""
     try:
         descriptor = os.memfd_create("ww", os.MFD_CLOEXEC)

@@ -86,13 +86,13 @@ class TlsTransport:
         try:
             self._tls.do_handshake()
         except ssl.SSLWantReadError:
-            self._send()
+            self._flush_encrypted_bytes()
             return
         except OSError as failure:
             error = failure
         # Send the peer the TLS alert, but never let an unexpected peer complete its handshake.
         if not isinstance(error, ssl.SSLCertVerificationError):
-            self._send()
+            self._flush_encrypted_bytes()
         if self._handshake_done.done():
             return
         if error is None:
@@ -185,7 +185,7 @@ class TlsTransport:
                 break
             protocol = self._protocol
         if self._outgoing.pending:
-            self._send()  # the response to a TLS key update
+            self._flush_encrypted_bytes()  # the response to a TLS key update
 
     def _end(self) -> None:
         """Report EOF to the protocol, unless it has already been reported."""
@@ -196,7 +196,7 @@ class TlsTransport:
 
     def _fail(self, error: OSError) -> None:
         self._closing = True
-        self._send()
+        self._flush_encrypted_bytes()
         protocol, self._protocol = self._protocol, None
         self._raw.abort()
         if protocol is not None:
@@ -260,7 +260,7 @@ class TlsTransport:
             return
         self._raw.write(self._outgoing.read())
 
-    def _send(self) -> None:
+    def _flush_encrypted_bytes(self) -> None:
         if self._outgoing.pending:
             self._raw.write(self._outgoing.read())
 
@@ -274,7 +274,7 @@ class TlsTransport:
             self._closing = True
             with suppress(OSError):  # `unwrap` waits for the other end's closing message, which is not needed
                 self._tls.unwrap()
-            self._send()
+            self._flush_encrypted_bytes()
             if not self._raw.is_closing():
                 if self._raw.can_write_eof():
                     self._raw.write_eof()

@@ -65,7 +65,7 @@ class UdpSocket:
             self.resume_reading()
         except NotImplementedError:  # a loop without readers, such as Windows' own
             self._transport, _ = await self._loop.create_datagram_endpoint(
-                lambda: _Endpoint(self._receive), sock=self._sock
+                lambda: _CallbackDatagramProtocol(self._receive), sock=self._sock
             )
 
     def resume_reading(self) -> None:
@@ -129,7 +129,7 @@ class UdpSocket:
         self._sock.close()
 
 
-class _Endpoint(asyncio.DatagramProtocol):
+class _CallbackDatagramProtocol(asyncio.DatagramProtocol):
     def __init__(self, receive: Callable[[bytes, Any], bool]) -> None:
         self._receive = receive
 

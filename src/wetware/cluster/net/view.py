@@ -62,7 +62,10 @@ class ViewServer(View_Server):
     ) -> Any:
         """Return the first record that a query selects."""
         found = first(
-            self._get_snapshot(), _selector(selector), _constraints(constraints), reverse=self._reversed
+            self._get_snapshot(),
+            _selector(selector),
+            _decode_constraints(constraints),
+            reverse=self._reversed,
         )
         return {"result": {"nothing": True} if found is None else {"just": record_fields(found)}}
 
@@ -78,7 +81,10 @@ class ViewServer(View_Server):
         if not handler:
             raise LocalError("iter() requires a handler to receive the records")
         records = query(
-            self._get_snapshot(), _selector(selector), _constraints(constraints), reverse=self._reversed
+            self._get_snapshot(),
+            _selector(selector),
+            _decode_constraints(constraints),
+            reverse=self._reversed,
         )
         for record in records:
             await handler.recv(record=record_fields(record))
@@ -137,13 +143,13 @@ def _selector(wire: View_Selector) -> Selector:
     if wire.which == "all":
         return All()
     if wire.which == "match":
-        return Match(_index(wire.match))
+        return Match(_decode_index(wire.match))
     if wire.which == "from_":
-        return From(_index(wire.from_))
+        return From(_decode_index(wire.from_))
     raise LocalError("unknown selector type")
 
 
-def _constraints(wire: Iterable[View_Constraint]) -> list[Constraint]:
+def _decode_constraints(wire: Iterable[View_Constraint]) -> list[Constraint]:
     found: list[Constraint] = []
     for constraint in wire:
         if len(found) >= MAX_CONSTRAINTS:
@@ -155,13 +161,13 @@ def _constraints(wire: Iterable[View_Constraint]) -> list[Constraint]:
         if constraint.which == "limit":
             found.append(Limit(constraint.limit))
         elif constraint.which == "to":
-            found.append(To(_index(constraint.to)))
+            found.append(To(_decode_index(constraint.to)))
         else:
             raise LocalError("unknown constraint type")
     return found
 
 
-def _index(wire: View_Index) -> Index:
+def _decode_index(wire: View_Index) -> Index:
     if wire.which == "peer":
         return Index("id", wire.peer, wire.prefix)
     if wire.which == "server":

@@ -62,7 +62,7 @@ _ZLIB_HEADER = b"\x78"
 """The first byte of compressed code. Marshalled code starts with "c", possibly with the high bit set."""
 
 
-def _collect(root: str, prefix: str, optimize: int) -> dict[str, tuple[bool, bytes]]:
+def _compile_directory(root: str, prefix: str, optimize: int) -> dict[str, tuple[bool, bytes]]:
     """Compile all modules under a directory. Return (is package, marshalled code) by module name."""
     found = {}
     for directory, below, files in os.walk(root):
@@ -98,10 +98,10 @@ class _SnapshotImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoade
         library = os.path.dirname(os.path.dirname(json.__file__))  # noqa: PTH120 - as above
         self.library = library
         self.adapted: dict[str, Callable[[ModuleType], None]] = {}
-        self.modules = _collect(library, "", 1)
+        self.modules = _compile_directory(library, "", 1)
         if "decimal" not in self.modules:
             raise RuntimeError(f"there is no standard library in {library}")
-        self.modules |= _collect(os.path.join(HERE, SDK), SDK, 0)  # noqa: PTH118 - as above
+        self.modules |= _compile_directory(os.path.join(HERE, SDK), SDK, 0)  # noqa: PTH118 - as above
         stubs = {
             name.removeprefix(STUBS): found for name, found in self.modules.items() if name.startswith(STUBS)
         }
@@ -140,7 +140,7 @@ SNAPSHOT_IMPORTER = _SnapshotImporter()
 sys.meta_path.append(SNAPSHOT_IMPORTER)
 
 # Import commonly used modules at build time, so that processes need not. This pulls in `random`, whose state
-# would be the same in every process, so `_seed` reseeds it.
+# would be the same in every process, so `_seed_random_module` reseeds it.
 import asyncio  # noqa: E402, F401
 import collections  # noqa: E402, F401
 import contextlib  # noqa: E402
@@ -184,7 +184,7 @@ from wetware.guest.runner.output import flush_output, open_output  # noqa: E402
 from wetware.guest.runner.package_patches import ADAPTED_STANDARD, MODULE_PATCHES  # noqa: E402
 from wetware.guest.runner.report import is_out_of_memory, report, watch_warnings  # noqa: E402
 
-_HERE_IN_TRACEBACKS = _collect.__code__.co_filename
+_RUNNER_FILENAME = _compile_directory.__code__.co_filename
 _INTERRUPTED_EXIT_CODE = 130
 """The conventional exit code after a `KeyboardInterrupt`."""
 _PRECOMPILE_THRESHOLD_BYTES = 64 << 10
@@ -266,7 +266,7 @@ class _ProgramImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader
         path = found[0]
         if not path:
             return compile(b"", self._display_path(path), "exec", dont_inherit=True)
-        if self.is_large and (kept := _compiled_by_host(path, self._display_path(path))) is not None:
+        if self.is_large and (kept := _load_precompiled_code(path, self._display_path(path))) is not None:
             return kept
         return compile(self._source(path), self._display_path(path), "exec", dont_inherit=True)
 
@@ -289,7 +289,7 @@ class _ProgramImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader
         return FilesReader(self._display_path(fullname.replace(".", "/")))
 
 
-def _compiled_by_host(path: str, shown: str) -> CodeType | None:
+def _load_precompiled_code(path: str, shown: str) -> CodeType | None:
     """Return a file's precompiled code, or None if the host does not have it."""
     content = host.code(path)
     if not content.startswith(MAGIC):
@@ -299,7 +299,7 @@ def _compiled_by_host(path: str, shown: str) -> CodeType | None:
     return code
 
 
-class _StartTime:
+class _LazyLoggingStartTime:
     """Stands in for `logging._startTime`, and computes the process's start time on first use."""
 
     def __rsub__(self, now: int) -> int:
@@ -392,7 +392,7 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
         """
         if not _loaded_programs:
             return 1, True
-        _seed()
+        _seed_random_module()
         preload.refresh()
         hints.set_audience(reader)
         sys.argv = arguments
@@ -408,14 +408,14 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
         sys.modules["__main__"] = sys.modules[module.__name__] = module
         program = [module]  # `_run_main` pops it, so that no reference remains at exit
         del module
-        return _outcome(partial(_run_main, loader, program, serve))
+        return _run_to_outcome(partial(_run_main, loader, program, serve))
 
     def go_on(self) -> tuple[int, bool] | None:
         """Handle an idle interpreter's next request from standard input.
 
         The result is the same as for `run`.
         """
-        return _outcome(wetware.guest.snippets.go_on)
+        return _run_to_outcome(wetware.guest.snippets.go_on)
 
     def run_thread(self, _thread: int) -> None:
         """Raise `RuntimeError`. This is a placeholder that the component builder requires.
@@ -435,7 +435,7 @@ def _run_main(loader: _ProgramImporter, program: list[ModuleType], serve: str) -
     return wetware.guest.snippets.is_persistent()
 
 
-def _outcome(work: Callable[[], bool]) -> tuple[int, bool] | None:
+def _run_to_outcome(work: Callable[[], bool]) -> tuple[int, bool] | None:
     """Call `work`, and return the process's outcome in the form that `WitWorld.run` returns."""
     try:
         return _run_and_finalize(work)
@@ -454,7 +454,7 @@ def _run_and_finalize(work: Callable[[], bool]) -> tuple[int, bool] | None:
         code, out_of_memory = 1, is_out_of_memory(error)
         if isinstance(error, KeyboardInterrupt):
             code = _INTERRUPTED_EXIT_CODE
-        report(error, _loaded_programs[0].files, _HERE_IN_TRACEBACKS)
+        report(error, _loaded_programs[0].files, _RUNNER_FILENAME)
     del work
     end_program()
     if not flush_output():
@@ -493,7 +493,7 @@ _seed_random = random.seed
 random.seed = int  # type: ignore[assignment]  # until `_finish_building`
 
 
-def _seed() -> None:
+def _seed_random_module() -> None:
     """Seed the `random` module for this process."""
     _random.Random.seed(random._inst, int.from_bytes(os.urandom(32)))  # noqa: SLF001 - without the detour over SHA-512
 
@@ -503,7 +503,7 @@ def _finish_building() -> None:
     if random.seed is _seed_random:
         return
     random.seed = _seed_random
-    logging._startTime = _StartTime()  # type: ignore[attr-defined]  # noqa: SLF001 - there is no other way
+    logging._startTime = _LazyLoggingStartTime()  # type: ignore[attr-defined]  # noqa: SLF001 - there is no other way
     sys.dont_write_bytecode = True
     sys.path[:] = []  # drop the paths of the build machine
     os.environ.clear()

@@ -28,7 +28,7 @@ _NON_DRAWING_FUNCTIONS: Final = frozenset({"gca", "savefig"})
 _shown: Final[weakref.WeakSet[Any]] = weakref.WeakSet()
 
 
-def _png(figure: Any) -> bytes:
+def _render_png(figure: Any) -> bytes:
     """Render a figure, including legends and labels that extend beyond its edges."""
     with io.BytesIO() as file:
         figure.savefig(file, format="png", dpi="figure", bbox_inches="tight")
@@ -81,18 +81,18 @@ def _adapt_pyplot(module: ModuleType) -> None:
 
 
 def _adapt_figure(module: ModuleType) -> None:
-    module.Figure._repr_png_ = _png
+    module.Figure._repr_png_ = _render_png
     module.Figure.show = _show
 
 
 def _adapt_axes(module: ModuleType) -> None:
     """Display the figure of an `Axes`, which is what pandas and seaborn return."""
-    module.Axes._repr_png_ = lambda axes: _png(axes.get_figure(root=True))
+    module.Axes._repr_png_ = lambda axes: _render_png(axes.get_figure(root=True))
 
 
 def _adapt_seaborn(module: ModuleType) -> None:
     for grid in (module.Grid, module.JointGrid):
-        grid._repr_png_ = lambda self: _png(self.figure)
+        grid._repr_png_ = lambda self: _render_png(self.figure)
 
 
 def _adapt_pillow(module: ModuleType) -> None:

@@ -13,8 +13,8 @@ UNLOCKED: Final = 2
 """The host's number for the absence of a lock."""
 
 _COMMAND_PREFIX: Final = "\x01" * 256
-_FIRST_RETRY_SECONDS: Final = 0.001
-_MAX_RETRY_SECONDS: Final = 0.05
+_FIRST_RETRY_DELAY_SECONDS: Final = 0.001
+_MAX_RETRY_DELAY_SECONDS: Final = 0.05
 _open: Final = os.open
 _readlink: Final = os.readlink
 
@@ -48,7 +48,7 @@ def lock(descriptor: int, name: str, *numbers: int, wait: bool) -> None:
 
     With `wait`, sleep and retry while the lock is held elsewhere. Other threads run in the meantime.
     """
-    delay = _FIRST_RETRY_SECONDS
+    delay = _FIRST_RETRY_DELAY_SECONDS
     while True:
         try:
             command(descriptor, name, *numbers)
@@ -58,4 +58,4 @@ def lock(descriptor: int, name: str, *numbers: int, wait: bool) -> None:
         else:
             return
         time.sleep(delay)
-        delay = min(2 * delay, _MAX_RETRY_SECONDS)
+        delay = min(2 * delay, _MAX_RETRY_DELAY_SECONDS)

@@ -14,7 +14,7 @@ _MAX_FILLER_BYTES: Final = 64 << 10
 _SPARE_BYTES: Final = 1 << 20
 """The free space after the objects that a process can use without growing its memory."""
 _ALIGNMENT_BYTES: Final = 2 << 20
-_OVERHEAD_BYTES: Final = 21
+_OBJECT_OVERHEAD_BYTES: Final = 21
 """The bytes that the allocator and the object header add to the content of a `bytes`."""
 
 _fillers: Final[list[object]] = []
@@ -38,5 +38,5 @@ def fill_holes() -> None:
         while id(smallest := object()) < end:
             _fillers.append(smallest)
     top = id(bytes(_SPARE_BYTES))
-    _fillers.append(bytes(-top % _ALIGNMENT_BYTES + _ALIGNMENT_BYTES - _OVERHEAD_BYTES))
+    _fillers.append(bytes(-top % _ALIGNMENT_BYTES + _ALIGNMENT_BYTES - _OBJECT_OVERHEAD_BYTES))
     bytes(_SPARE_BYTES)

@@ -44,7 +44,7 @@ def descriptor_bound() -> int:
     return _MAX_OPEN_FILES + _highest_duplicate
 
 
-def _root_id() -> int:
+def _root_user_id() -> int:
     """Return 0, the user id and group id that own all of a program's files."""
     return 0
 
@@ -140,7 +140,7 @@ def _statvfs(path: str | bytes | os.PathLike[str]) -> os.statvfs_result:
     return os.statvfs_result((_BLOCK_BYTES, _BLOCK_BYTES, total, free, free, 0, 0, 0, 0, 255))
 
 
-def _default_user(module: Any) -> None:
+def _patch_getuser_fallback(module: Any) -> None:
     """Make `getpass.getuser` fall back to "root", because a guest has no password database."""
     from_environment = module.getuser
 
@@ -167,7 +167,7 @@ def _warn_about_locales(module: Any) -> None:
     module._setlocale = setlocale  # noqa: SLF001 - as above
 
 
-MODULE_PATCHES: Final = {"getpass": _default_user, "locale": _warn_about_locales}
+MODULE_PATCHES: Final = {"getpass": _patch_getuser_fallback, "locale": _warn_about_locales}
 """Changes to standard modules that are applied when they are imported, by module name."""
 
 
@@ -175,7 +175,7 @@ def install() -> None:
     """Add this module's emulated functions to the `os` module."""
     system: Any = os
     system.dup = dup
-    system.getuid = system.geteuid = system.getgid = system.getegid = _root_id
+    system.getuid = system.geteuid = system.getgid = system.getegid = _root_user_id
     system.statvfs = _statvfs
     system.umask, system.pipe, system.set_blocking = umask, pipe, set_blocking
     system.open, system.mkdir, system.access = _open, mkdir, access

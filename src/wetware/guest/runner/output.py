@@ -20,12 +20,12 @@ from wetware.guest import host
 __all__ = ["flush_output", "open_output"]
 
 _HEADER_BYTES: Final = 64
-_CAPACITY_BYTES: Final = 16384 - _HEADER_BYTES
+_BUFFER_CAPACITY_BYTES: Final = 16384 - _HEADER_BYTES
 _BUFFER_MARKER: Final = b"wetware's printed ", b"bytes\n"
 """The marker by which the host finds the buffer. It is split in two so that there is no other copy."""
 
 _buffer: Final = memoryview(
-    bytearray(b"".join((bytes(16), *_BUFFER_MARKER)).ljust(_HEADER_BYTES + _CAPACITY_BYTES, b"\0"))
+    bytearray(b"".join((bytes(16), *_BUFFER_MARKER)).ljust(_HEADER_BYTES + _BUFFER_CAPACITY_BYTES, b"\0"))
 )
 _header: Final = _buffer.cast("I")
 """The buffer's header: its byte count, a bit mask of the streams that may use it, and the current stream."""
@@ -40,7 +40,7 @@ class _Output(io.FileIO):
         # `used` is read last: threads can switch after any call, and the other stream shares the buffer.
         size, number, used = len(content), self.fileno(), _header[0]
         end = used + size
-        if end > _CAPACITY_BYTES or not _header[1] >> number & 1 or (used and _header[2] != number):
+        if end > _BUFFER_CAPACITY_BYTES or not _header[1] >> number & 1 or (used and _header[2] != number):
             return host.print_bytes(number, memoryview(content).cast("B"))
         _buffer[_HEADER_BYTES + used : _HEADER_BYTES + end] = content
         _header[2] = number

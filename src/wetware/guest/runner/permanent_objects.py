@@ -55,18 +55,20 @@ def record_permanent_objects() -> None:
     instructions = array("I")
     for code in found:  # the list grows during the loop
         if isinstance(code, CodeType):
-            instructions.extend(_mortal_loads(code))
+            instructions.extend(_mortal_load_addresses(code))
             for each in code.co_consts:
                 add(each)
     seen.clear()  # its cell is among the permanent objects
     _permanent_objects.append(found)
-    numbers = array("I", (len(found), len(instructions), _LOAD_MORTAL, _LOAD_IMMORTAL))
+    numbers = array(
+        "I", (len(found), len(instructions), _LOAD_CONST_MORTAL_OPCODE, _LOAD_CONST_IMMORTAL_OPCODE)
+    )
     _encoded_lists.append(b"".join((*_LIST_MARKER, numbers, array("I", map(id, found)), instructions)))
 
 
 _opcodes: Final[Any] = opcode  # specialised opcodes have only private names
-_LOAD_MORTAL: Final[int] = _opcodes._specialized_opmap["LOAD_CONST_MORTAL"]  # noqa: SLF001 - as above
-_LOAD_IMMORTAL: Final[int] = _opcodes._specialized_opmap["LOAD_CONST_IMMORTAL"]  # noqa: SLF001 - as above
+_LOAD_CONST_MORTAL_OPCODE: Final[int] = _opcodes._specialized_opmap["LOAD_CONST_MORTAL"]  # noqa: SLF001 - as above
+_LOAD_CONST_IMMORTAL_OPCODE: Final[int] = _opcodes._specialized_opmap["LOAD_CONST_IMMORTAL"]  # noqa: SLF001 - as above
 
 
 def _instruction_sizes() -> dict[int, int]:
@@ -82,13 +84,13 @@ def _instruction_sizes() -> dict[int, int]:
     return found
 
 
-def _mortal_loads(code: CodeType) -> Iterator[int]:
+def _mortal_load_addresses(code: CodeType) -> Iterator[int]:
     """Yield the address of each `LOAD_CONST_MORTAL` instruction in `code`."""
     adaptive: bytes = code._co_code_adaptive  # type: ignore[attr-defined]  # noqa: SLF001 - as above
-    if _LOAD_MORTAL in adaptive:
+    if _LOAD_CONST_MORTAL_OPCODE in adaptive:
         start, at = id(code) + CodeType.__basicsize__, 0
         while at < len(adaptive):
-            if adaptive[at] == _LOAD_MORTAL:
+            if adaptive[at] == _LOAD_CONST_MORTAL_OPCODE:
                 yield start + at
             at += _INSTRUCTION_SIZES.get(adaptive[at], 2)
 

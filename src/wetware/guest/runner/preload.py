@@ -58,10 +58,10 @@ def _os_getattr(name: str) -> Any:
     caller = str(sys._getframe(1).f_globals.get("__name__"))  # noqa: SLF001 - there is no other way
     if name != "register_at_fork" or caller.partition(".")[0] in sys.stdlib_module_names:
         raise AttributeError(f"module 'os' has no attribute {name!r}", name=name, obj=os)
-    return _register
+    return _register_at_fork
 
 
-def _register(*, after_in_child: Callable[[], object] | None = None, **_others: object) -> None:
+def _register_at_fork(*, after_in_child: Callable[[], object] | None = None, **_others: object) -> None:
     """Emulate `os.register_at_fork`."""
     if after_in_child is not None:
         _fork_hooks.append(after_in_child)

@@ -51,7 +51,7 @@ _Input = tuple[dict[Any, Any], Any, object]
 """A namespace, a key, and the value that a module found there; None if there was none."""
 
 
-class _Ready(NamedTuple):
+class _PreimportedModule(NamedTuple):
     """The record of one pre-imported module: what its import adds, and what the import depends on.
 
     Attributes:
@@ -67,7 +67,7 @@ class _Ready(NamedTuple):
     values: tuple[object, ...]
 
 
-_ready: Final[dict[str, _Ready]] = {}
+_ready: Final[dict[str, _PreimportedModule]] = {}
 _exit_functions: Final[dict[str, list[Callable[[], object]]]] = {}
 _used: Final[set[str]] = set()
 _finders: Final[list[object]] = []
@@ -90,12 +90,12 @@ def enable(finders: Sequence[object], files: Iterable[str]) -> None:
 
 
 def _import_module(name: str, import_: object) -> object:
-    if name in _ready and name not in _used and _reveal(_ready[name]):
+    if name in _ready and name not in _used and _add_to_sys_modules(_ready[name]):
         return sys.modules[name]
     return _find_and_load(name, import_)
 
 
-def _reveal(ready: _Ready) -> bool:
+def _add_to_sys_modules(ready: _PreimportedModule) -> bool:
     """Add a pre-imported module to `sys.modules`.
 
     Return False, and change nothing, if that copy cannot be used and the module must be imported normally.
@@ -138,7 +138,7 @@ class _WatchedEnvironment(dict[bytes, bytes]):
         raise KeyError(name)
 
 
-class _Recorder:
+class _ImportRecorder:
     """Imports modules, and records what each of them uses while it executes."""
 
     def __init__(self) -> None:
@@ -151,9 +151,12 @@ class _Recorder:
     def import_all(self, names: Iterable[str]) -> None:
         environment: Any = os.environ
         variables = environment._data  # noqa: SLF001 - `os.environb` and `os.getenv` use it too
-        environment._data = _WatchedEnvironment(self._note_variable)  # noqa: SLF001 - as above
+        environment._data = _WatchedEnvironment(self._record_environment_lookup)  # noqa: SLF001 - as above
         _bootstrap._find_and_load = self._load  # noqa: SLF001 - see `prepare`
-        vars(builtins)["__import__"], vars(atexit)["register"] = self._note_import, self._defer_registration
+        vars(builtins)["__import__"], vars(atexit)["register"] = (
+            self._import_and_record,
+            self._defer_atexit_registration,
+        )
         try:
             for name in names:
                 importlib.import_module(name)
@@ -161,31 +164,31 @@ class _Recorder:
             vars(builtins)["__import__"], vars(atexit)["register"] = self._import, self._register
             environment._data = variables  # noqa: SLF001 - as above
 
-    def _note(self, name: str) -> None:
+    def _record_dependency(self, name: str) -> None:
         self.imports.setdefault(self._executing[-1], {})[name] = None
 
-    def _note_variable(self, name: bytes) -> None:
+    def _record_environment_lookup(self, name: bytes) -> None:
         self.variables.setdefault(self._executing[-1], set()).add(name)
 
     def _load(self, name: str, import_: object) -> object:
-        self._note(name)
+        self._record_dependency(name)
         self._executing.append(name)
         try:
             return _find_and_load(name, import_)
         finally:
             self._executing.pop()
 
-    def _note_import(
+    def _import_and_record(
         self, name: str, scope: Any = None, local_scope: Any = None, members: Any = (), level: int = 0
     ) -> ModuleType:
         module = self._import(name, scope, local_scope, members, level)
         full = importlib.util.resolve_name("." * level + name, scope["__package__"]) if level else name
         for each in (full, *(f"{full}.{member}" for member in members or ())):
             if each in sys.modules:
-                self._note(each)
+                self._record_dependency(each)
         return module
 
-    def _defer_registration(
+    def _defer_atexit_registration(
         self, function: Callable[..., object], /, *args: object, **named: object
     ) -> object:
         registration = partial(self._register, function, *args, **named)
@@ -222,7 +225,7 @@ def _copied_values(module: ModuleType, sources: Iterable[str], hidden: Iterable[
                     yield namespace, key, value
 
 
-def _closure(name: str, imports: dict[str, dict[str, None]]) -> set[str]:
+def _transitive_imports(name: str, imports: dict[str, dict[str, None]]) -> set[str]:
     """Return the names of all modules that a hidden module imports or tries to import, even indirectly."""
     found, pending = set(), [name]
     while pending:
@@ -240,7 +243,7 @@ def prepare(names: Iterable[str]) -> None:
     Raises:
         RuntimeError: One of the modules changes a global setting.
     """
-    recorder, visible, settings = _Recorder(), set(sys.modules), _global_settings()
+    recorder, visible, settings = _ImportRecorder(), set(sys.modules), _global_settings()
     recorder.import_all(names)
     for before, after in zip(settings, _global_settings(), strict=True):
         if before != after:
@@ -256,14 +259,14 @@ def prepare(names: Iterable[str]) -> None:
         for name, module in hidden.items()
     }
     for name in hidden:
-        involved = _closure(name, recorder.imports)
+        involved = _transitive_imports(name, recorder.imports)
         modules = {each: module for each, module in hidden.items() if each in involved}
         found = [each for module in modules for each in inputs[module]]
         found += [(sys.modules, each, None) for each in involved if each not in sys.modules]
         unique = {(id(each[0]), each[1]): each for each in found}.values()
         packages = frozenset(each.partition(".")[0] for each in involved if each not in visible)
         namespaces, keys, values = zip(*unique, strict=True)
-        _ready[name] = _Ready(modules, packages, namespaces, keys, values)
+        _ready[name] = _PreimportedModule(modules, packages, namespaces, keys, values)
     for name, module in hidden.items():
         package, _, attribute = name.rpartition(".")
         owner = hidden.get(package) or sys.modules.get(package)

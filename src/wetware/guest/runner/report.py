@@ -27,10 +27,10 @@ _HIDDEN_FILES = (
     *("guest/runner/file_control.py", "guest/runner/os_functions.py"),
 )
 """Modules of wetware that raise errors on behalf of a snippet."""
-_RESERVE_BYTES = 2 << 20
+_MEMORY_RESERVE_BYTES = 2 << 20
 """The size of the memory reserve. CPython needs half of it for one arena of small objects."""
 
-_reserve = [bytes(_RESERVE_BYTES)]
+_reserve = [bytes(_MEMORY_RESERVE_BYTES)]
 
 
 def is_out_of_memory(error: BaseException) -> bool:
@@ -70,7 +70,7 @@ def restore_reserve() -> None:
     """Allocate the emergency memory reserve again, when an interpreter continues after a `MemoryError`."""
     if not _reserve:
         with contextlib.suppress(MemoryError):
-            _reserve.append(bytes(_RESERVE_BYTES))
+            _reserve.append(bytes(_MEMORY_RESERVE_BYTES))
 
 
 def _trim(error: BaseException | None, runner: str, seen: set[int]) -> None:

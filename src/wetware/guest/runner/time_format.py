@@ -40,7 +40,7 @@ class TimeFunction(staticmethod):  # type: ignore[type-arg]  # it wraps any func
         return self.__func__.__name__
 
 
-def _expand(moment: Any, match: re.Match[str]) -> str:
+def _expand_directive(moment: Any, match: re.Match[str]) -> str:
     flags, digits, letter = match.groups()
     width = int(digits or 0)
     padding = flags.replace("^", "").replace("#", "")[-1:]
@@ -68,7 +68,9 @@ def strftime(format_: Any, /, *moment: Any) -> str:
     """Format a time tuple, by default the local time."""
     if not isinstance(format_, str) or len(moment) > 1 or _PORTABLE_FORMAT_PATTERN.fullmatch(format_):
         return _strftime(format_, *moment)
-    return _DIRECTIVE_PATTERN.sub(partial(_expand, moment[0] if moment else time.localtime()), format_)
+    return _DIRECTIVE_PATTERN.sub(
+        partial(_expand_directive, moment[0] if moment else time.localtime()), format_
+    )
 
 
 def install() -> None:

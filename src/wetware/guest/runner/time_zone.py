@@ -16,7 +16,7 @@ __all__ = ["install", "mktime", "refresh"]
 
 _DAY_SECONDS: Final = 86_400
 _YEAR_SECONDS: Final = 31_557_600
-_SEARCH_DAYS: Final = [sign * days for days in range(30, 370, 30) for sign in (-1, 1)]
+_DST_SEARCH_OFFSETS_DAYS: Final = [sign * days for days in range(30, 370, 30) for sign in (-1, 1)]
 _utc_mktime: Final = time.mktime
 
 
@@ -52,7 +52,7 @@ def mktime(moment: Any, /) -> float:
     if moment[8] < 0:
         return as_utc - candidates[0].tm_gmtoff
     is_summer = moment[8] > 0
-    nearby = (time.localtime(as_utc + days * _DAY_SECONDS) for days in _SEARCH_DAYS)
+    nearby = (time.localtime(as_utc + days * _DAY_SECONDS) for days in _DST_SEARCH_OFFSETS_DAYS)
     for each in chain(candidates, nearby):
         if each.tm_isdst == is_summer:
             return as_utc - each.tm_gmtoff

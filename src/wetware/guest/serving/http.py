@@ -9,6 +9,7 @@ from wetware.guest.serving.stream import Window
 from wetware.serving.wire.records import (
     APPLICATION_FAILED,
     BODY_CHUNK,
+    FLOW_CONTROL_WINDOW_BYTES,
     LAST_BODY_CHUNK,
     LENGTH_FORMAT,
     MAX_CHUNK_BYTES,
@@ -16,7 +17,6 @@ from wetware.serving.wire.records import (
     RESPONSE,
     RESPONSE_HEADER,
     RESPONSE_START,
-    WINDOW_BYTES,
     WINDOW_UPDATE,
 )
 
@@ -160,7 +160,7 @@ class HttpExchange:
             )
             self.begun = True
             if more:
-                self._window = Window(WINDOW_BYTES - len(body))
+                self._window = Window(FLOW_CONTROL_WINDOW_BYTES - len(body))
             else:
                 self._end()
         elif kind == "http.response.start" and not self._status:
@@ -173,7 +173,7 @@ class HttpExchange:
         stream, number = self._stream, self._number
         if not self.begun:
             self.begun = True
-            self._window = Window(WINDOW_BYTES)
+            self._window = Window(FLOW_CONTROL_WINDOW_BYTES)
             stream.send_record(
                 RESPONSE_START, number, RESPONSE_HEADER.pack(self._status, len(self._head)) + self._head
             )

@@ -6,7 +6,7 @@ Invariants:
 2. A request's task starts eagerly inside `feed`, and runs until it first waits. So most responses are ready
    when the loop next polls the host.
 3. If the host's buffer is full, outgoing records are held here, and the bodies behind them wait
-   (`WINDOW_BYTES`).
+   (`FLOW_CONTROL_WINDOW_BYTES`).
 """
 
 from __future__ import annotations

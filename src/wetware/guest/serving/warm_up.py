@@ -21,7 +21,7 @@ WARM_UP_ROUNDS: Final = 4
 WARM_UP_REQUEST_COUNT: Final = 40
 
 
-async def _application(scope: dict[str, Any], receive: Any, send: Any) -> None:
+async def _warm_up_application(scope: dict[str, Any], receive: Any, send: Any) -> None:
     if scope["type"] == "http":
         while (await receive())["more_body"]:
             pass
@@ -31,7 +31,7 @@ async def _application(scope: dict[str, Any], receive: Any, send: Any) -> None:
         await send({"type": "http.response.body", "body": b"nobody reads this"})
 
 
-def _requests() -> Iterator[bytes]:
+def _warm_up_requests() -> Iterator[bytes]:
     headers = [(b"host", b"localhost"), (b"accept", b"*/*")]
     client, server = ("127.0.0.1", 1), ("127.0.0.1", 2)
     for number in range(WARM_UP_REQUEST_COUNT):
@@ -48,7 +48,7 @@ def warm_up() -> None:
     real = host.serve
     try:
         for _ in range(WARM_UP_ROUNDS):
-            coming = _requests()
+            coming = _warm_up_requests()
 
             def answer(
                 _content: bytes, _interest: int, _seconds: float | None, coming: Iterator[bytes] = coming
@@ -57,6 +57,6 @@ def warm_up() -> None:
                 return (0, b"") if following is None else (host.REQUESTS, following)
 
             host.serve = answer  # type: ignore[assignment]  # only during the warm-up
-            serve(_application)
+            serve(_warm_up_application)
     finally:
         host.serve = real

@@ -11,6 +11,7 @@ from wetware.guest.serving.stream import Window
 from wetware.serving.wire.records import (
     BINARY_FRAGMENT,
     BODY_CHUNK,
+    FLOW_CONTROL_WINDOW_BYTES,
     LENGTH_FORMAT,
     MAX_CHUNK_BYTES,
     MESSAGE_OVERHEAD_BYTES,
@@ -19,7 +20,6 @@ from wetware.serving.wire.records import (
     WEBSOCKET_ACCEPT,
     WEBSOCKET_CLOSE,
     WEBSOCKET_TEXT,
-    WINDOW_BYTES,
     WINDOW_UPDATE,
 )
 
@@ -65,7 +65,7 @@ class SocketExchange:
         self._closed = False
         self._code = _ABNORMAL_CLOSURE_CODE
         self._reason = ""
-        self._window = Window(WINDOW_BYTES)
+        self._window = Window(FLOW_CONTROL_WINDOW_BYTES)
         self._send_lock = asyncio.Lock()
 
     # --- from the host

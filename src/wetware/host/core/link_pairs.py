@@ -100,7 +100,7 @@ Instruction = (
 
 
 @dataclass(slots=True)
-class _Pair(Generic[T]):
+class _ProcessPairState(Generic[T]):
     """The state of two processes: whether they are linked, the current step, and the queued requests."""
 
     linked: bool = False
@@ -116,14 +116,14 @@ class LinkCoordinator(Generic[P, T]):
     """
 
     def __init__(self) -> None:
-        self._pairs: dict[P, _Pair[T]] = {}
+        self._pairs: dict[P, _ProcessPairState[T]] = {}
 
     def __len__(self) -> int:
         return len(self._pairs)
 
     def request(self, pair: P, token: T, *, linked: bool) -> list[Instruction[P, T]]:
         """Queue a request to link or unlink a pair. It gets exactly one `CompleteRequest`, now or later."""
-        state = self._pairs.setdefault(pair, _Pair())
+        state = self._pairs.setdefault(pair, _ProcessPairState())
         state.queued[token] = linked
         return self._next(pair, state)
 
@@ -171,9 +171,9 @@ class LinkCoordinator(Generic[P, T]):
         state = self._pairs.get(pair)
         if state is not None:
             state.linked = False
-            self._forget(pair, state)
+            self._remove_pair_if_unused(pair, state)
 
-    def _finish_step(self, pair: P) -> tuple[_Pair[T], T, bool]:
+    def _finish_step(self, pair: P) -> tuple[_ProcessPairState[T], T, bool]:
         state = self._pairs.get(pair)
         if state is None or state.step is None:
             raise InternalError(f"no step is in progress for the pair {pair}")
@@ -181,7 +181,7 @@ class LinkCoordinator(Generic[P, T]):
         state.step = None
         return state, token, linked
 
-    def _next(self, pair: P, state: _Pair[T]) -> list[Instruction[P, T]]:
+    def _next(self, pair: P, state: _ProcessPairState[T]) -> list[Instruction[P, T]]:
         out: list[Instruction[P, T]] = []
         while state.step is None and state.queued:
             token = next(iter(state.queued))
@@ -191,9 +191,9 @@ class LinkCoordinator(Generic[P, T]):
             else:
                 state.step = token, linked
                 out.append(CreateLink(pair, token) if linked else RemoveLink(pair))
-        self._forget(pair, state)
+        self._remove_pair_if_unused(pair, state)
         return out
 
-    def _forget(self, pair: P, state: _Pair[T]) -> None:
+    def _remove_pair_if_unused(self, pair: P, state: _ProcessPairState[T]) -> None:
         if not state.linked and state.step is None and not state.queued:
             del self._pairs[pair]

@@ -46,7 +46,13 @@ if TYPE_CHECKING:
     It receives the unit (`bytes`, `keys` or `blobs`), the count so far, and the total.
     """
 
-__all__ = ["VERSIONS_SKIPPED_ON_RESTORE", "backups_of", "open_backup", "restore_backup", "take_backup"]
+__all__ = [
+    "VERSIONS_SKIPPED_ON_RESTORE",
+    "backup_capability_of",
+    "open_backup",
+    "restore_backup",
+    "take_backup",
+]
 
 MAX_SNAPSHOT_ATTEMPTS: Final = 10
 
@@ -57,7 +63,7 @@ def _ignore_progress(unit: str, done: int, total: int) -> None:
     """Do nothing. This is the default progress callback."""
 
 
-def backups_of(session: Session) -> Backups:
+def backup_capability_of(session: Session) -> Backups:
     """Return a session's capability for backups. Raises `RemoteError` if it was not granted."""
     for extra in session.extra:
         if extra.name == "backup":

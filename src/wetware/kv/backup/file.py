@@ -115,7 +115,7 @@ class BackupReader:
         self.chunks: list[tuple[int, int]] = []
         self.blobs: dict[BlobCid, tuple[int, int]] = {}
         self._contents: dict[str, int] = {}
-        self.manifest = functools.lru_cache(4)(self._manifest)
+        self.manifest = functools.lru_cache(4)(self._read_manifest)
         header = self.read(0, 32).partition(b"\n")[0] + b"\n"
         if not header.startswith(_MAGIC):
             raise LocalError(
@@ -133,11 +133,11 @@ class BackupReader:
         if end <= 0 or digest.digest() != self.read(end, _CHECKSUM_BYTES):
             raise LocalError(f"{name} is damaged or incomplete: its checksum is wrong; use another backup")
         try:
-            self.summary = self._index(end)
+            self.summary = self._index_frames(end)
         except (struct.error, ValueError, KeyError, TypeError):
             raise LocalError(f"{name} is damaged: its frames are invalid; use another backup") from None
 
-    def _index(self, end: int) -> Summary:
+    def _index_frames(self, end: int) -> Summary:
         at = len(_HEADER)
         while True:
             kind, size = _FRAME_HEADER.unpack(self.read(at, _FRAME_HEADER.size))
@@ -159,7 +159,7 @@ class BackupReader:
         """Return a part of the file."""
         return os.pread(self._descriptor, size, at)
 
-    def _manifest(self, cid: BlobCid) -> Manifest:
+    def _read_manifest(self, cid: BlobCid) -> Manifest:
         if cid not in self.blobs:
             raise LocalError(f"the backup does not have the blob {cid}")
         return Manifest.parse(self.read(*self.blobs[cid]))

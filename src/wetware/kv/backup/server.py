@@ -286,13 +286,16 @@ class _RestoreServer(Restore_Server):
             self.transfer.active = False
         for _ in range(MAX_STORE_SWITCH_POLLS):  # other nodes take a moment to drop the empty store
             with contextlib.suppress(TwoStoresError):
-                return {"revision": (await self._store.get(()))[1], "warnings": await self._warnings()}
+                return {
+                    "revision": (await self._store.get(()))[1],
+                    "warnings": await self._run_after_restore_hooks(),
+                }
             await asyncio.sleep(STORE_SWITCH_POLL_SECONDS)
         raise RemoteError(
             "the backup is restored, but some nodes still use a different store: see `ww doctor`"
         )
 
-    async def _warnings(self) -> list[str]:
+    async def _run_after_restore_hooks(self) -> list[str]:
         warnings = []
         for name, hook in self._store.backups.after_restore.items():
             try:

@@ -31,12 +31,12 @@ if TYPE_CHECKING:
 __all__ = [
     "NewerEntryError",
     "apply",
-    "commit_entry",
-    "grant_entry",
+    "encode_commit_entry",
+    "encode_grant_lease_entry",
+    "encode_revoke_leases_entry",
+    "encode_snapshot_parts",
     "outcome_of",
     "read_snapshot",
-    "revoke_leases_entry",
-    "snapshot_parts",
     "success_revision",
 ]
 
@@ -63,7 +63,7 @@ _DELETED, _PUT_OVERWRITTEN, _PUT_CURRENT = range(3)
 """Event kinds in a snapshot. `_PUT_CURRENT` omits the value, which is the item's current one."""
 _MAX_ITEMS_PER_STEP: Final = 1000
 """The maximum items or events encoded or decoded in one step: about a millisecond of work."""
-_PART_BYTES: Final = 1 << 20
+_SNAPSHOT_PART_BYTES: Final = 1 << 20
 """The approximate maximum size of one part of an encoded snapshot."""
 
 
@@ -72,7 +72,7 @@ class NewerEntryError(InternalError):
 
 
 # --- entries
-def commit_entry(transaction: Transaction) -> bytes:
+def encode_commit_entry(transaction: Transaction) -> bytes:
     """Encode the log entry that commits a transaction."""
     expected, puts, deletes, lease = transaction
     parts = [
@@ -91,7 +91,7 @@ def commit_entry(transaction: Transaction) -> bytes:
     return b"".join(parts)
 
 
-def _transaction(entry: bytes, at: int) -> Transaction:
+def _decode_transaction(entry: bytes, at: int) -> Transaction:
     lease, expected_count, put_count, delete_count = _TRANSACTION_HEADER.unpack_from(entry, at)
     at += _TRANSACTION_HEADER.size
     expected, puts, deletes = {}, {}, []
@@ -111,7 +111,7 @@ def _transaction(entry: bytes, at: int) -> Transaction:
     return tuple.__new__(Transaction, (expected, puts, tuple(deletes), lease))  # twice as fast as the class
 
 
-def grant_entry(lease: Lease) -> bytes:
+def encode_grant_lease_entry(lease: Lease) -> bytes:
     """Encode the log entry that grants a lease."""
     return (
         _ENTRY_HEADER.pack(FORMAT_VERSION, _GRANT)
@@ -120,7 +120,7 @@ def grant_entry(lease: Lease) -> bytes:
     )
 
 
-def revoke_leases_entry(leases: Iterable[int]) -> bytes:
+def encode_revoke_leases_entry(leases: Iterable[int]) -> bytes:
     """Encode the log entry that ends leases."""
     return _ENTRY_HEADER.pack(FORMAT_VERSION, _END) + b"".join(map(_UINT64.pack, leases))
 
@@ -139,7 +139,7 @@ def apply(keyspace: Keyspace, entry: bytes) -> bytes:
     at = _ENTRY_HEADER.size
     try:
         if kind == _COMMIT:
-            committed = keyspace.commit(_transaction(entry, at))
+            committed = keyspace.commit(_decode_transaction(entry, at))
             if not committed.done:
                 return _OUTCOME_HEADER.pack(_VERSION_MISMATCH, committed.revision) + _pack(committed.found)
         elif kind == _GRANT:
@@ -203,7 +203,7 @@ def _items(data: bytes) -> tuple[Item, ...]:
 
 
 # --- snapshots
-def snapshot_parts(state: State) -> Iterator[bytes]:
+def encode_snapshot_parts(state: State) -> Iterator[bytes]:
     """Encode a snapshot in parts, so that the event loop can run between them."""
     revision, _, leases, rows, (compacted, events) = state
     head = [_SNAPSHOT_HEADER.pack(FORMAT_VERSION, revision, compacted, len(leases), len(rows), len(events))]
@@ -214,7 +214,7 @@ def snapshot_parts(state: State) -> Iterator[bytes]:
     part: list[bytes] = []
     size = 0
     for key, row in rows.items():
-        if len(part) == 4 * _MAX_ITEMS_PER_STEP or size > _PART_BYTES:
+        if len(part) == 4 * _MAX_ITEMS_PER_STEP or size > _SNAPSHOT_PART_BYTES:
             yield b"".join(part)
             part, size = [], 0
         name = key.encode()

@@ -46,7 +46,7 @@ VOTER_META_ENTRY: Final = "ww.voter=1"
 """The heartbeat metadata of a voter. It is for display only: decisions use the Raft log."""
 DEFAULT_VOTER_COUNT: Final = 3
 LARGE_CLUSTER_VOTERS: Final = 5
-LARGE_CLUSTER_NODES: Final = 7
+LARGE_CLUSTER_MIN_NODES: Final = 7
 """The cluster size that gets more voters. A cluster this large often has two nodes down."""
 LOST_AFTER_SECONDS: Final = 600.0
 """Seconds of silence after which a voter counts as permanently lost."""
@@ -204,7 +204,7 @@ def next_change(
     nodes = len(kept) + len(followers) + len(free)
     wanted = (
         LARGE_CLUSTER_VOTERS
-        if nodes >= (LARGE_CLUSTER_NODES if len(kept) <= DEFAULT_VOTER_COUNT else LARGE_CLUSTER_VOTERS)
+        if nodes >= (LARGE_CLUSTER_MIN_NODES if len(kept) <= DEFAULT_VOTER_COUNT else LARGE_CLUSTER_VOTERS)
         else DEFAULT_VOTER_COUNT
     )
     missing = max(wanted - len(kept), 0) if nodes >= DEFAULT_VOTER_COUNT else 0

@@ -51,7 +51,7 @@ ROW_HEADER: Final = struct.Struct("<QQQ")
 
 Each item is a single bytes object. An `Item` would take 160 more bytes, and slow down garbage collection.
 """
-_HEADER_BYTES: Final = 24
+_ROW_HEADER_BYTES: Final = 24
 
 
 class State(NamedTuple):
@@ -72,13 +72,13 @@ class State(NamedTuple):
     events: tuple[int, list[tuple[str, bytes | None, int]]]
 
 
-def _version(event: tuple[str, bytes | None, int]) -> int:
+def _event_version(event: tuple[str, bytes | None, int]) -> int:
     return event[2]
 
 
 def _item(key: str, row: bytes) -> Item:
     version, created, lease = ROW_HEADER.unpack_from(row)
-    return Item(key, row[_HEADER_BYTES:], version, created, lease)
+    return Item(key, row[_ROW_HEADER_BYTES:], version, created, lease)
 
 
 class Keyspace:
@@ -124,7 +124,7 @@ class Keyspace:
         growth = 0
         for key, value in puts.items():
             old = rows.get(key)
-            growth += len(value) + (key_size(key) if old is None else _HEADER_BYTES - len(old))
+            growth += len(value) + (key_size(key) if old is None else _ROW_HEADER_BYTES - len(old))
         if growth > 0 and self.size + growth > MAX_STORE_BYTES:
             raise LimitError(
                 f"the store is full (limit: {MAX_STORE_BYTES} bytes): delete keys, or store large "
@@ -145,7 +145,7 @@ class Keyspace:
             else:
                 _, created, held = ROW_HEADER.unpack_from(old)
                 if held:
-                    self._detach(key, held)
+                    self._detach_from_lease(key, held)
             rows[key] = ROW_HEADER.pack(revision, created, lease) + value
             if lease:
                 self._leased.setdefault(lease, set()).add(key)
@@ -174,10 +174,10 @@ class Keyspace:
         for key in keys:
             row = self._rows.pop(key)
             self._keys.remove(key)
-            self.size -= len(row) - _HEADER_BYTES + key_size(key)
+            self.size -= len(row) - _ROW_HEADER_BYTES + key_size(key)
             _, _, held = ROW_HEADER.unpack_from(row)
             if held:
-                self._detach(key, held)
+                self._detach_from_lease(key, held)
             self._events.append((key, None, self.revision))
         # Compact rarely, a fifth at a time: each deletion from the list moves all retained events.
         if len(self._events) > 1.25 * MAX_EVENTS or self._event_bytes > 1.25 * MAX_EVENT_BYTES:
@@ -186,11 +186,11 @@ class Keyspace:
                 kept += 1
                 size += len(self._events[-kept][1] or b"")
             self._compacted = self._events[-kept][2]
-            cut = self._events_until(self._compacted)  # drop all events of a revision together
+            cut = self._count_events_through(self._compacted)  # drop all events of a revision together
             self._event_bytes -= sum([len(value or b"") for _, value, _ in self._events[:cut]])
             del self._events[:cut]
 
-    def _detach(self, key: str, lease: int) -> None:
+    def _detach_from_lease(self, key: str, lease: int) -> None:
         """Detach an overwritten or deleted key from its lease."""
         keys = self._leased[lease]
         keys.discard(key)
@@ -217,7 +217,7 @@ class Keyspace:
             if not key.startswith(prefix):
                 break
             row = self._rows[key]
-            size += len(row) - _HEADER_BYTES
+            size += len(row) - _ROW_HEADER_BYTES
             if found and (len(found) >= limit or size > MAX_TRANSACTION):
                 return found, True
             found.append(_item(key, row))
@@ -239,7 +239,7 @@ class Keyspace:
         found: list[Event] = []
         size = 0
         for at in range(
-            self._events_until(since), len(self._events)
+            self._count_events_through(since), len(self._events)
         ):  # `islice` would iterate from the start
             key, value, version = self._events[at]
             if (
@@ -253,9 +253,9 @@ class Keyspace:
                 size += len(value or b"")
         return found, self.revision
 
-    def _events_until(self, revision: int) -> int:
+    def _count_events_through(self, revision: int) -> int:
         """Return the number of retained events up to and including a revision."""
-        return bisect_right(self._events, revision, key=_version)
+        return bisect_right(self._events, revision, key=_event_version)
 
     # --- snapshots
     def items(self) -> list[Item]:

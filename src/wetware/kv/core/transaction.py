@@ -7,12 +7,18 @@ from typing import Final, NamedTuple
 
 from wetware.errors import LimitError, LocalError, RemoteError
 
-__all__ = ["MAX_KEYS", "MAX_KEY_BYTES", "MAX_PAGE_ITEMS", "MAX_TRANSACTION", "VERSIONS_SKIPPED_ON_RESTORE"]
+__all__ = [
+    "MAX_KEY_BYTES",
+    "MAX_PAGE_ITEMS",
+    "MAX_TRANSACTION",
+    "MAX_TRANSACTION_KEYS",
+    "VERSIONS_SKIPPED_ON_RESTORE",
+]
 __all__ += ["Committed", "CompactedError", "Event", "Item", "Lease", "Transaction", "key_size"]
 
 MAX_KEY_BYTES: Final = 1024
 """The maximum length of a key, in bytes."""
-MAX_KEYS: Final = 128
+MAX_TRANSACTION_KEYS: Final = 128
 """The maximum number of keys that one transaction compares, writes and deletes; etcd's default."""
 MAX_TRANSACTION: Final = 1 << 20
 """The maximum bytes of keys and values in a transaction. etcd accepts 1.5 MiB, including its overhead."""
@@ -87,12 +93,13 @@ class Transaction(NamedTuple):
             LimitError: the transaction has too many keys or bytes.
         """
         keys = [*self.expected, *self.puts, *self.deletes]
-        if len(keys) > MAX_KEYS:
+        if len(keys) > MAX_TRANSACTION_KEYS:
             raise LimitError(
-                f"the transaction has {len(keys)} keys, but the maximum is {MAX_KEYS} keys: split it",
+                f"the transaction has {len(keys)} keys, "
+                f"but the maximum is {MAX_TRANSACTION_KEYS} keys: split it",
                 limit="keys of a transaction",
                 used=len(keys),
-                allowed=MAX_KEYS,
+                allowed=MAX_TRANSACTION_KEYS,
             )
         size = sum(map(key_size, keys)) + sum(map(len, self.puts.values()))
         if size > MAX_TRANSACTION:

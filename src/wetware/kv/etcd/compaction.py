@@ -64,14 +64,14 @@ class Compactor:
                     log.warning("%s", problem)
                 reported = bool(problem)
 
-    async def _revision(self) -> int:
+    async def _read_current_revision(self) -> int:
         return int((await self._keyspace.txn(success=[self._keyspace.read(NUMBERING_KEY)])).header.revision)
 
     async def compact(self, clock: Callable[[], float]) -> None:
         """Record the current revision, and compact the history that is older than the retention period."""
         if self._retention is None:
             return
-        current, revision = await self._revision(), 0
+        current, revision = await self._read_current_revision(), 0
         now = clock()  # after the read: a slow response must not make the revision look older than it is
         if self._samples and current < self._samples[-1][1]:  # etcd was restored from its own snapshot
             self._samples.clear()

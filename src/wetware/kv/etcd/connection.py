@@ -76,7 +76,7 @@ class Connection:
     async def close(self) -> None:
         """Close all channels; pending calls fail."""
         self._closed = True
-        self._notify()
+        self._notify_state_changed()
         self.interrupt()
         for task in self._tasks:
             task.cancel()
@@ -182,7 +182,7 @@ class Connection:
             except (BrokenError, TimeoutError) as error:
                 self._errors[member] = str(error) or "no response"
                 self._mark_unhealthy(member)
-                self._notify()
+                self._notify_state_changed()
                 if loop.time() - responded >= PROBE_TIMEOUT_SECONDS:
                     responded = loop.time()
                     self._reconnect(member)
@@ -232,8 +232,8 @@ class Connection:
             self.interrupt()
         self._current, self._term, self._healthy = member, term, True
         self._failure_suspected.clear()
-        self._notify()
+        self._notify_state_changed()
 
-    def _notify(self) -> None:
+    def _notify_state_changed(self) -> None:
         self._changed.set()
         self._changed = asyncio.Event()

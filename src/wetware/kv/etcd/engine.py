@@ -19,7 +19,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import LimitError, RemoteError, WetwareError
-from wetware.kv.core.transaction import MAX_KEYS, MAX_PAGE_ITEMS, Committed
+from wetware.kv.core.transaction import MAX_PAGE_ITEMS, MAX_TRANSACTION_KEYS, Committed
 from wetware.kv.etcd.compaction import Compactor
 from wetware.kv.etcd.keyspace import EtcdKeyspace
 from wetware.kv.etcd.member import LeaseExistsError
@@ -73,18 +73,24 @@ class EtcdEngine:
     # --- reads
     async def get(self, keys: Sequence[str]) -> tuple[list[Item], int]:
         """See `Engine.get`."""
-        response, numbering = await self.keys.run([self.keys.read(key) for key in keys[:MAX_KEYS]])
+        response, numbering = await self.keys.run(
+            [self.keys.read(key) for key in keys[:MAX_TRANSACTION_KEYS]]
+        )
         found, revision = _key_values(response.responses), response.header.revision
-        for start in range(MAX_KEYS, len(keys), MAX_KEYS):
-            reads = [self.keys.read(key, revision=revision) for key in keys[start : start + MAX_KEYS]]
+        for start in range(MAX_TRANSACTION_KEYS, len(keys), MAX_TRANSACTION_KEYS):
+            reads = [
+                self.keys.read(key, revision=revision) for key in keys[start : start + MAX_TRANSACTION_KEYS]
+            ]
             found += _key_values((await self.keys.run(reads))[0].responses)
         return await self.keys.items(found, numbering), revision + numbering.offset
 
     async def page(self, prefix: str, after: str, limit: int) -> tuple[list[Item], bool, int]:
         """See `Engine.page`."""
-        return await self._page(prefix, after, limit)
+        return await self._read_page(prefix, after, limit)
 
-    async def _page(self, prefix: str, after: str, limit: int, at: int = 0) -> tuple[list[Item], bool, int]:
+    async def _read_page(
+        self, prefix: str, after: str, limit: int, at: int = 0
+    ) -> tuple[list[Item], bool, int]:
         start, end = f"{after}\0" if after and after >= prefix else prefix, self.keys.prefix_range_end(prefix)
         while True:
             try:
@@ -111,7 +117,7 @@ class EtcdEngine:
         async def pages() -> AsyncIterator[Sequence[Item]]:
             after, more = "", True
             while more:
-                items, more, _ = await self._page("", after, MAX_PAGE_ITEMS, revision)
+                items, more, _ = await self._read_page("", after, MAX_PAGE_ITEMS, revision)
                 after = items[-1].key if items else after
                 yield items
 
@@ -136,17 +142,22 @@ class EtcdEngine:
         while response is None:
             numbering = await keys.current_numbering()
             compare = [
-                keys.compare_revision(*each) for each in (await self._revisions(expected, numbering)).items()
+                keys.compare_revision(*each)
+                for each in (await self._versions_to_revisions(expected, numbering)).items()
             ]
             reads = [keys.read(key) for key in expected]
-            response = await keys.guarded_txn(numbering, writes, compare, reads, idempotent=False)
+            response = await keys.txn_if_numbering_unchanged(
+                numbering, writes, compare, reads, idempotent=False
+            )
         version = response.header.revision + numbering.offset
         if response.succeeded:
             return Committed(done=True, revision=version)
         found = await keys.items(_key_values(response.responses[:-1]), numbering)
         return Committed(done=False, revision=version, found=tuple(found))
 
-    async def _revisions(self, expected: Mapping[str, int], numbering: VersionNumbering) -> dict[str, int]:
+    async def _versions_to_revisions(
+        self, expected: Mapping[str, int], numbering: VersionNumbering
+    ) -> dict[str, int]:
         """Convert expected store versions to etcd revisions.
 
         Keys restored from a backup need an extra read.
@@ -175,11 +186,11 @@ class EtcdEngine:
                 await self.keys.connection.call(partial(_call_lease_method, "LeaseGrant", request))
                 break
         self._renewal_tasks[number] = asyncio.create_task(
-            self._renew(number, lease.seconds), name=f"lease {number}"
+            self._renew_lease(number, lease.seconds), name=f"lease {number}"
         )
         return number
 
-    async def _renew(self, number: int, seconds: float) -> None:
+    async def _renew_lease(self, number: int, seconds: float) -> None:
         request = self.keys.rpc.LeaseKeepAliveRequest(ID=number)
         pause = seconds / 3
         while True:

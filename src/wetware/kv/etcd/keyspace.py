@@ -10,10 +10,10 @@ import math
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import BrokenError, RemoteError
-from wetware.kv.core.transaction import MAX_KEYS, Item
+from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS, Item
 from wetware.kv.etcd.connection import Connection
 from wetware.kv.etcd.member import import_etcd_libraries
-from wetware.kv.etcd.numbering import NUMBERING_KEY, VersionNumbering, index_key, original_versions
+from wetware.kv.etcd.numbering import NUMBERING_KEY, VersionNumbering, original_versions, version_index_key
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -21,9 +21,9 @@ if TYPE_CHECKING:
     from wetware.kv.etcd.address import EtcdAddress
     from wetware.kv.etcd.member import Member
 
-__all__ = ["NUMBERING_TTL_SECONDS", "EtcdKeyspace"]
+__all__ = ["NUMBERING_CACHE_SECONDS", "EtcdKeyspace"]
 
-NUMBERING_TTL_SECONDS: Final = 1.0
+NUMBERING_CACHE_SECONDS: Final = 1.0
 """How long watches cache the numbering marker. A restore waits this long before its first write."""
 MAX_CACHED_INDEXES: Final = 2048
 
@@ -39,7 +39,7 @@ class EtcdKeyspace:
 
     def __init__(self, address: EtcdAddress, ns: str) -> None:
         self.rpc: Any = import_etcd_libraries()[1]
-        self.connection = Connection(address, self._read_marker)
+        self.connection = Connection(address, self._read_numbering_marker)
         self.numbering = VersionNumbering()
         self.highest_revision = 0
         self._root = f"wetware/{ns}/".encode()
@@ -94,7 +94,7 @@ class EtcdKeyspace:
             lambda member: member.kv.Txn(request, metadata=member.metadata), idempotent=idempotent
         )
 
-    async def guarded_txn(
+    async def txn_if_numbering_unchanged(
         self,
         numbering: VersionNumbering,
         success: Sequence[Any],
@@ -131,7 +131,7 @@ class EtcdKeyspace:
         """
         while True:
             numbering = await self.current_numbering()
-            if (response := await self.guarded_txn(numbering, operations)) is not None:
+            if (response := await self.txn_if_numbering_unchanged(numbering, operations)) is not None:
                 return response, numbering
 
     # --- the marker
@@ -141,7 +141,7 @@ class EtcdKeyspace:
         With `fresh`, an expired cached value is read from etcd again. Raises `BrokenError` during a restore.
         """
         age = asyncio.get_running_loop().time() - self._read_at
-        if self.numbering.restoring or age == math.inf or (fresh and age >= NUMBERING_TTL_SECONDS):
+        if self.numbering.restoring or age == math.inf or (fresh and age >= NUMBERING_CACHE_SECONDS):
             await self.refresh()
         if self.numbering.restoring:
             raise BrokenError("the store is being restored: wait, or run `ww kv restore` again if it failed")
@@ -149,9 +149,9 @@ class EtcdKeyspace:
 
     async def refresh(self) -> None:
         """Reload the mapping from etcd revisions to store versions from its marker key."""
-        await self.connection.call(self._read_marker)
+        await self.connection.call(self._read_numbering_marker)
 
-    async def _read_marker(self, member: Member) -> int:
+    async def _read_numbering_marker(self, member: Member) -> int:
         started = asyncio.get_running_loop().time()
         response = await member.kv.Range(
             self.rpc.RangeRequest(key=self.key(NUMBERING_KEY)), metadata=member.metadata
@@ -179,7 +179,9 @@ class EtcdKeyspace:
         Keys restored from a backup get their original versions.
         """
         boundary, offset, _ = numbering
-        indexes = await self._load({kv.create_revision for kv in found if kv.create_revision < boundary})
+        indexes = await self._load_version_indexes(
+            {kv.create_revision for kv in found if kv.create_revision < boundary}
+        )
         items = []
         for kv in found:
             key, version, created = self.name(kv), kv.mod_revision + offset, kv.create_revision + offset
@@ -193,13 +195,13 @@ class EtcdKeyspace:
             items.append(Item(key, kv.value, version, created, kv.lease))
         return items
 
-    async def _load(self, revisions: Iterable[int]) -> dict[int, bytes]:
+    async def _load_version_indexes(self, revisions: Iterable[int]) -> dict[int, bytes]:
         cache = self._indexes
         indexes = {revision: cache.get(revision, b"") for revision in revisions}
         missing = [revision for revision, index in indexes.items() if not index]
-        for start in range(0, len(missing), MAX_KEYS):
-            some = missing[start : start + MAX_KEYS]
-            response = await self.txn(success=[self.read(index_key(revision)) for revision in some])
+        for start in range(0, len(missing), MAX_TRANSACTION_KEYS):
+            some = missing[start : start + MAX_TRANSACTION_KEYS]
+            response = await self.txn(success=[self.read(version_index_key(revision)) for revision in some])
             for revision, each in zip(some, response.responses, strict=True):
                 for kv in each.response_range.kvs:
                     indexes[revision] = cache[revision] = kv.value

@@ -20,7 +20,7 @@ T = TypeVar("T")
 
 MAX_RESPONSE_BYTES: Final = 64 << 20
 MAX_LOGINS_PER_CALL: Final = 3
-_OPTIONS: Final = (
+_GRPC_CHANNEL_OPTIONS: Final = (
     ("grpc.max_receive_message_length", MAX_RESPONSE_BYTES),
     # A shared subchannel would hand a dead connection on to the channel that replaces it.
     ("grpc.use_local_subchannel_pool", 1),
@@ -78,11 +78,11 @@ class Member:
         """Create a new channel; the caller closes the previous one. Certificates are read again."""
         target = f"dns:///{self.endpoint}"
         if self._address.tls is None:
-            self.channel = self._grpc.aio.insecure_channel(target, options=_OPTIONS)
+            self.channel = self._grpc.aio.insecure_channel(target, options=_GRPC_CHANNEL_OPTIONS)
         else:
             ca, certificate, key = (_read(path) if path else None for path in self._address.tls)
             credentials = self._grpc.ssl_channel_credentials(ca, key, certificate)
-            self.channel = self._grpc.aio.secure_channel(target, credentials, options=_OPTIONS)
+            self.channel = self._grpc.aio.secure_channel(target, credentials, options=_GRPC_CHANNEL_OPTIONS)
         self.kv = self._rpc.KVStub(self.channel)
         self.leases = self._rpc.LeaseStub(self.channel)
         self.watches = self._rpc.WatchStub(self.channel)

@@ -25,9 +25,9 @@ __all__ = [
     "LEASE_COUNTER_KEY",
     "NUMBERING_KEY",
     "VersionNumbering",
-    "index_key",
     "original_versions",
-    "pack_index",
+    "pack_version_index",
+    "version_index_key",
 ]
 
 INTERNAL_PREFIX: Final = "\0etcd/"
@@ -67,12 +67,12 @@ class VersionNumbering(NamedTuple):
         return self.revision + self.offset
 
 
-def index_key(revision: int) -> str:
+def version_index_key(revision: int) -> str:
     """Return the key that stores the original versions of the keys restored at an etcd revision."""
     return f"{INTERNAL_PREFIX}restored/{revision}"
 
 
-def pack_index(items: Iterable[Item]) -> bytes:
+def pack_version_index(items: Iterable[Item]) -> bytes:
     """Encode the original versions of one batch of restored items."""
     return b"".join(_INDEX_ROW_FORMAT.pack(_digest(item.key), item.version, item.created) for item in items)
 

@@ -11,9 +11,9 @@ import secrets
 from typing import TYPE_CHECKING, Any
 
 from wetware.errors import RemoteError
-from wetware.kv.core.transaction import MAX_KEYS, MAX_TRANSACTION
-from wetware.kv.etcd.keyspace import NUMBERING_TTL_SECONDS
-from wetware.kv.etcd.numbering import NUMBERING_KEY, index_key, pack_index
+from wetware.kv.core.transaction import MAX_TRANSACTION, MAX_TRANSACTION_KEYS
+from wetware.kv.etcd.keyspace import NUMBERING_CACHE_SECONDS
+from wetware.kv.etcd.numbering import NUMBERING_KEY, pack_version_index, version_index_key
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
@@ -43,7 +43,7 @@ class EtcdRestore:
         self._marker = await self._write(
             untouched, {NUMBERING_KEY: f"restoring {secrets.token_hex(8)}".encode()}
         )
-        await asyncio.sleep(1.2 * NUMBERING_TTL_SECONDS)
+        await asyncio.sleep(1.2 * NUMBERING_CACHE_SECONDS)
         await self._delete(
             [
                 keys.delete("", keys.key(NUMBERING_KEY)),
@@ -57,7 +57,7 @@ class EtcdRestore:
         size = 0
         for item in items:
             size += len(item.key.encode()) + len(item.value)
-            if batch and (len(batch) == MAX_KEYS or size > MAX_TRANSACTION):
+            if batch and (len(batch) == MAX_TRANSACTION_KEYS or size > MAX_TRANSACTION):
                 await self._add_batch(batch)
                 batch, size = [], len(item.key.encode()) + len(item.value)
             batch.append(item)
@@ -67,8 +67,8 @@ class EtcdRestore:
     async def _add_batch(self, batch: Sequence[Item]) -> None:
         new = self._keyspace.compare_revision(batch[0].key, 0)
         revision = await self._write(new, {item.key: item.value for item in batch})
-        index = index_key(revision)
-        await self._write(self._keyspace.compare_revision(index, 0), {index: pack_index(batch)})
+        index = version_index_key(revision)
+        await self._write(self._keyspace.compare_revision(index, 0), {index: pack_version_index(batch)})
 
     async def commit(self, floor: int) -> None:
         """See `RestoreTarget.commit`."""

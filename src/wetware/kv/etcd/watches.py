@@ -33,7 +33,7 @@ MAX_IDLE_STREAMS: Final = 256
 
 
 @dataclass(slots=True, eq=False)
-class _Stream:
+class _WatchStream:
     """An open watch stream. `partial` buffers a revision's events until its last fragment arrives."""
 
     call: Any
@@ -48,14 +48,14 @@ class Watches:
     def __init__(self, keyspace: EtcdKeyspace) -> None:
         self._keyspace = keyspace
         self._grpc: Any = import_etcd_libraries()[0]
-        self._idle: dict[_Stream, tuple[tuple[str, int], asyncio.TimerHandle]] = {}
+        self._idle: dict[_WatchStream, tuple[tuple[str, int], asyncio.TimerHandle]] = {}
 
     def close(self) -> None:
         """Cancel the idle streams."""
         for stream in list(self._idle):
             self._drop(stream)
 
-    def _drop(self, stream: _Stream) -> None:
+    def _drop(self, stream: _WatchStream) -> None:
         self._idle.pop(stream)[1].cancel()
         stream.call.cancel()
 
@@ -92,7 +92,7 @@ class Watches:
         self._idle[stream] = (prefix, since), timer
         return found, since
 
-    async def _open(self, prefix: str, since: int) -> _Stream:
+    async def _open(self, prefix: str, since: int) -> _WatchStream:
         keyspace, rpc = self._keyspace, self._keyspace.rpc
         highest = keyspace.highest_revision
         response, numbering = await keyspace.run([])
@@ -111,7 +111,7 @@ class Watches:
             progress_notify=True,  # without it, a quiet watch could not resume after a compaction
         )
 
-        async def start(member: Member) -> _Stream:
+        async def start(member: Member) -> _WatchStream:
             call = member.watches.Watch(metadata=member.metadata)
             try:
                 with contextlib.suppress(asyncio.InvalidStateError):  # the next read reports the cause
@@ -119,11 +119,11 @@ class Watches:
             except BaseException:
                 call.cancel()
                 raise
-            return _Stream(call, member, numbering)
+            return _WatchStream(call, member, numbering)
 
         return await keyspace.connection.call(start)
 
-    async def _receive(self, stream: _Stream) -> tuple[list[Event], int]:
+    async def _receive(self, stream: _WatchStream) -> tuple[list[Event], int]:
         """Read one watch response. Return its events and the last fully received version, or 0 if none."""
         keyspace, offset = self._keyspace, stream.numbering.offset
         if stream.member is not keyspace.connection.current or stream.numbering != keyspace.numbering:

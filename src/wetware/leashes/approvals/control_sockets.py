@@ -35,7 +35,7 @@ MAX_PROGRAMS: Final = 256
 
 
 @contextlib.contextmanager
-def _folder() -> Iterator[tuple[Path, str]]:
+def _socket_directory() -> Iterator[tuple[Path, str]]:
     """Yield the sockets' directory, and an alias for it that is short enough for a socket address."""
     folder = RuntimeDirectory().folder("programs")
     descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
@@ -48,7 +48,7 @@ def _folder() -> Iterator[tuple[Path, str]]:
 @contextlib.contextmanager
 def new_control_socket() -> Iterator[str]:
     """Yield the address for a new control socket of this program, and remove the socket on exit."""
-    with _folder() as (folder, short):
+    with _socket_directory() as (folder, short):
         name = f"{os.getpid()}-{secrets.token_hex(4)}.sock"
         try:
             yield f"{short}/{name}"
@@ -90,7 +90,7 @@ class ControlConnections:
 
     async def rescan(self) -> Mapping[str, ControlConnection]:
         """Rescan the control sockets, and return the connections by name."""
-        with _folder() as (folder, short):
+        with _socket_directory() as (folder, short):
             paths = {path.stem: path for path in sorted(folder.glob("*.sock"))[:MAX_PROGRAMS]}
             for name, door in list(self._known.items()):
                 if name not in paths or door.connection.is_closed:

@@ -67,17 +67,19 @@ class _ControlServer(Program_Server):
         if self._serve_task is None or self._serve_task.done():
             self._serve_task = asyncio.create_task(self._serve(), name="control socket")
 
-    async def _has_content(self) -> bool:
+    async def _has_leashes_or_requests(self) -> bool:
         return bool(self.shown or await self.open_questions.list())
 
     async def _serve(self) -> None:
         """Serve the control socket for as long as there are approval requests or leashes to list."""
         try:
-            while await self._has_content():  # a request may have arrived while the socket was closing
+            while (
+                await self._has_leashes_or_requests()
+            ):  # a request may have arrived while the socket was closing
                 async with Vat(self) as vat:
                     with new_control_socket() as path:
                         await vat.listen_unix(path)
-                        while await self._has_content():
+                        while await self._has_leashes_or_requests():
                             await self.open_questions.changed()
         except WetwareError as error:
             log.warning("`ww approve` and `ww ui` cannot reach this program: %s", error)

@@ -14,7 +14,7 @@ from wetware.base.records import record
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-__all__ = ["ELLIPSIS", "ApprovalSource", "Question", "call_text"]
+__all__ = ["ELLIPSIS", "ApprovalSource", "Question", "format_call"]
 
 ELLIPSIS: Final = "…"
 """The placeholder for an omitted value."""
@@ -47,12 +47,12 @@ class Question:
     def __str__(self) -> str:
         """Format the request as one line that is safe to print in a terminal."""
         asked = (
-            call_text(self.what, self.arguments, self.named) if self.arguments or self.named else self.what
+            format_call(self.what, self.arguments, self.named) if self.arguments or self.named else self.what
         )
         return "".join(c if c.isprintable() else " " for c in asked)
 
 
-def call_text(name: str, arguments: Sequence[object], named: Mapping[str, object]) -> str:
+def format_call(name: str, arguments: Sequence[object], named: Mapping[str, object]) -> str:
     """Format a call in Python syntax. An HTTP request shows its method, URL and body."""
     if name == "request" and isinstance(request := named.get("request"), Mapping):
         arguments, named = (request.get("method"), request.get("url")), {}

@@ -114,7 +114,7 @@ class RemoteQuestions:
     async def _read(self, after: int) -> Sequence[Question]:
         answer = await (await self._find()).list(after=after)
         self._version, self.silent = answer.version, list(answer.silent)
-        return [_question(each) for each in answer.questions]
+        return [_decode_question(each) for each in answer.questions]
 
     async def answer(self, question: str, answer: object) -> bool:
         """Answer a request. Return False if it is no longer open."""
@@ -122,7 +122,7 @@ class RemoteQuestions:
         return bool((await (await self._find()).answer(id=question, content=content)).known)
 
 
-def _question(found: Any) -> Question:
+def _decode_question(found: Any) -> Question:
     arguments, named = plain_data.decode(bytes(found.arguments))
     return Question(
         found.id, found.to, found.by, found.what, tuple(arguments), dict(named), found.since, found.approval

@@ -16,7 +16,7 @@ Invariants:
    count (test_run_that_never_started_does_not_count_as_an_attempt).
 4. A lost node gets no runs until it restarts or `LOST_NODE_BACKOFF_SECONDS` pass, because the cluster needs
    time to detect a frozen node (test_lost_node_gets_no_runs_until_it_restarts_or_a_delay_has_passed).
-5. A run fails after `MAX_REJECTIONS` rejections, counted at most once per second, by nodes that are
+5. A run fails after `MAX_REJECTIONS_PER_RUN` rejections, counted at most once per second, by nodes that are
    unreachable or are full without any of this pool's runs. It also fails if no node has ever matched, or none
    has for `NO_NODE_TIMEOUT_SECONDS` seconds (test_run_fails_when_no_node_can_take_it).
 
@@ -45,7 +45,7 @@ DEFAULT_CPU_COUNT: Final = 2
 """The CPU count assumed for a node that does not publish its own."""
 FULL_NODE_BACKOFF_SECONDS: Final = 1.0
 LOST_NODE_BACKOFF_SECONDS: Final = 6.0
-MAX_REJECTIONS: Final = 15
+MAX_REJECTIONS_PER_RUN: Final = 15
 NO_NODE_TIMEOUT_SECONDS: Final = 15.0
 
 
@@ -194,7 +194,7 @@ class RunDispatcher:
             run.rejections, run.last_rejected_at = run.rejections + 1, now
         return (
             self._enqueue(run, now)
-            if run.rejections <= MAX_REJECTIONS
+            if run.rejections <= MAX_REJECTIONS_PER_RUN
             else [FailRun(run, "turned away"), *self._start_queued_runs(now)]
         )
 

@@ -31,35 +31,35 @@ if TYPE_CHECKING:
 __all__ = ["MESSAGE_HANDLERS"]
 
 
-def _propose(_raft: RaftState, _message: Message) -> None:
+def _handle_proposal(_raft: RaftState, _message: Message) -> None:
     raise NoLeaderError("an election is under way, so the proposal was dropped; try again when it is over")
 
 
-def _read_index(_raft: RaftState, _message: Message) -> None:
+def _handle_read_index(_raft: RaftState, _message: Message) -> None:
     raise NoLeaderError("an election is under way, so the read was dropped; try again when it is over")
 
 
-def _append(raft: RaftState, message: Message) -> None:
+def _handle_append(raft: RaftState, message: Message) -> None:
     raft.become_follower(message.term, message.from_)
     follower.append(raft, message)
 
 
-def _heartbeat(raft: RaftState, message: Message) -> None:
+def _handle_heartbeat(raft: RaftState, message: Message) -> None:
     raft.become_follower(message.term, message.from_)
     follower.heartbeat(raft, message)
 
 
-def _install_snapshot(raft: RaftState, message: Message) -> None:
+def _handle_snapshot(raft: RaftState, message: Message) -> None:
     raft.become_follower(message.term, message.from_)
     follower.install_snapshot(raft, message)
 
 
-def _vote_response(raft: RaftState, message: Message) -> None:
+def _handle_vote_response(raft: RaftState, message: Message) -> None:
     if raft.role is Role.CANDIDATE:
         _count_vote(raft, message)
 
 
-def _pre_vote_response(raft: RaftState, message: Message) -> None:
+def _handle_pre_vote_response(raft: RaftState, message: Message) -> None:
     if raft.role is Role.PRE_CANDIDATE:
         _count_vote(raft, message)
 
@@ -83,11 +83,11 @@ def _count_vote(raft: RaftState, message: Message) -> None:
 
 
 MESSAGE_HANDLERS: dict[MessageType, Callable[[RaftState, Message], None]] = {
-    MessageType.APP: _append,
-    MessageType.HEARTBEAT: _heartbeat,
-    MessageType.SNAP: _install_snapshot,
-    MessageType.PROP: _propose,
-    MessageType.READ_INDEX: _read_index,
-    MessageType.VOTE_RESP: _vote_response,
-    MessageType.PRE_VOTE_RESP: _pre_vote_response,
+    MessageType.APP: _handle_append,
+    MessageType.HEARTBEAT: _handle_heartbeat,
+    MessageType.SNAP: _handle_snapshot,
+    MessageType.PROP: _handle_proposal,
+    MessageType.READ_INDEX: _handle_read_index,
+    MessageType.VOTE_RESP: _handle_vote_response,
+    MessageType.PRE_VOTE_RESP: _handle_pre_vote_response,
 }

@@ -174,7 +174,7 @@ def apply_simple_change(membership: Membership, changes: Iterable[Change]) -> Me
     """
     if membership.joint:
         raise InapplicableChangeError(ConfChangeProblem.JOINT)
-    changed = _change(membership, changes)
+    changed = _apply_membership_changes(membership, changes)
     if len(membership.voters ^ changed.voters) > 1:
         raise InapplicableChangeError(ConfChangeProblem.MULTIPLE_VOTER_CHANGES)
     return changed
@@ -190,7 +190,10 @@ def enter_joint(membership: Membership, changes: Iterable[Change], *, auto_leave
         raise InapplicableChangeError(ConfChangeProblem.JOINT)
     if not membership.voters:
         raise InapplicableChangeError(ConfChangeProblem.JOINT_WITHOUT_VOTERS)
-    return replace(_change(replace(membership, outgoing=membership.voters), changes), auto_leave=auto_leave)
+    return replace(
+        _apply_membership_changes(replace(membership, outgoing=membership.voters), changes),
+        auto_leave=auto_leave,
+    )
 
 
 def leave_joint(membership: Membership) -> Membership:
@@ -204,7 +207,7 @@ def leave_joint(membership: Membership) -> Membership:
     return Membership(voters=membership.voters, learners=membership.learners | membership.learners_next)
 
 
-def _change(membership: Membership, changes: Iterable[Change]) -> Membership:
+def _apply_membership_changes(membership: Membership, changes: Iterable[Change]) -> Membership:
     voters, learners, learners_next = (
         set(membership.voters),
         set(membership.learners),

@@ -33,17 +33,17 @@ def _record_leader_contact(raft: RaftState, message: Message) -> None:
     raft.lead = message.from_
 
 
-def _append(raft: RaftState, message: Message) -> None:
+def _handle_append(raft: RaftState, message: Message) -> None:
     _record_leader_contact(raft, message)
     append(raft, message)
 
 
-def _heartbeat(raft: RaftState, message: Message) -> None:
+def _handle_heartbeat(raft: RaftState, message: Message) -> None:
     _record_leader_contact(raft, message)
     heartbeat(raft, message)
 
 
-def _install_snapshot(raft: RaftState, message: Message) -> None:
+def _handle_snapshot(raft: RaftState, message: Message) -> None:
     _record_leader_contact(raft, message)
     install_snapshot(raft, message)
 
@@ -90,53 +90,53 @@ def install_snapshot(raft: RaftState, message: Message) -> None:
     raft.send(Message(MessageType.APP_RESP, to=message.from_, index=raft.log.committed))
 
 
-def _propose(raft: RaftState, message: Message) -> None:
+def _handle_proposal(raft: RaftState, message: Message) -> None:
     if raft.lead == NO_NODE:
         raise NoLeaderError("no leader is known, so the proposal was dropped; try again after the election")
     if not raft.config.forward_proposals:
         raise RefusedError(f"this node does not forward proposals; propose to the leader, node {raft.lead}")
-    _forward(raft, message)
+    _forward_to_leader(raft, message)
 
 
-def _forward(raft: RaftState, message: Message) -> None:
+def _forward_to_leader(raft: RaftState, message: Message) -> None:
     raft.send(replace(message, to=raft.lead))
 
 
-def _read_index(raft: RaftState, message: Message) -> None:
+def _handle_read_index(raft: RaftState, message: Message) -> None:
     if raft.lead == NO_NODE:
         raise NoLeaderError("no leader is known, so the read was dropped; try again after the election")
-    _forward(raft, message)
+    _forward_to_leader(raft, message)
 
 
-def _read_index_response(raft: RaftState, message: Message) -> None:
+def _handle_read_index_response(raft: RaftState, message: Message) -> None:
     if len(message.entries) != 1:
         raise ProtocolError(f"a read response answers {len(message.entries)} requests; expected exactly one")
     raft.read_states.append(ReadState(message.index, message.entries[0].data))
 
 
-def _transfer(raft: RaftState, message: Message) -> None:
+def _handle_leadership_transfer(raft: RaftState, message: Message) -> None:
     if raft.lead != NO_NODE:
-        _forward(raft, message)
+        _forward_to_leader(raft, message)
 
 
-def _timeout_now(raft: RaftState, _message: Message) -> None:
+def _handle_timeout_now(raft: RaftState, _message: Message) -> None:
     # The leader requested this election, so it disrupts nothing and needs no pre-vote (thesis 3.10).
     election.campaign_if_eligible(raft, transfer=True)
 
 
-def _forget_leader(raft: RaftState, _message: Message) -> None:
+def _handle_forget_leader(raft: RaftState, _message: Message) -> None:
     if raft.config.read_mode is not ReadMode.LEASE:
         raft.lead = NO_NODE
 
 
 MESSAGE_HANDLERS: dict[MessageType, Callable[[RaftState, Message], None]] = {
-    MessageType.APP: _append,
-    MessageType.HEARTBEAT: _heartbeat,
-    MessageType.SNAP: _install_snapshot,
-    MessageType.PROP: _propose,
-    MessageType.READ_INDEX: _read_index,
-    MessageType.READ_INDEX_RESP: _read_index_response,
-    MessageType.TRANSFER_LEADER: _transfer,
-    MessageType.TIMEOUT_NOW: _timeout_now,
-    MessageType.FORGET_LEADER: _forget_leader,
+    MessageType.APP: _handle_append,
+    MessageType.HEARTBEAT: _handle_heartbeat,
+    MessageType.SNAP: _handle_snapshot,
+    MessageType.PROP: _handle_proposal,
+    MessageType.READ_INDEX: _handle_read_index,
+    MessageType.READ_INDEX_RESP: _handle_read_index_response,
+    MessageType.TRANSFER_LEADER: _handle_leadership_transfer,
+    MessageType.TIMEOUT_NOW: _handle_timeout_now,
+    MessageType.FORGET_LEADER: _handle_forget_leader,
 }

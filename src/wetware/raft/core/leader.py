@@ -78,7 +78,7 @@ def _check_quorum(raft: RaftState) -> None:
     if not raft.tracker.quorum_active():
         raft.become_follower(raft.term, NO_NODE)
         return
-    raft.tracker.clear_active(raft.id)
+    raft.tracker.mark_followers_inactive(raft.id)
 
 
 def _broadcast_heartbeat(raft: RaftState) -> None:
@@ -102,7 +102,7 @@ def _broadcast_heartbeat(raft: RaftState) -> None:
 # --- proposals --------------------------------------------------------------------------------------------
 
 
-def _propose(raft: RaftState, message: Message) -> None:
+def _handle_proposal(raft: RaftState, message: Message) -> None:
     if not message.entries:
         raise LocalError("the proposal is empty: it needs at least one entry")
     if raft.id not in raft.tracker.progress:
@@ -148,7 +148,7 @@ def leave_joint_if_due(raft: RaftState) -> None:
         return
     leave = Entry(type=EntryType.CONF_CHANGE_V2)
     try:
-        _propose(raft, Message(MessageType.PROP, from_=raft.id, entries=[leave]))
+        _handle_proposal(raft, Message(MessageType.PROP, from_=raft.id, entries=[leave]))
     except RefusedError:
         return  # during a transfer: the next leader does it, or this one after aborting
 
@@ -156,7 +156,7 @@ def leave_joint_if_due(raft: RaftState) -> None:
 # --- answers ----------------------------------------------------------------------------------------------
 
 
-def _append_response(raft: RaftState, message: Message) -> None:
+def _handle_append_response(raft: RaftState, message: Message) -> None:
     progress = raft.tracker.progress.get(message.from_)
     if progress is None:
         return
@@ -168,7 +168,7 @@ def _append_response(raft: RaftState, message: Message) -> None:
         _send_timeout_now(raft, raft.transferee)
 
 
-def _heartbeat_response(raft: RaftState, message: Message) -> None:
+def _handle_heartbeat_response(raft: RaftState, message: Message) -> None:
     if message.from_ not in raft.tracker.progress:
         return
     replication.handle_heartbeat_response(raft, message)
@@ -178,9 +178,9 @@ def _heartbeat_response(raft: RaftState, message: Message) -> None:
             _respond_to_read(raft, read.requester, read.context, read.index)
 
 
-def _snapshot_status(raft: RaftState, message: Message) -> None:
+def _handle_snapshot_status(raft: RaftState, message: Message) -> None:
     if message.from_ in raft.tracker.progress:
-        replication.snapshot_status(raft, message)
+        replication.handle_snapshot_status(raft, message)
 
 
 def _handle_unreachable(raft: RaftState, message: Message) -> None:
@@ -191,7 +191,7 @@ def _handle_unreachable(raft: RaftState, message: Message) -> None:
 # --- reads ------------------------------------------------------------------------------------------------
 
 
-def _read_index(raft: RaftState, message: Message) -> None:
+def _handle_read_index(raft: RaftState, message: Message) -> None:
     if len(message.entries) != 1:
         raise ProtocolError(f"a read message has {len(message.entries)} requests; expected exactly one")
     requester, context = message.from_, message.entries[0].data
@@ -208,7 +208,7 @@ def _begin_read(raft: RaftState, requester: int, context: bytes) -> None:
     by_lease = raft.config.read_mode is ReadMode.LEASE and raft.reads.has_lease(
         membership, raft.now, raft.config.lease
     )
-    if by_lease or raft.tracker.is_singleton(raft.id):
+    if by_lease or raft.tracker.is_only_voter(raft.id):
         _respond_to_read(raft, requester, context, index)
     elif raft.reads.add(index, requester, context):
         _broadcast_heartbeat(raft)
@@ -247,11 +247,11 @@ def _send_timeout_now(raft: RaftState, to: int) -> None:
 
 
 MESSAGE_HANDLERS: dict[MessageType, Callable[[RaftState, Message], None]] = {
-    MessageType.PROP: _propose,
-    MessageType.READ_INDEX: _read_index,
-    MessageType.APP_RESP: _append_response,
-    MessageType.HEARTBEAT_RESP: _heartbeat_response,
-    MessageType.SNAP_STATUS: _snapshot_status,
+    MessageType.PROP: _handle_proposal,
+    MessageType.READ_INDEX: _handle_read_index,
+    MessageType.APP_RESP: _handle_append_response,
+    MessageType.HEARTBEAT_RESP: _handle_heartbeat_response,
+    MessageType.SNAP_STATUS: _handle_snapshot_status,
     MessageType.UNREACHABLE: _handle_unreachable,
     MessageType.TRANSFER_LEADER: _transfer_leadership,
 }

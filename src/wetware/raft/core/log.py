@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING
 
 from wetware.errors import InternalError, LocalError
 from wetware.raft.core.errors import CompactedError, LostEntriesError, ProtocolError, UnavailableError
-from wetware.raft.core.messages import limit_size
+from wetware.raft.core.messages import entries_within_size
 from wetware.raft.core.unstable import Unstable
 
 if TYPE_CHECKING:
@@ -128,13 +128,13 @@ class Log:
         """
         offset = self.unstable.offset
         if low >= offset:
-            return limit_size(self.unstable.slice(low, high), max_size)
+            return entries_within_size(self.unstable.slice(low, high), max_size)
         if low < self.first_index():
             raise CompactedError(f"index {low} was compacted away")
         stored = self._storage.entries(low, min(high, offset), max_size)
         if high <= offset or len(stored) < offset - low:
             return stored
-        return limit_size([*stored, *self.unstable.slice(offset, high)], max_size)
+        return entries_within_size([*stored, *self.unstable.slice(offset, high)], max_size)
 
     def scan(self, low: int, high: int, page_size: int) -> Iterator[Sequence[Entry]]:
         """Yield the entries in the range [low, high), in pages of at most `page_size` bytes."""
@@ -262,16 +262,16 @@ class Log:
 
     # --- storing ------------------------------------------------------------------------------------------
 
-    def has_next_unstable(self) -> bool:
+    def has_next_unstable_entries(self) -> bool:
         """Return whether any entries still have to be handed to storage."""
         unstable = self.unstable
         return unstable.in_progress < unstable.offset + len(unstable.entries)
 
-    def has_unstable(self) -> bool:
+    def has_unstable_entries(self) -> bool:
         """Return whether any entries have not been acknowledged by storage yet."""
         return bool(self.unstable.entries)
 
-    def next_unstable(self) -> Sequence[Entry]:
+    def next_unstable_entries(self) -> Sequence[Entry]:
         """Return the entries to write to storage next."""
         return self.unstable.next_entries()
 
@@ -299,20 +299,20 @@ class Log:
     def has_pending_work(self, *, allow_unstable: bool) -> bool:
         """Return whether there is anything to store or to apply."""
         return (
-            self.has_next_unstable()
-            or self.has_next_committed(allow_unstable=allow_unstable)
+            self.has_next_unstable_entries()
+            or self.has_next_committed_entries(allow_unstable=allow_unstable)
             or self.unstable.next_snapshot() is not None
         )
 
-    def has_next_committed(self, *, allow_unstable: bool) -> bool:
-        """Return whether `next_committed` would return any entries."""
+    def has_next_committed_entries(self, *, allow_unstable: bool) -> bool:
+        """Return whether `next_committed_entries` would return any entries."""
         if self.applying >= self.committed or self._paused or self.unstable.snapshot is not None:
             return False
         return self.applying < self._max_applicable_index(allow_unstable=allow_unstable)
 
-    def next_committed(self, *, allow_unstable: bool) -> Sequence[Entry]:
+    def next_committed_entries(self, *, allow_unstable: bool) -> Sequence[Entry]:
         """Return the next committed entries to apply, up to the limit `max_applying_size`."""
-        if not self.has_next_committed(allow_unstable=allow_unstable):
+        if not self.has_next_committed_entries(allow_unstable=allow_unstable):
             return ()
         high = self._max_applicable_index(allow_unstable=allow_unstable) + 1
         return self.slice(self.applying + 1, high, self._max_applying_size - self._applying_size)
@@ -345,6 +345,6 @@ class Log:
         self._applying_size = max(self._applying_size - size, 0)
         self._paused = self._applying_size >= self._max_applying_size
 
-    def applied_snapshot(self, snapshot: Snapshot) -> None:
+    def record_snapshot_applied(self, snapshot: Snapshot) -> None:
         """Record that a snapshot is stored and installed."""
         self.unstable.snapshot_stored(snapshot.index)

@@ -33,7 +33,7 @@ __all__ = [
     "APPLY_THREAD",
     "EMPTY_CONF_STATE",
     "EMPTY_HARD_STATE",
-    "ENTRY_OVERHEAD",
+    "ENTRY_OVERHEAD_BYTES",
     "FORWARDED_TYPES",
     "LOCAL_TYPES",
     "NO_NODE",
@@ -54,8 +54,8 @@ __all__ = [
     "SoftState",
     "Transition",
     "entries_size",
+    "entries_within_size",
     "is_local_target",
-    "limit_size",
     "payload_size",
 ]
 
@@ -65,7 +65,7 @@ APPEND_THREAD = 2**64 - 1
 APPLY_THREAD = 2**64 - 2
 """The address of the local thread that applies entries (only with `Config.async_storage_writes`)."""
 
-ENTRY_OVERHEAD = 24
+ENTRY_OVERHEAD_BYTES = 24
 """The bytes that are added to each entry's data size when message, in-flight and apply limits are checked."""
 
 
@@ -109,7 +109,7 @@ class Entry(NamedTuple):
 
 def entries_size(entries: Sequence[Entry]) -> int:
     """Return the size of `entries` in bytes, as counted against message, in-flight and apply limits."""
-    return payload_size(entries) + ENTRY_OVERHEAD * len(entries)
+    return payload_size(entries) + ENTRY_OVERHEAD_BYTES * len(entries)
 
 
 def payload_size(entries: Sequence[Entry]) -> int:
@@ -117,11 +117,11 @@ def payload_size(entries: Sequence[Entry]) -> int:
     return sum([len(entry[3]) for entry in entries])
 
 
-def limit_size(entries: Sequence[Entry], max_size: int) -> Sequence[Entry]:
+def entries_within_size(entries: Sequence[Entry], max_size: int) -> Sequence[Entry]:
     """Return the longest prefix of `entries` within `max_size` bytes, but at least one entry."""
     size = 0
     for count, entry in enumerate(entries):
-        size += len(entry.data) + ENTRY_OVERHEAD
+        size += len(entry.data) + ENTRY_OVERHEAD_BYTES
         if size > max_size and count:
             return entries[:count]
     return entries
@@ -323,7 +323,7 @@ class Change(NamedTuple):
     node_id: int
 
 
-_HEADER = struct.Struct(">BH")
+_CONF_CHANGE_HEADER = struct.Struct(">BH")
 _CHANGE_FORMAT = struct.Struct(">BQ")
 _MAX_CHANGES = 0xFFFF
 
@@ -389,7 +389,7 @@ class ConfChange(NamedTuple):
             raise ConfChangeError(
                 f"too many membership changes in one entry: {len(self.changes)} (maximum {_MAX_CHANGES})"
             )
-        parts = [_HEADER.pack(self.transition, len(self.changes))]
+        parts = [_CONF_CHANGE_HEADER.pack(self.transition, len(self.changes))]
         for change in self.changes:
             if not 0 <= change.node_id < APPLY_THREAD:
                 raise ConfChangeError(
@@ -408,16 +408,16 @@ class ConfChange(NamedTuple):
         """
         if not data:
             return cls()
-        if len(data) < _HEADER.size:
+        if len(data) < _CONF_CHANGE_HEADER.size:
             raise ProtocolError("the header of a membership change is truncated")
-        transition, count = _HEADER.unpack_from(data)
-        end = _HEADER.size + count * _CHANGE_FORMAT.size
+        transition, count = _CONF_CHANGE_HEADER.unpack_from(data)
+        end = _CONF_CHANGE_HEADER.size + count * _CHANGE_FORMAT.size
         if len(data) < end:
             raise ProtocolError(f"a membership change is truncated: expected {count} changes")
         try:
             changes = tuple(
                 Change(ChangeType(kind), node_id)
-                for kind, node_id in _CHANGE_FORMAT.iter_unpack(data[_HEADER.size : end])
+                for kind, node_id in _CHANGE_FORMAT.iter_unpack(data[_CONF_CHANGE_HEADER.size : end])
             )
             return cls(changes, Transition(transition), data[end:])
         except ValueError as error:

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Mapping
 
-__all__ = ["MAX_INDEX", "Vote", "joint_index", "joint_vote", "majority_index", "majority_vote"]
+__all__ = ["MAX_INDEX", "Vote", "joint_quorum_index", "joint_vote", "majority_index", "majority_vote"]
 
 MAX_INDEX = 2**64 - 1
 """The quorum index of an empty set of voters, which agrees to every index."""
@@ -45,7 +45,9 @@ def majority_index(voters: Collection[int], index_of: Callable[[int], int]) -> i
     return reached[(len(reached) - 1) // 2]
 
 
-def joint_index(incoming: Collection[int], outgoing: Collection[int], index_of: Callable[[int], int]) -> int:
+def joint_quorum_index(
+    incoming: Collection[int], outgoing: Collection[int], index_of: Callable[[int], int]
+) -> int:
     """Return the highest index that majorities of both the incoming and outgoing voters have reached."""
     index = majority_index(incoming, index_of)
     return min(index, majority_index(outgoing, index_of)) if outgoing else index

@@ -140,7 +140,7 @@ class Raft(RaftState):
             self._on_snapshot_applied(message.snapshot)
 
     def _on_snapshot_applied(self, snapshot: Snapshot) -> None:
-        self.log.applied_snapshot(snapshot)
+        self.log.record_snapshot_applied(snapshot)
         self._on_applied(snapshot.index)
 
     def _on_applied(self, index: int, size: int = 0) -> None:

@@ -45,10 +45,10 @@ from wetware.raft.core.messages import (
 from wetware.raft.core.raft import Raft
 from wetware.raft.core.ready import Ready
 from wetware.raft.core.storage_messages import (
-    append_message,
-    append_response,
-    apply_message,
-    apply_response,
+    storage_append_message,
+    storage_append_response,
+    storage_apply_message,
+    storage_apply_response,
 )
 
 if TYPE_CHECKING:
@@ -407,8 +407,8 @@ class RawNode:
             raise LocalError("the last Ready has not been acknowledged: call advance() first")
         raft = self._raft
         log = raft.log
-        entries = log.next_unstable()
-        committed = log.next_committed(allow_unstable=not self._async)
+        entries = log.next_unstable_entries()
+        committed = log.next_committed_entries(allow_unstable=not self._async)
         snapshot = log.next_snapshot()
         before = self._hard_state
         new_hard_state = raft.hard_state() if self._hard_state_changed() else None
@@ -417,15 +417,15 @@ class RawNode:
         must_sync = bool(entries) or hard_state.vote != before.vote or hard_state.term != before.term
 
         messages = raft.messages
-        acknowledgement = append_response(raft, snapshot)
+        acknowledgement = storage_append_response(raft, snapshot)
         if self._async:
             if entries or new_hard_state or snapshot or raft.after_append:
                 responses = raft.after_append
                 if acknowledgement is not None:
                     responses.append(acknowledgement)
-                messages.append(append_message(raft.id, entries, new_hard_state, snapshot, responses))
+                messages.append(storage_append_message(raft.id, entries, new_hard_state, snapshot, responses))
             if committed:
-                messages.append(apply_message(raft.id, committed))
+                messages.append(storage_apply_message(raft.id, committed))
         else:
             mine = self._on_advance
             for message in raft.after_append:
@@ -433,7 +433,7 @@ class RawNode:
             if acknowledgement is not None:
                 mine.append(acknowledgement)
             if committed:
-                mine.append(apply_response(raft.id, committed))
+                mine.append(storage_apply_response(raft.id, committed))
             self._advancing = True
 
         ready = Ready(

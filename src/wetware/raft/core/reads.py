@@ -26,7 +26,7 @@ from collections import deque
 from typing import TYPE_CHECKING, NamedTuple
 
 from wetware.raft.core.errors import OverloadedError
-from wetware.raft.core.quorum import joint_index
+from wetware.raft.core.quorum import joint_quorum_index
 
 if TYPE_CHECKING:
     from wetware.raft.core.confchange import Membership
@@ -156,7 +156,7 @@ class Reads:
         def answered(voter: int) -> int:
             return self.round if voter == self._self_id else rounds.get(voter, 0)
 
-        reached = joint_index(membership.voters, membership.outgoing, answered)
+        reached = joint_quorum_index(membership.voters, membership.outgoing, answered)
         done = []
         while self._pending and self._pending[0].round <= reached:
             done.append(self._pending.popleft())
@@ -171,4 +171,4 @@ class Reads:
         def answered(voter: int) -> int:
             return now if voter == self._self_id else self._ticks.get(voter, never)
 
-        return now - joint_index(membership.voters, membership.outgoing, answered) <= lease
+        return now - joint_quorum_index(membership.voters, membership.outgoing, answered) <= lease

@@ -45,10 +45,10 @@ __all__ = [
     "broadcast_append",
     "handle_append_response",
     "handle_heartbeat_response",
+    "handle_snapshot_status",
     "maybe_commit",
     "pause_followers",
     "send_append",
-    "snapshot_status",
     "unreachable",
 ]
 
@@ -238,7 +238,7 @@ def handle_heartbeat_response(raft: RaftState, message: Message) -> None:
         send_append(raft, message.from_)
 
 
-def snapshot_status(raft: RaftState, message: Message) -> None:
+def handle_snapshot_status(raft: RaftState, message: Message) -> None:
     """Handle the transport's snapshot report, and wait for the follower's response before sending more."""
     progress = raft.tracker.progress[message.from_]
     if progress.state is not FlowState.SNAPSHOT:

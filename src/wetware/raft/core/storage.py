@@ -30,13 +30,13 @@ from wetware.raft.core.messages import (
     Entry,
     HardState,
     Snapshot,
-    limit_size,
+    entries_within_size,
 )
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-__all__ = ["MemoryStorage", "Storage", "limit_size"]
+__all__ = ["MemoryStorage", "Storage", "entries_within_size"]
 
 
 class Storage(Protocol):
@@ -53,7 +53,7 @@ class Storage(Protocol):
     def entries(self, low: int, high: int, max_size: int) -> Sequence[Entry]:
         """Return the entries in the range [low, high): up to `max_size` bytes, but at least one entry.
 
-        See `limit_size`.
+        See `entries_within_size`.
 
         Raises:
             CompactedError: `low` was compacted away.
@@ -140,7 +140,7 @@ class MemoryStorage:
             raise CompactedError(f"index {low} was compacted away; the log starts after {self._base}")
         if high > self.last_index() + 1:
             raise UnavailableError(f"index {high - 1} is past the last entry, {self.last_index()}")
-        return limit_size(self._entries[low - self._base - 1 : high - self._base - 1], max_size)
+        return entries_within_size(self._entries[low - self._base - 1 : high - self._base - 1], max_size)
 
     def snapshot(self) -> Snapshot:
         """See `Storage.snapshot`."""

@@ -24,17 +24,22 @@ if TYPE_CHECKING:
 
     from wetware.raft.core.state import RaftState
 
-__all__ = ["append_message", "append_response", "apply_message", "apply_response"]
+__all__ = [
+    "storage_append_message",
+    "storage_append_response",
+    "storage_apply_message",
+    "storage_apply_response",
+]
 
 
-def append_response(raft: RaftState, snapshot: Snapshot | None) -> Message | None:
+def storage_append_response(raft: RaftState, snapshot: Snapshot | None) -> Message | None:
     """Build the acknowledgement that the log is stored up to its current end.
 
     The acknowledgement always carries the current term and the last entry, even if that entry was passed to
     storage earlier. The term guards against a stale acknowledgement: if the log was overwritten and now ends
     with the same entry again, the older acknowledgement has a lower term and is dropped.
     """
-    stored = not raft.log.has_unstable()
+    stored = not raft.log.has_unstable_entries()
     if stored and snapshot is None:
         return None
     message = Message(
@@ -50,7 +55,7 @@ def append_response(raft: RaftState, snapshot: Snapshot | None) -> Message | Non
     return message
 
 
-def append_message(
+def storage_append_message(
     node_id: int,
     entries: Sequence[Entry],
     hard_state: HardState | None,
@@ -75,18 +80,18 @@ def append_message(
     )
 
 
-def apply_message(node_id: int, committed: Sequence[Entry]) -> Message:
+def storage_apply_message(node_id: int, committed: Sequence[Entry]) -> Message:
     """Build the request to apply committed entries."""
     return Message(
         MessageType.STORAGE_APPLY,
         to=APPLY_THREAD,
         from_=node_id,
         entries=committed,
-        responses=[apply_response(node_id, committed)],
+        responses=[storage_apply_response(node_id, committed)],
     )
 
 
-def apply_response(node_id: int, committed: Sequence[Entry]) -> Message:
+def storage_apply_response(node_id: int, committed: Sequence[Entry]) -> Message:
     """Build the acknowledgement that committed entries were applied."""
     if not committed:
         raise InternalError("nothing was applied, so there is nothing to acknowledge")

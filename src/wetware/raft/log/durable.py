@@ -38,7 +38,7 @@ from wetware.raft.log import snapshots
 from wetware.raft.log.errors import DiskError, LogFullError, LogLockedError
 from wetware.raft.log.files import FileSystem, Lock, OsFileSystem
 from wetware.raft.log.index import EntryIndex
-from wetware.raft.log.records import RECORD_SIZE, Kind, Record, entry_records
+from wetware.raft.log.records import RECORD_HEADER_SIZE, Kind, Record, entry_records
 from wetware.raft.log.replay import RecoveredLog, hard_state_record, replay, snapshot_record
 from wetware.raft.log.segments import disk_error
 from wetware.raft.log.snapshots import SnapshotFile
@@ -307,7 +307,7 @@ class DurableLog:
         records = self._hard_state_records(state, alone=not entries and snapshot is None)
         records += appended
         if entries:
-            self._check_size(records)
+            self._check_total_size_limit(records)
         return WriteBatch(state, records, entries, snapshot, restores=snapshot is not None)
 
     def worth_writing(self, hard_state: HardState) -> bool:
@@ -326,11 +326,11 @@ class DurableLog:
             return []
         return [hard_state_record(state)]
 
-    def _check_size(self, records: Sequence[Record]) -> None:
+    def _check_total_size_limit(self, records: Sequence[Record]) -> None:
         allowed = self._config.total_size
         if not allowed:
             return
-        used = self.size + sum(RECORD_SIZE + len(record.payload) for record in records)
+        used = self.size + sum(RECORD_HEADER_SIZE + len(record.payload) for record in records)
         if used > allowed:
             raise LogFullError(
                 f"the log would grow to {used} bytes (maximum {allowed}): take a snapshot and "
@@ -357,7 +357,7 @@ class DurableLog:
             kind = Kind.RESTORE if step.restores else Kind.SNAPSHOT
             records = [snapshot_record(kind, step.ref), *records]
         if records:
-            step.locations = self._segments.append(records, self._preamble)
+            step.locations = self._segments.append(records, self._segment_preamble_records)
         if step.ref is not None and self._snapshot is not None:
             try:  # done in this phase because it takes 0.1 s per GiB
                 snapshots.remove_other_snapshots(self._fs, [self._snapshot.name], step.ref)
@@ -368,7 +368,7 @@ class DurableLog:
         sequence, self._next_snapshot = self._next_snapshot, self._next_snapshot + 1
         return SnapshotFile(self._fs, self._segments.log_id, sequence, snapshot)
 
-    def _preamble(self) -> list[Record]:
+    def _segment_preamble_records(self) -> list[Record]:
         records = [hard_state_record(self._stored_hard_state)]
         if self._snapshot is not None:
             records.append(snapshot_record(Kind.SNAPSHOT, self._snapshot))
@@ -392,7 +392,7 @@ class DurableLog:
         ]  # the entries come last in their batch
         self._index.extend(step.entries, locations)
         if step.restores:
-            self._drop_segments()
+            self._drop_obsolete_segments()
         if step.cleanup_error is not None:
             raise step.cleanup_error
 
@@ -467,9 +467,9 @@ class DurableLog:
                 "snapshot first"
             )
         self._index.drop_through(index)
-        self._drop_segments()
+        self._drop_obsolete_segments()
 
-    def _drop_segments(self) -> None:
+    def _drop_obsolete_segments(self) -> None:
         index = self._index
         needed = index.location(index.first).sequence if index.last >= index.first else self._segments.newest
         self._segments.drop_before(needed)

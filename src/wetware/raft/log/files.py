@@ -33,7 +33,7 @@ else:
 
 __all__ = ["File", "FileSystem", "Lock", "OsFileSystem"]
 
-LOCK_NAME = "lock"
+LOCK_FILE_NAME = "lock"
 TOKEN_SIZE = 16
 
 
@@ -225,14 +225,14 @@ class OsFileSystem:
     def sync(self) -> None:
         """See `FileSystem.sync`."""
         if not self._name_is_durable:
-            for parent in _parents(self.directory):
+            for parent in _ancestors_on_same_filesystem(self.directory):
                 _sync_directory(parent)
             self._name_is_durable = True
         _sync_directory(self.directory)
 
     def lock(self) -> Lock:
         """See `FileSystem.lock`."""
-        file = OsFile(self.directory / LOCK_NAME, os.O_CREAT)
+        file = OsFile(self.directory / LOCK_FILE_NAME, os.O_CREAT)
         if _flock(file, self.directory):
             return _Flock(file)
         return _FencingLock(file, self.token(TOKEN_SIZE))
@@ -242,7 +242,7 @@ class OsFileSystem:
         return os.urandom(size)
 
 
-def _parents(directory: Path) -> list[Path]:
+def _ancestors_on_same_filesystem(directory: Path) -> list[Path]:
     """Return this directory's ancestors on the same file system, outermost first.
 
     Any ancestor may not be durable yet, because this process, a killed process or the user may have just

@@ -10,7 +10,7 @@ from array import array
 from bisect import bisect_left, bisect_right
 from typing import TYPE_CHECKING
 
-from wetware.raft.core.messages import ENTRY_OVERHEAD, Entry, EntryType
+from wetware.raft.core.messages import ENTRY_OVERHEAD_BYTES, Entry, EntryType
 from wetware.raft.log.segments import RecordLocation
 
 if TYPE_CHECKING:
@@ -91,7 +91,7 @@ class EntryIndex:
             self._changes.append(index)
         if entry is not None:
             self._cache[index] = entry
-            self._cached += size + ENTRY_OVERHEAD
+            self._cached += size + ENTRY_OVERHEAD_BYTES
             while self._cached > self._cache_size:
                 # Not `next(iter(...))`: it would skip over the slots of all earlier evictions, every time.
                 self._uncache(index + 1 - len(self._cache))
@@ -106,7 +106,7 @@ class EntryIndex:
         found: list[Entry] = []
         size = 0
         for index in range(low, high):
-            size += self.size(index) + ENTRY_OVERHEAD
+            size += self.size(index) + ENTRY_OVERHEAD_BYTES
             if size > max_size and found:
                 break
             entry = self.cached(index)
@@ -114,7 +114,7 @@ class EntryIndex:
         return found
 
     def _uncache(self, index: int) -> None:
-        self._cached -= len(self._cache.pop(index).data) + ENTRY_OVERHEAD
+        self._cached -= len(self._cache.pop(index).data) + ENTRY_OVERHEAD_BYTES
 
     def truncate(self, index: int) -> None:
         """Forget the entries at `index` and above."""

@@ -38,9 +38,9 @@ if TYPE_CHECKING:
     from wetware.raft.core.messages import Entry
 
 __all__ = [
-    "HEADER_SIZE",
     "MARK_SIZE",
-    "RECORD_SIZE",
+    "RECORD_HEADER_SIZE",
+    "SEGMENT_HEADER_SIZE",
     "DurabilityMark",
     "Kind",
     "Record",
@@ -54,17 +54,17 @@ __all__ = [
 ]
 
 _RECORD_HEADER_FORMAT = struct.Struct("<IIIIIBBHQQ")
-RECORD_SIZE = _RECORD_HEADER_FORMAT.size
+RECORD_HEADER_SIZE = _RECORD_HEADER_FORMAT.size
 _CHECKSUMMED_OFFSET = 8  # where the checksummed part of a record begins
 _CRC_FORMAT = struct.Struct("<I")
 _MAX_PAYLOAD_BYTES = 0x7FFF_FFFF
 
-_HEADER = struct.Struct("<8s16sQII")
-HEADER_SIZE = _HEADER.size + _CRC_FORMAT.size
+_SEGMENT_HEADER_FORMAT = struct.Struct("<8s16sQII")
+SEGMENT_HEADER_SIZE = _SEGMENT_HEADER_FORMAT.size + _CRC_FORMAT.size
 _HEADER_MAGIC = b"wwraft\x00\x01"  # the last byte is the format's version
 
-_MARK_FORMAT = struct.Struct("<QQII")
-MARK_SIZE = _MARK_FORMAT.size + _CRC_FORMAT.size
+_DURABILITY_MARK_FORMAT = struct.Struct("<QQII")
+MARK_SIZE = _DURABILITY_MARK_FORMAT.size + _CRC_FORMAT.size
 
 
 class Kind(IntEnum):
@@ -137,19 +137,19 @@ def encode_batch(
         prev = crc32(payload, crc32(memoryview(body)[_CHECKSUMMED_OFFSET:], (salt + here) & 0xFFFF_FFFF))
         offsets.append(here)
         out += body
-        _CRC_FORMAT.pack_into(out, len(out) - RECORD_SIZE + 4, prev)
+        _CRC_FORMAT.pack_into(out, len(out) - RECORD_HEADER_SIZE + 4, prev)
         out += payload
     return out, offsets, prev
 
 
 def read_record(data: memoryview, at: int, *, salt: int, offset: int) -> StoredRecord | None:
     """Parse the record at `data[at]`, whose segment offset is `offset`. Return None if it is invalid."""
-    if at + RECORD_SIZE > len(data):
+    if at + RECORD_HEADER_SIZE > len(data):
         return None
     found, crc, prev, length, batch, kind, type_, last, term, index = _RECORD_HEADER_FORMAT.unpack_from(
         data, at
     )
-    end = at + RECORD_SIZE + length
+    end = at + RECORD_HEADER_SIZE + length
     if (
         found != salt
         or end > len(data)
@@ -157,7 +157,7 @@ def read_record(data: memoryview, at: int, *, salt: int, offset: int) -> StoredR
     ):
         return None
     return StoredRecord(
-        kind, type_, term, index, bytes(data[at + RECORD_SIZE : end]), offset, crc, prev, batch, last
+        kind, type_, term, index, bytes(data[at + RECORD_HEADER_SIZE : end]), offset, crc, prev, batch, last
     )
 
 
@@ -174,7 +174,7 @@ def read_batch(
         if record is None or record.prev != prev or record.batch != batch:
             return [], offset
         records.append(record)
-        offset += RECORD_SIZE + len(record.payload)
+        offset += RECORD_HEADER_SIZE + len(record.payload)
         prev = record.crc
         if record.last:
             return records, offset
@@ -211,19 +211,19 @@ class SegmentHeader(NamedTuple):
     prev: int
 
     def encode(self) -> bytes:
-        """Encode the header as `HEADER_SIZE` bytes."""
-        body = _HEADER.pack(_HEADER_MAGIC, self.log_id, self.sequence, self.salt, self.prev)
+        """Encode the header as `SEGMENT_HEADER_SIZE` bytes."""
+        body = _SEGMENT_HEADER_FORMAT.pack(_HEADER_MAGIC, self.log_id, self.sequence, self.salt, self.prev)
         return body + _CRC_FORMAT.pack(crc32(body))
 
     @classmethod
     def decode(cls, data: bytes | memoryview) -> SegmentHeader | None:
         """Parse the header at the start of `data`. Return None if it is invalid."""
-        if len(data) < HEADER_SIZE:
+        if len(data) < SEGMENT_HEADER_SIZE:
             return None
-        body = data[: _HEADER.size]
-        if _CRC_FORMAT.unpack_from(data, _HEADER.size)[0] != crc32(body):
+        body = data[: _SEGMENT_HEADER_FORMAT.size]
+        if _CRC_FORMAT.unpack_from(data, _SEGMENT_HEADER_FORMAT.size)[0] != crc32(body):
             return None
-        magic, log_id, sequence, salt, prev = _HEADER.unpack(body)
+        magic, log_id, sequence, salt, prev = _SEGMENT_HEADER_FORMAT.unpack(body)
         return cls(log_id, sequence, salt, prev) if magic == _HEADER_MAGIC else None
 
 
@@ -248,7 +248,7 @@ class DurabilityMark(NamedTuple):
 
     def encode(self, log_id: bytes) -> bytes:
         """Encode the mark as `MARK_SIZE` bytes."""
-        body = _MARK_FORMAT.pack(*self)
+        body = _DURABILITY_MARK_FORMAT.pack(*self)
         return body + _CRC_FORMAT.pack(crc32(body, crc32(log_id)))
 
     @classmethod
@@ -256,7 +256,7 @@ class DurabilityMark(NamedTuple):
         """Parse a mark. Return None if it is invalid or belongs to another log."""
         if len(data) < MARK_SIZE:
             return None
-        body = data[: _MARK_FORMAT.size]
-        if _CRC_FORMAT.unpack_from(data, _MARK_FORMAT.size)[0] != crc32(body, crc32(log_id)):
+        body = data[: _DURABILITY_MARK_FORMAT.size]
+        if _CRC_FORMAT.unpack_from(data, _DURABILITY_MARK_FORMAT.size)[0] != crc32(body, crc32(log_id)):
             return None
-        return cls(*_MARK_FORMAT.unpack(body))
+        return cls(*_DURABILITY_MARK_FORMAT.unpack(body))

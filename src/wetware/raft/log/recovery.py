@@ -19,8 +19,8 @@ from typing import TYPE_CHECKING
 
 from wetware.raft.log.errors import CorruptLogError
 from wetware.raft.log.records import (
-    HEADER_SIZE,
     MARK_SIZE,
+    SEGMENT_HEADER_SIZE,
     DurabilityMark,
     SegmentHeader,
     StoredRecord,
@@ -82,7 +82,7 @@ class Recovery:
             if sequence == self._newest:
                 self._newest_data = data
 
-    def _read_mark(self) -> None:
+    def _read_durability_mark(self) -> None:
         try:
             file = self._fs.open(DURABILITY_MARK_FILE)
         except FileNotFoundError:
@@ -105,14 +105,14 @@ class Recovery:
             raise CorruptLogError(name, 0, "its header is invalid")
         if sequence == self._sequences[0]:
             self.log_id = header.log_id
-            self._read_mark()
+            self._read_durability_mark()
         elif header.prev != self._prev:
             raise CorruptLogError(name, 0, "the end of the previous segment is missing")
         if header.log_id != self.log_id or header.sequence != sequence:
             raise CorruptLogError(name, 0, "the file belongs to another log or has the wrong sequence number")
         mark = self._mark if self._mark is not None and self._mark.sequence == sequence else None
         view = memoryview(data)
-        prev, batch, offset = header.prev, 0, HEADER_SIZE
+        prev, batch, offset = header.prev, 0, SEGMENT_HEADER_SIZE
         while True:
             records, end = read_batch(view, offset, salt=header.salt, prev=prev, batch=batch)
             if not records:

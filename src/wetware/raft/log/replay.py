@@ -81,7 +81,7 @@ def replay(fs: FileSystem, *, segment_size: int, cache_size: int) -> RecoveredLo
         numbers = _segment_numbers(names)
         if numbers:
             return _read(fs, names, numbers, segment_size, cache_size)
-        return _create(fs, names, segment_size, cache_size)
+        return _create_empty_log(fs, names, segment_size, cache_size)
     except OSError as error:
         raise disk_error("opening the log", error) from error
 
@@ -97,7 +97,9 @@ def _segment_numbers(names: Sequence[str]) -> list[int]:
     return sorted(numbers)
 
 
-def _create(fs: FileSystem, names: Sequence[str], segment_size: int, cache_size: int) -> RecoveredLog:
+def _create_empty_log(
+    fs: FileSystem, names: Sequence[str], segment_size: int, cache_size: int
+) -> RecoveredLog:
     if any(name.endswith(SNAPSHOT_SUFFIX) for name in names):
         raise CorruptLogError(segment_name(1), 0, "a snapshot exists, but every log file is missing")
     if DURABILITY_MARK_FILE in names:
@@ -136,7 +138,7 @@ def _read(
         )
         if unneeded or (name.endswith(SEGMENT_SUFFIX) and name < segment_name(numbers[start])):
             fs.remove(name)
-    following = snapshots.next_sequence(names)
+    following = snapshots.next_snapshot_number(names)
     return RecoveredLog(segments, index, machine.hard_state, ref, snapshot, recovery.cut, following)
 
 

@@ -25,7 +25,7 @@ from wetware.errors import LimitError
 from wetware.raft.log.errors import CorruptLogError, DiskError, DiskFullError
 from wetware.raft.log.records import (
     MARK_SIZE,
-    RECORD_SIZE,
+    RECORD_HEADER_SIZE,
     DurabilityMark,
     Record,
     SegmentHeader,
@@ -53,7 +53,7 @@ __all__ = [
 DURABILITY_MARK_FILE = "acknowledged"
 SEGMENT_SUFFIX = ".segment"
 UNFINISHED_SUFFIX = ".new"
-ID_SIZE = 16
+LOG_ID_BYTES = 16
 _PREALLOCATE_BYTES = 1 << 20
 _MAX_BATCH_BYTES = 1 << 30
 
@@ -129,7 +129,7 @@ class Segments:
     def create(cls, fs: FileSystem, preamble: Sequence[Record], *, segment_size: int) -> Segments:
         """Create the first segment of a new log."""
         mark_file = fs.create(DURABILITY_MARK_FILE)
-        segments = cls(fs, Tail(fs.token(ID_SIZE), mark_file), segment_size=segment_size)
+        segments = cls(fs, Tail(fs.token(LOG_ID_BYTES), mark_file), segment_size=segment_size)
         try:
             segments._start(1, preamble)
         except OSError:
@@ -165,7 +165,7 @@ class Segments:
         sequence, offset = location
         name = segment_name(sequence)
         try:
-            data = self._file_of(sequence).read_at(offset, RECORD_SIZE + payload)
+            data = self._file_of(sequence).read_at(offset, RECORD_HEADER_SIZE + payload)
         except OSError as error:
             raise disk_error(f"reading log file {name!r}", error) from error
         record = read_record(memoryview(data), 0, salt=self._tail.salts[sequence], offset=offset)
@@ -209,7 +209,7 @@ class Segments:
             LimitError: the batch is larger than 1 GiB; nothing was written.
         """
         self.check()
-        size = sum([RECORD_SIZE + len(record.payload) for record in records])
+        size = sum([RECORD_HEADER_SIZE + len(record.payload) for record in records])
         if size > _MAX_BATCH_BYTES:
             raise LimitError(
                 f"a batch of {size} bytes is too large to write at once: save fewer entries",
@@ -221,7 +221,7 @@ class Segments:
         newest = tail.newest
         try:
             if tail.ends[newest] + size > self._segment_size and tail.batch > 1:
-                self._seal()
+                self._seal_newest_segment()
                 newest += 1
                 self._start(newest, preamble())
             offsets = self._write(records, newest)
@@ -272,7 +272,7 @@ class Segments:
             self._failed = disk_error(f"writing log file {DURABILITY_MARK_FILE!r}", error)
         tail.marks += 1
 
-    def _seal(self) -> None:
+    def _seal_newest_segment(self) -> None:
         tail = self._tail
         assert tail.file is not None, "a log that has not failed has a newest segment"
         # Drop the preallocated zeros: recovery treats trailing bytes in an older segment as damage.

@@ -37,7 +37,7 @@ __all__ = [
     "SnapshotFile",
     "SnapshotRef",
     "load",
-    "next_sequence",
+    "next_snapshot_number",
     "remove_other_snapshots",
 ]
 
@@ -223,16 +223,16 @@ def remove_other_snapshots(fs: FileSystem, names: Sequence[str], keep: SnapshotR
                 raise disk_error(f"removing the old snapshot {name!r}", error) from error
 
 
-def next_sequence(names: Sequence[str]) -> int:
+def next_snapshot_number(names: Sequence[str]) -> int:
     """Return an unused snapshot number.
 
     Numbers are never reused, even if writing a snapshot's log record failed. The record may have reached the
     disk anyway, and must never refer to the file of a different snapshot.
     """
-    return max(map(_sequence_of, names), default=0) + 1
+    return max(map(_snapshot_number_of, names), default=0) + 1
 
 
-def _sequence_of(name: str) -> int:
+def _snapshot_number_of(name: str) -> int:
     stem = name.removesuffix(SNAPSHOT_SUFFIX)
     try:
         return int(stem, 16) if stem != name else 0

@@ -16,7 +16,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, cast
 
-from wetware.capnp.rpc.exceptions import call_error, encode_for_peer
+from wetware.capnp.rpc.exceptions import call_error, encode_error_for_peer
 from wetware.capnp.runtime import outcome
 from wetware.capnp.wire.message import MessageBuilder
 from wetware.errors import WetwareError
@@ -70,7 +70,7 @@ class DeferredAnswer:
 
     def set_exception(self, error: WetwareError) -> None:
         """Answer the call with an error."""
-        self._context.finish(None, call_error(*encode_for_peer(error)))
+        self._context.finish(None, call_error(*encode_error_for_peer(error)))
 
 
 class AnswerBatch:

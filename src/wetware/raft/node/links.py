@@ -14,7 +14,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import WetwareError
-from wetware.raft.node.core.codec import encode_snapshot_head
+from wetware.raft.node.core.codec import encode_snapshot_header
 from wetware.raft.node.link import Link
 
 if TYPE_CHECKING:
@@ -103,7 +103,7 @@ class Links:
         ok = False
         try:
             port = await self.link(message.to).port()
-            await port.send_snapshot(encode_snapshot_head(message), snapshot.data)
+            await port.send_snapshot(encode_snapshot_header(message), snapshot.data)
             ok = True
         except WetwareError as error:
             log.info("a snapshot did not reach member %d: %s", message.to, error)

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.raft.core import FORWARDED_TYPES, NO_NODE
 from wetware.raft.core.errors import DroppedError, LostEntriesError, ProtocolError
-from wetware.raft.node.core.codec import decode_batch, decode_snapshot_head
+from wetware.raft.node.core.codec import decode_batch, decode_snapshot_header
 from wetware.raft.node.core.transfer import IncomingTransfers
 from wetware.raft.node.errors import NodeFailedError
 from wetware.raft.node.running import MemberRuntime
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 __all__ = ["ReceivingRuntime"]
 
-_MAX_TRANSFERS: Final = 4
+_MAX_SNAPSHOT_TRANSFERS: Final = 4
 
 
 class ReceivingRuntime(MemberRuntime):
@@ -35,7 +35,7 @@ class ReceivingRuntime(MemberRuntime):
         self.lost_entries = False
         """Whether a leader has shown that this member's log lacks entries that it had acknowledged."""
         self._incoming = IncomingTransfers(
-            max_size=self.options.max_snapshot_size, max_transfers=_MAX_TRANSFERS
+            max_size=self.options.max_snapshot_size, max_transfers=_MAX_SNAPSHOT_TRANSFERS
         )
 
     def receive(self, batch: bytes | memoryview, sender: int | None = None) -> int:
@@ -69,7 +69,7 @@ class ReceivingRuntime(MemberRuntime):
             StoppedError: as for `receive`.
         """
         self._check_running()
-        return self._incoming.begin(decode_snapshot_head(head, self.id, sender))
+        return self._incoming.begin(decode_snapshot_header(head, self.id, sender))
 
     def snapshot_received(self, assembly: SnapshotAssembler) -> None:
         """Hand a complete snapshot to the member.

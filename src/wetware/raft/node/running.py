@@ -50,7 +50,7 @@ __all__ = ["MemberRuntime"]
 
 log: Final = logging.getLogger("wetware.raft")
 
-_STEPS_PER_TURN: Final = 4
+_STEPS_PER_LOOP_ITERATION: Final = 4
 _TICKS_BETWEEN_CLEANUPS: Final = 20
 
 
@@ -113,16 +113,16 @@ class MemberRuntime:
             self.member,
             connect,
             self.options,
-            reply=self._reply,
-            spawn=self._spawn,
-            disconnected=self._disconnected,
-            snapshot_sent=self._snapshot_sent,
+            reply=self._piggyback_sender_for,
+            spawn=self._start_background_task,
+            disconnected=self._on_peer_disconnected,
+            snapshot_sent=self._on_snapshot_sent,
         )
         self._leader_waiters: set[asyncio.Future[None]] = set()
         self._leadership = self.member.leadership
         self._paused = self._scheduled = self._had_event = False
         self._ended = False
-        self._applier = Applier(self.member, self._spawn, self._wake, lambda: self._ended)
+        self._applier = Applier(self.member, self._start_background_task, self._wake, lambda: self._ended)
         self._stop = asyncio.Event()
         self._stopped = asyncio.Event()
         self._deadline_timer: asyncio.TimerHandle | None = None
@@ -208,7 +208,7 @@ class MemberRuntime:
         try:
             async with asyncio.TaskGroup() as group:
                 self._task_group = group
-                self._spawn(self._tick_loop)
+                self._start_background_task(self._tick_loop)
                 started.set()
                 if self.member.conf_state.voters == (self.id,):
                     self.member.core.campaign()  # the only voter need not wait for an election timeout
@@ -254,7 +254,7 @@ class MemberRuntime:
         self._wake_leader_waiters()
         self._stop.set()
 
-    def _spawn(self, work: Callable[[], Coroutine[Any, Any, None]]) -> asyncio.Task[None]:
+    def _start_background_task(self, work: Callable[[], Coroutine[Any, Any, None]]) -> asyncio.Task[None]:
         assert self._task_group is not None, "only a running member has work"
         task = self._task_group.create_task(self._run_guarded(work))
         self._tasks.add(task)
@@ -266,13 +266,13 @@ class MemberRuntime:
     def _wake(self) -> None:
         """Schedule the member to advance. One such step handles all events of this event loop iteration."""
         self._had_event = True
-        self._schedule_turn()
+        self._schedule_iteration()
 
     def _callback_scheduler(self) -> Callable[[Callable[[], None]], object]:
         """Return the function that schedules a callback."""
         return self._loop.call_soon
 
-    def _schedule_turn(self) -> None:
+    def _schedule_iteration(self) -> None:
         if not self._scheduled and self._task_group is not None:
             self._scheduled = True
             self._call_soon(self._run_iteration)
@@ -298,7 +298,7 @@ class MemberRuntime:
             self._fail(error)
         else:
             if again:
-                self._schedule_turn()
+                self._schedule_iteration()
 
     def _work(self) -> bool:
         """Do the work of this event loop iteration, and return whether work remains for the next iteration.
@@ -307,13 +307,13 @@ class MemberRuntime:
         the messages. Likewise, callers get their results before further entries are applied.
         """
         member = self.member
-        for _ in range(_STEPS_PER_TURN):
+        for _ in range(_STEPS_PER_LOOP_ITERATION):
             if self._had_event:
                 self._had_event = False
                 member.advance(self._loop.time())
                 self._set_timer()
                 self._links.send()
-            if self._drive_writes():
+            if self._start_next_log_write():
                 self._links.send()  # acknowledgements
                 self._had_event = True
                 if not member.has_work_to_apply:
@@ -366,7 +366,7 @@ class MemberRuntime:
             if not count % _TICKS_BETWEEN_CLEANUPS:
                 self._links.forget_nonmembers()
 
-    def _drive_writes(self) -> bool:
+    def _start_next_log_write(self) -> bool:
         """Start the next log write if no write is in progress.
 
         Return whether a write has finished and given the member new work.
@@ -408,7 +408,7 @@ class MemberRuntime:
         self._deadline_timer = None
         self._advance_now()
 
-    def _reply(self, peer: int) -> Callable[[bytes], None] | None:  # noqa: ARG002 - used by subclasses
+    def _piggyback_sender_for(self, peer: int) -> Callable[[bytes], None] | None:  # noqa: ARG002 - used by subclasses
         """Return a function that piggybacks a batch of messages on the response to a call from `peer`.
 
         Return None if the peer has no pending call.
@@ -421,12 +421,12 @@ class MemberRuntime:
         Subclasses override this method.
         """
 
-    def _disconnected(self, peer: int) -> None:
+    def _on_peer_disconnected(self, peer: int) -> None:
         if not (self._paused or self._ended):
             self.member.disconnected(peer)
             self._wake()
 
-    def _snapshot_sent(self, peer: int, ok: bool) -> None:
+    def _on_snapshot_sent(self, peer: int, ok: bool) -> None:
         if not self._ended:
             self.member.snapshot_sent(peer, ok=ok)
             self._wake()

@@ -31,13 +31,13 @@ if TYPE_CHECKING:
 __all__ = ["ClientServer", "PeerServer"]
 
 _GOALS_FROM_WIRE: Final = {wire: goal for goal, wire in WIRE_GOALS.items()}
-_ROLES: Final = {
+_ROLES_TO_WIRE: Final = {
     Role.FOLLOWER: WireRole.FOLLOWER,
     Role.CANDIDATE: WireRole.CANDIDATE,
     Role.LEADER: WireRole.LEADER,
     Role.PRE_CANDIDATE: WireRole.PRE_CANDIDATE,
 }
-_OUTCOMES: Final = {
+_OUTCOME_BY_VERDICT: Final = {
     Verdict.DONE: Outcome.DONE,
     Verdict.FAILED: Outcome.FAILED,
     Verdict.EXPIRED: Outcome.EXPIRED,
@@ -46,7 +46,7 @@ _OUTCOMES: Final = {
 }
 
 
-async def id_of(raft: Raft) -> int:
+async def query_member_id(raft: Raft) -> int:
     """Ask a member for its id.
 
     Raises:
@@ -80,7 +80,7 @@ def _results_for_put(answer: Answer) -> dict[str, Any] | None:
 
 
 def _results_for_put_session(answer: Answer) -> dict[str, Any]:
-    verdict = _OUTCOMES.get(answer.verdict)
+    verdict = _OUTCOME_BY_VERDICT.get(answer.verdict)
     if verdict is None:
         raise SessionExpiredError("the session cannot be used any more: it was closed")
     return {"outcome": verdict, "result": answer.result}
@@ -127,7 +127,7 @@ class ClientServer(Raft_Server):
         return {
             "status": {
                 "id": now.id,
-                "role": _ROLES[now.role],
+                "role": _ROLES_TO_WIRE[now.role],
                 "term": now.term,
                 "leader": now.leader,
                 "committed": now.committed,
@@ -150,31 +150,31 @@ class ClientServer(Raft_Server):
     # methods that programs may not call
 
     async def add(self, *, node: Any, context: Any) -> Any:
-        raise _not_granted()
+        raise _not_granted_error()
 
     async def remove(self, *, node: Any, context: Any) -> Any:
-        raise _not_granted()
+        raise _not_granted_error()
 
     async def send(self, *, msg: Any, takes_answer: bool, context: Any) -> Any:
-        raise _not_granted()
+        raise _not_granted_error()
 
     async def members(self, *, context: Any) -> Any:
-        raise _not_granted()
+        raise _not_granted_error()
 
     async def remove_id(self, *, id: int, context: Any) -> Any:
-        raise _not_granted()
+        raise _not_granted_error()
 
     async def transfer(self, *, to: int, context: Any) -> Any:
-        raise _not_granted()
+        raise _not_granted_error()
 
     async def snapshot(self, *, head: Any, context: Any) -> Any:
-        raise _not_granted()
+        raise _not_granted_error()
 
     async def change(self, *, id: int, node: Any, goal: Any, timeout_ms: int, context: Any) -> Any:
-        raise _not_granted()
+        raise _not_granted_error()
 
 
-def _not_granted() -> WetwareError:
+def _not_granted_error() -> WetwareError:
     return UnimplementedError("a client capability allows only puts, gets and status queries")
 
 
@@ -206,14 +206,14 @@ class PeerServer(ClientServer):
         return members
 
     async def add(self, *, node: Any, context: Any) -> Any:
-        node_id = await id_of(node)
+        node_id = await query_member_id(node)
         self._node.learn(node_id, node)
         await self._node.add(node_id)
         members = await self._members()
         return {"nodes": [raft for one, raft in members.items() if one != node_id and raft is not None]}
 
     async def remove(self, *, node: Any, context: Any) -> Any:
-        await self._node.remove(await id_of(node))
+        await self._node.remove(await query_member_id(node))
         return None
 
     async def remove_id(self, *, id: int, context: Any) -> Any:

@@ -89,16 +89,16 @@ class Writer:
             seconds = time.perf_counter() - began
             self._latency.record_duration(seconds)
             if seconds > SLOW_WRITE_SECONDS:
-                self._warn_slow(SLOW_WRITE_SECONDS)
+                self._warn_slow_disk(SLOW_WRITE_SECONDS)
             return True
         self.busy = True
         if job.size < math.inf:
             seconds = SLOW_WRITE_SECONDS + job.size // _MIN_BYTES_PER_SECOND
-            self._slow_write_timer = self._loop.call_later(seconds, self._warn_slow, seconds)
+            self._slow_write_timer = self._loop.call_later(seconds, self._warn_slow_disk, seconds)
         self._thread.submit(job)
         return False
 
-    def _warn_slow(self, seconds: float) -> None:
+    def _warn_slow_disk(self, seconds: float) -> None:
         if (now := self._loop.time()) - self._last_warning >= WARNING_INTERVAL_SECONDS:
             self._last_warning = now
             log.warning(

@@ -135,9 +135,9 @@ class Client:
         if not self._target or world.chance(0.1):
             self._target = world.any_member()
         world.ask(self._target, request)
-        world.at(300 + world.below(900), self._give_up, attempt)
+        world.at(300 + world.below(900), self._abandon_attempt, attempt)
 
-    def _give_up(self, attempt: int) -> None:
+    def _abandon_attempt(self, attempt: int) -> None:
         if attempt != self._attempt or self._operation_input is None:
             return
         self._target = 0
@@ -156,11 +156,11 @@ class Client:
         if isinstance(answer, WetwareError):
             self._attempt += 1  # nothing was done, or a retry is safe
             self._target = 0
-            self._world.at(50 + self._world.below(200), self._give_up, self._attempt)
+            self._world.at(50 + self._world.below(200), self._abandon_attempt, self._attempt)
             return
         if not isinstance(answer, Answer):
             self._seen = answer
-            self._finish(answer)
+            self._finish_operation(answer)
             return
         match answer.verdict:
             case Verdict.OPENED:
@@ -170,7 +170,9 @@ class Client:
             case Verdict.DONE:
                 if self._session is not None:
                     self._session.answered(answer.sequence)
-                self._finish(decode_value(answer.result) if self._operation_input[0] == "cas" else None)
+                self._finish_operation(
+                    decode_value(answer.result) if self._operation_input[0] == "cas" else None
+                )
             case Verdict.EXPIRED:
                 # The outcome is unknown, so the operation is recorded without a return.
                 self._world.count["sessions expired"] += 1
@@ -181,7 +183,7 @@ class Client:
             case _:
                 raise self._world.failure(f"client {self._number} got the unexpected response {answer}")
 
-    def _finish(self, output: str | bool | None) -> None:
+    def _finish_operation(self, output: str | bool | None) -> None:
         self._record(output, self._world.step)
 
     def _record(self, output: str | bool | None, returned: int | None) -> None:

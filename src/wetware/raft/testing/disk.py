@@ -51,7 +51,7 @@ class _Inode:
 
     def sync(self) -> None:
         for change in self.pending:
-            _apply(self.durable, change)
+            _apply_change(self.durable, change)
         self.pending.clear()
 
     def lose_power(self, rng: random.Random) -> None:
@@ -66,9 +66,9 @@ class _Inode:
             # Compute every state since the last sync, and the sectors that changed.
             states = [bytearray(self.durable)]
             for change in self.pending:
-                touched |= _sectors(states[-1], change)
+                touched |= _touched_sectors(states[-1], change)
                 states.append(bytearray(states[-1]))
-                _apply(states[-1], change)
+                _apply_change(states[-1], change)
                 lengths.append(len(states[-1]))
             kept = bytearray(max(lengths))
             kept[: len(self.durable)] = self.durable
@@ -84,7 +84,7 @@ class _Inode:
         self.current = bytearray(self.durable)
 
 
-def _apply(data: bytearray, change: tuple[int, bytes | None]) -> None:
+def _apply_change(data: bytearray, change: tuple[int, bytes | None]) -> None:
     position, written = change
     if written is None:
         if position < len(data):
@@ -97,7 +97,7 @@ def _apply(data: bytearray, change: tuple[int, bytes | None]) -> None:
     data[position : position + len(written)] = written
 
 
-def _sectors(before: bytearray, change: tuple[int, bytes | None]) -> set[int]:
+def _touched_sectors(before: bytearray, change: tuple[int, bytes | None]) -> set[int]:
     """Return the sectors that a change touches."""
     position, written = change
     end = len(before) if written is None else position + len(written)
@@ -334,7 +334,7 @@ class _SimulatedFile:
     def _write(self, offset: int, data: bytes) -> None:
         if data:
             change = (offset, data)
-            _apply(self._inode.current, change)
+            _apply_change(self._inode.current, change)
             self._inode.pending.append(change)
 
     def reserve(self, size: int) -> None:
@@ -352,7 +352,7 @@ class _SimulatedFile:
         self._resize(size)
 
     def _resize(self, size: int) -> None:
-        _apply(self._inode.current, (size, None))
+        _apply_change(self._inode.current, (size, None))
         self._inode.pending.append((size, None))
 
     def sync(self) -> None:

@@ -87,7 +87,7 @@ class Invariants:
                     f"committed during term {seen})"
                 )
 
-    def check_stored(self, node_id: int, before: int, entries: Sequence[Entry]) -> None:
+    def check_stored_entries(self, node_id: int, before: int, entries: Sequence[Entry]) -> None:
         """Check the log matching property for entries that a node stores.
 
         `before` is the term of the entry that precedes `entries`.
@@ -101,7 +101,7 @@ class Invariants:
                 )
             before = entry.term
 
-    def check_committed(self, entries: Iterable[Entry], term: int) -> None:
+    def check_committed_entries(self, entries: Iterable[Entry], term: int) -> None:
         """Check the committed entries that a node is about to apply. `term` is the node's current term."""
         for entry in entries:
             known = self._committed.get(entry.index)
@@ -157,7 +157,7 @@ class Invariants:
         """The newest membership that any node has applied."""
         return self._memberships[max(self._memberships)] if self._memberships else None
 
-    def check_sent(self, message: Message, stored: HardState, last_index: int) -> None:
+    def check_sent_message(self, message: Message, stored: HardState, last_index: int) -> None:
         """Check an outgoing message against the hard state and the last index on the sender's disk.
 
         An acknowledgement from a lower term may refer to entries that a later leader has since replaced. This

@@ -241,7 +241,7 @@ def _check_key(key: Hashable, operations: Sequence[Operation], model: Model, lim
                 continue
         # Reached the return of an unplaced operation, so backtrack.
         if stuck < 0 or len(order) > len(longest):
-            longest, stuck = tuple(number for number, _ in order), _first_return(after, end)
+            longest, stuck = tuple(number for number, _ in order), _first_returning_operation(after, end)
         number = -1
         while number < 0 or reading[number]:
             if not order:
@@ -258,7 +258,7 @@ def _check_key(key: Hashable, operations: Sequence[Operation], model: Model, lim
     return None
 
 
-def _first_return(after: list[int], end: int) -> int:
+def _first_returning_operation(after: list[int], end: int) -> int:
     """Return the operation that returns first, among the operations that are not linearized yet."""
     event = after[end]
     while event % 2 == 0:

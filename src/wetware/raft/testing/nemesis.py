@@ -40,11 +40,11 @@ class Nemesis:
         self._world = world
         # The names are keys of `Result.count`, which users' tests read: they must not change.
         weighted_faults = [
-            ("crash", self._crash, 3),
+            ("crash", self._crash_servers, 3),
             ("crash_while_writing", self._crash_while_writing, 3),
             ("part", self._partition, 3),
             ("part_one_way", self._partition_one_way, 2),
-            ("heal", self._heal, 7),
+            ("heal", self._heal_network, 7),
             ("storm", self._start_packet_loss, 1),
             ("pause", self._pause, 1),
             ("drift", self._drift_clock, 1),
@@ -73,7 +73,7 @@ class Nemesis:
         servers = [server for server in self._world.servers.values() if server.up]
         return servers[self._world.below(len(servers))] if servers else None
 
-    def _crash(self) -> None:
+    def _crash_servers(self) -> None:
         world = self._world
         victims = [self._random_server()] if world.chance(0.8) else list(world.servers.values())
         for server in victims:
@@ -184,7 +184,7 @@ class Nemesis:
         self._world.note(f"part {one} -> {other}")
         self._world.network.partition(one, other, both_ways=False)
 
-    def _heal(self) -> None:
+    def _heal_network(self) -> None:
         world = self._world
         world.note("heal")
         world.network.heal()
@@ -228,11 +228,11 @@ class Nemesis:
         leader, world = self._leader(), self._world
         if leader is None:
             return
-        change = self._change(leader.conf_state)
+        change = self._choose_membership_change(leader.conf_state)
         if change is None:
             return
         if len(change.changes) == 1 and not change.enters_joint and world.chance(0.5):
-            self._request_change(leader, change.changes[0])
+            self._request_membership_change(leader, change.changes[0])
             return
         v1 = len(change.changes) == 1 and not change.enters_joint and world.chance(0.3)
 
@@ -246,7 +246,7 @@ class Nemesis:
                 if part.type is not ChangeType.REMOVE:
                     world.boot(part.node_id)
 
-    def _request_change(self, leader: Server, part: Change) -> None:
+    def _request_membership_change(self, leader: Server, part: Change) -> None:
         """Ask the leader for a membership change in the same way as `Node.add` and `Node.remove`.
 
         The leader itself chooses the steps that carry out the change.
@@ -258,7 +258,7 @@ class Nemesis:
             if goal is not Goal.GONE:
                 world.boot(part.node_id)
 
-    def _change(self, now: ConfState) -> ConfChange | None:
+    def _choose_membership_change(self, now: ConfState) -> ConfChange | None:
         world = self._world
         if now.voters_outgoing:
             return None if now.auto_leave else ConfChange.leave_joint()

@@ -78,7 +78,7 @@ class ObservedLog(DurableLog):
         self.promised = self.attempted
         if step.snapshot is not None:
             self.count["snapshots installed" if step.restores else "snapshots taken"] += 1
-        self.invariants.check_stored(self.node_id, before, step.entries)
+        self.invariants.check_stored_entries(self.node_id, before, step.entries)
 
 
 class ObservedMember(Member):

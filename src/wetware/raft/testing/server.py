@@ -222,7 +222,7 @@ class Server:
             due = min(due, 1)
         backlog = list(self._backlog)
         self._backlog.clear()
-        self._run_guarded(lambda member: member.tick(self.world.seconds, due))
+        self._run_handling_crashes(lambda member: member.tick(self.world.seconds, due))
         for event in backlog:
             event()
 
@@ -238,7 +238,7 @@ class Server:
             return False
         return True
 
-    def _run_guarded(self, work: Callable[[ObservedMember], object]) -> None:
+    def _run_handling_crashes(self, work: Callable[[ObservedMember], object]) -> None:
         """Call `work` with the member. A disk failure or a crash during the call ends the process."""
         member, world = self.member, self.world
         if member is None:
@@ -271,7 +271,7 @@ class Server:
             return True
         self._pause_random_followers(member.core)
         before = world.events
-        self._run_guarded(lambda member: member.tick(world.seconds))
+        self._run_handling_crashes(lambda member: member.tick(world.seconds))
         self._turn(self.incarnation)
         return world.events <= before + 1  # only the turn was scheduled, and it has already run
 
@@ -288,12 +288,14 @@ class Server:
     def receive(self, batch: bytes, sender: int) -> None:
         """Handle a batch of messages."""
         if self._can_run_now(self.incarnation, lambda: self.receive(batch, sender)):
-            self._run_guarded(lambda member: self._deliver(member, decode_batch(batch, self.id, sender)))
+            self._run_handling_crashes(
+                lambda member: self._deliver(member, decode_batch(batch, self.id, sender))
+            )
 
     def receive_snapshot(self, message: Message) -> None:
         """Handle a snapshot."""
         if self._can_run_now(self.incarnation, lambda: self.receive_snapshot(message)):
-            self._run_guarded(lambda member: self._deliver(member, [message]))
+            self._run_handling_crashes(lambda member: self._deliver(member, [message]))
 
     def _deliver(self, member: ObservedMember, messages: Sequence[Message]) -> None:
         try:
@@ -304,17 +306,17 @@ class Server:
     def lost_message(self, incarnation: int, peer: int) -> None:
         """Handle the transport's report that a message to a peer was lost."""
         if self._can_run_now(incarnation, lambda: self.lost_message(incarnation, peer)):
-            self._run_guarded(lambda member: member.outbound.lost(peer))
+            self._run_handling_crashes(lambda member: member.outbound.lost(peer))
 
     def disconnected(self, incarnation: int, peer: int) -> None:
         """Handle the transport's report that a peer is disconnected and cannot be reached."""
         if self._can_run_now(incarnation, lambda: self.disconnected(incarnation, peer)):
-            self._run_guarded(lambda member: member.disconnected(peer))
+            self._run_handling_crashes(lambda member: member.disconnected(peer))
 
     def snapshot_sent(self, incarnation: int, peer: int, *, ok: bool) -> None:
         """Handle the transport's report on whether a snapshot has arrived."""
         if self._can_run_now(incarnation, lambda: self.snapshot_sent(incarnation, peer, ok=ok)):
-            self._run_guarded(lambda member: member.snapshot_sent(peer, ok=ok))
+            self._run_handling_crashes(lambda member: member.snapshot_sent(peer, ok=ok))
 
     def request(self, request: Request) -> None:
         """Handle a client's request."""
@@ -337,7 +339,7 @@ class Server:
                 world.count[f"requests refused: {type(error).__name__}"] += 1
                 answer(error)
 
-        self._run_guarded(ask)
+        self._run_handling_crashes(ask)
 
     # its process
 
@@ -352,7 +354,7 @@ class Server:
         if not self._scheduled:
             return True
         if self._can_run_now(incarnation, lambda: self._turn(incarnation)):
-            self._run_guarded(self._work)
+            self._run_handling_crashes(self._work)
             self._scheduled = False
         return None
 
@@ -362,7 +364,7 @@ class Server:
             member.advance(world.seconds)
             self.check_commit()
             self._send(member)
-            if self._write_next(member):
+            if self._start_next_log_write(member):
                 continue
             if self._applying or not member.has_work_to_apply:
                 break
@@ -380,10 +382,10 @@ class Server:
             while outbox:
                 messages = outbox.take(world.rng.choice((1, 1, 1 << 20)))
                 for message in messages:
-                    world.invariants.check_sent(message, log.initial_state()[0], log.last_index())
+                    world.invariants.check_sent_message(message, log.initial_state()[0], log.last_index())
                 world.send(self, peer, messages, encode_batch(messages))
         for message in member.outbound.take_snapshots():
-            world.invariants.check_sent(message, log.initial_state()[0], log.last_index())
+            world.invariants.check_sent_message(message, log.initial_state()[0], log.last_index())
             world.send_snapshot(self, message)
 
     def _set_timer(self, member: ObservedMember) -> None:
@@ -401,7 +403,7 @@ class Server:
 
     # writing
 
-    def _write_next(self, member: ObservedMember) -> bool:
+    def _start_next_log_write(self, member: ObservedMember) -> bool:
         """Start the next log write if no write is in progress.
 
         Return whether a write has already finished.
@@ -420,13 +422,13 @@ class Server:
     def _write(self, incarnation: int, job: WriteJob) -> None:
         """Perform a write job as the log's writer thread would. The member is notified later."""
         if self._can_run_now(incarnation, lambda: self._write(incarnation, job)):
-            self._run_guarded(lambda _: job.run())
+            self._run_handling_crashes(lambda _: job.run())
             self.world.at(self.world.below(10) + 1, self._on_write_done, incarnation, job)
 
     def _on_write_done(self, incarnation: int, job: WriteJob) -> None:
         if self._can_run_now(incarnation, lambda: self._on_write_done(incarnation, job)):
             self._writing = False
-            self._run_guarded(lambda member: member.written(job))
+            self._run_handling_crashes(lambda member: member.written(job))
 
     # applying
 
@@ -452,7 +454,7 @@ class Server:
                 next(waits.__await__())
             except StopIteration as done:
                 value = done.value
-                self._run_guarded(lambda _: self._continue_applying(applying, value))
+                self._run_handling_crashes(lambda _: self._continue_applying(applying, value))
 
     # checks
 
@@ -473,7 +475,9 @@ class Server:
         if committed > seen:
             first = max(seen + 1, log.first_index())
             if first <= committed:
-                invariants.check_committed(log.entries(first, 1 << 60)[: committed + 1 - first], node.term)
+                invariants.check_committed_entries(
+                    log.entries(first, 1 << 60)[: committed + 1 - first], node.term
+                )
         if node.role is Role.LEADER:
             invariants.check_leader(self.id, node.term, self._term_in_log)
             if committed > seen and self._term_in_log(committed) == node.term:
@@ -507,7 +511,7 @@ class Server:
         def on_result(result: object) -> None:
             count["goals reached" if result is None else "goals not reached"] += 1
 
-        self._run_guarded(lambda member: member.change(on_result, node_id, goal, deadline))
+        self._run_handling_crashes(lambda member: member.change(on_result, node_id, goal, deadline))
         return True
 
     def call_core(self, what: Callable[[RawNode], object]) -> bool:

@@ -25,7 +25,7 @@ from hashlib import blake2b
 from typing import TYPE_CHECKING, cast
 
 from wetware.raft.core import ConfState, MessageType, Role, Snapshot
-from wetware.raft.node.core.codec import decode_snapshot_head, encode_snapshot_head
+from wetware.raft.node.core.codec import decode_snapshot_header, encode_snapshot_header
 from wetware.raft.testing.clients import Client
 from wetware.raft.testing.invariants import Invariants, ViolationError
 from wetware.raft.testing.linearizability import check_register
@@ -209,9 +209,9 @@ class Simulation:
             node_id for group in after[:3] for node_id in group
         }
         for node_id in sorted(gone):
-            self.at(self.below(2000), self._retire, node_id, index)
+            self.at(self.below(2000), self._shut_down_removed_node, node_id, index)
 
-    def _retire(self, node_id: int, index: int) -> None:
+    def _shut_down_removed_node(self, node_id: int, index: int) -> None:
         """Shut down a removed node once the remaining members can elect a leader without it.
 
         Until a majority of the remaining members knows about the removal, they may still need the removed
@@ -222,7 +222,7 @@ class Simulation:
         voters = [self.servers[voter] for voter in self.membership.voters]
         know = [server for server in voters if server.log is not None and server.log.stored_commit >= index]
         if len(know) <= len(voters) // 2:
-            self.at(500, self._retire, node_id, index)
+            self.at(500, self._shut_down_removed_node, node_id, index)
             return
         server = self.servers[node_id]
         if server.up:
@@ -240,7 +240,7 @@ class Simulation:
             self.at(delay, self._messages_arrive, messages, batch, server.id, peer, server.incarnation)
         if not delays:
             self.count["messages lost"] += 1
-            self._report_lost(server.id, server.incarnation, peer)
+            self._maybe_report_lost_message(server.id, server.incarnation, peer)
 
     def _messages_arrive(
         self, messages: Sequence[Message], batch: bytes, sender: int, peer: int, incarnation: int
@@ -252,9 +252,9 @@ class Simulation:
             receiver.receive(batch, sender)
         else:
             self.count["messages cut"] += 1
-            self._report_lost(sender, incarnation, peer)
+            self._maybe_report_lost_message(sender, incarnation, peer)
 
-    def _report_lost(self, sender: int, incarnation: int, peer: int) -> None:
+    def _maybe_report_lost_message(self, sender: int, incarnation: int, peer: int) -> None:
         if self.chance(0.3):
             server = self.servers[sender]
             self.at(1 + self.below(100), server.lost_message, incarnation, peer)
@@ -289,12 +289,12 @@ class Simulation:
         arrives = arrives and self.network.is_open(sender.id, message.to)
         if receiver is not None and arrives:
             assert message.snapshot is not None, "a message of this type has one"
-            head = decode_snapshot_head(encode_snapshot_head(message), message.to, sender.id)
+            head = decode_snapshot_header(encode_snapshot_header(message), message.to, sender.id)
             self.note(f"n{sender.id}>n{message.to} SNAP {message.term} {message.snapshot.index}")
             receiver.receive_snapshot(head.complete(message.snapshot.data))
-        self.at(1 + self.below(100), self._snapshot_sent, sender, incarnation, message.to, arrives)
+        self.at(1 + self.below(100), self._on_snapshot_sent, sender, incarnation, message.to, arrives)
 
-    def _snapshot_sent(self, sender: Server, incarnation: int, peer: int, ok: bool) -> None:
+    def _on_snapshot_sent(self, sender: Server, incarnation: int, peer: int, ok: bool) -> None:
         sender.snapshot_sent(incarnation, peer, ok=ok)
 
     def ask(self, node_id: int, request: Request) -> None:

@@ -16,7 +16,7 @@ from wetware.wasm.limits import Limits
 if TYPE_CHECKING:
     from collections.abc import Coroutine, Mapping
 
-__all__ = ["SavedSession", "Sessions", "Start", "sessions_of"]
+__all__ = ["SavedSession", "Sessions", "Start", "saved_sessions_of"]
 
 
 class SavedSession:
@@ -104,7 +104,7 @@ class Sessions(Protocol):
         """
 
 
-def sessions_of(node: object) -> Sessions:
+def saved_sessions_of(node: object) -> Sessions:
     """Return a node's saved sessions. Raises `LocalError` if the object does not support them."""
     sessions: Sessions | None = getattr(node, "sessions", None)
     if sessions is None:

@@ -187,7 +187,7 @@ class SessionIndex:
             content = {"name": name or str(cid), "owner": self._owner, "cid": str(cid), "expires": expires}
             if forked:
                 content["forked"] = True
-            if 0 < expires < self._next_sweep():
+            if 0 < expires < self._next_sweep_time():
                 self._schedule_sweep(expires)
             with self._index.changing_records():
                 self._index.add(cid, path)
@@ -197,7 +197,7 @@ class SessionIndex:
                 self._remove_if_unnamed(before.cid)
             self._remove_expired()
 
-    def _next_sweep(self) -> float:
+    def _next_sweep_time(self) -> float:
         """Return the earliest time at which a session may expire, or 0 if that is unknown."""
         try:
             return float((self._store.root / _NEXT_SWEEP_FILE).read_bytes())
@@ -209,7 +209,7 @@ class SessionIndex:
 
     def _remove_expired(self) -> None:
         """Remove the expired sessions of all accounts, if a sweep is due."""
-        if time.time() < self._next_sweep():
+        if time.time() < self._next_sweep_time():
             return
         earliest = time.time() + _SWEEP_INTERVAL_SECONDS
         for path in self._index.records():

@@ -47,7 +47,7 @@ class SessionStates:
             capture = await self._store.capture_when_idle(process, request_snapshot())
             return await self._store.snapshot_from_capture(capture, process.fiber.limits)
 
-        state = _State(self._store, take())
+        state = _SnapshotCapability(self._store, take())
         await asyncio.wait(
             [state.task, waiting := asyncio.ensure_future(ready.wait())], return_when="FIRST_COMPLETED"
         )
@@ -56,16 +56,16 @@ class SessionStates:
 
     async def saved(self, cid: bytes) -> State_Server:
         """Return a `State` capability for the session with this CID. See `Sessions.find` for errors."""
-        state = _State(self._store, self._store.find(BlobCid(cid)))
+        state = _SnapshotCapability(self._store, self._store.find(BlobCid(cid)))
         await state.wait_for_snapshot()
         return state
 
     def state_of(self, saved: SavedSession) -> State_Server:
         """Return a `State` capability for a saved session that has already been looked up."""
-        return _State(self._store, self._store.find(saved))
+        return _SnapshotCapability(self._store, self._store.find(saved))
 
 
-class _State(State_Server):
+class _SnapshotCapability(State_Server):
     """The capability for one snapshot, which is available once `task` finishes."""
 
     __slots__ = ("_store", "_stored_session", "task")

@@ -166,7 +166,7 @@ class SessionStore:
     ) -> LoadedSession:
         """See `Sessions.keep`."""
         kept = await self.index()
-        saved = await self._put(saved, partial(kept.put, name=name, expires=expires))
+        saved = await self._store_and_pin_blob(saved, partial(kept.put, name=name, expires=expires))
         if copies > 1:
             await self._copies().replicate(saved.cid, self._account, copies, expires)
         return saved
@@ -190,7 +190,7 @@ class SessionStore:
             replaces = old and new and new.size <= old.size + MAX_GROWTH_OVER_LIMIT_BYTES
             store.hold(cid, Hold(account, "named", private=True), None if replaces else limit)
 
-        return (await self._put(saved, pin, account)).cid
+        return (await self._store_and_pin_blob(saved, pin, account)).cid
 
     async def release(self, cid: BlobCid, account: str) -> None:
         """Release a session that `offer` stored, once the key-value store no longer refers to it."""
@@ -207,7 +207,7 @@ class SessionStore:
 
         await asyncio.to_thread(drop)
 
-    async def _put(
+    async def _store_and_pin_blob(
         self, saved: SavedSession, pin: Callable[[BlobCid], None], shares: str | None = None
     ) -> LoadedSession:
         """Add a session's blob to the node's blob store, and pin the blob.
@@ -244,7 +244,7 @@ class SessionStore:
         assert parts.source is not None  # it is None only in an isolated worker
         runs = self._changed_page_runs(state.image, parts.image)
         if shares is not None:
-            runs = self._pages.deduplicate_runs(runs, shares)
+            runs = self._pages.deduplicate_page_runs(runs, shares)
         packs = list(dict.fromkeys(run.file for run in runs))
         numbers = {file: number for number, file in enumerate(packs)}
         description = Description(
@@ -266,7 +266,7 @@ class SessionStore:
             layout.COMPONENT: parts.source,
             layout.IMAGE: parts.image.file,
             layout.FILES: _memory_file(layout.content_of(state.files)),
-            **{layout.pages_file(number): pack for number, pack in enumerate(packs)},
+            **{layout.pages_file_path(number): pack for number, pack in enumerate(packs)},
         }
         hashed = {path: self._hash(file) for path, file in files.items()}
         return SessionBlob(LocalBlob.of_files(_BLOB_NAME, hashed), tuple(files.values()))
@@ -324,13 +324,13 @@ class SessionStore:
         files = await asyncio.to_thread(SessionFiles, fetcher.store, cid)
         interpreter = [files.entries[path] for path in (layout.COMPONENT, layout.IMAGE)]
         name = " ".join(entry.content.key for entry, _ in interpreter)
-        await asyncio.to_thread(self._verify, files.entries.values())
+        await asyncio.to_thread(self._verify_file_hashes, files.entries.values())
         runner = await self._loader.interpreters.from_snapshot(name, *(file for _, file in interpreter))
         program: Any = await self._loader.load_for_runner(runner, files.content(layout.PROGRAM))
-        state, limits = await asyncio.to_thread(_state_of, files, program)
+        state, limits = await asyncio.to_thread(_load_state_and_limits, files, program)
         return LoadedSession(state, limits, cid=cid)
 
-    def _verify(self, files: Iterable[tuple[Entry, OwnedFile]]) -> None:
+    def _verify_file_hashes(self, files: Iterable[tuple[Entry, OwnedFile]]) -> None:
         """Raise `InvalidSessionError` if a file does not match the hashes in the blob's manifest."""
         for entry, file in files:
             state = os.fstat(file.descriptor)
@@ -348,11 +348,14 @@ class SessionStore:
                 self._verified.pop(next(iter(self._verified)), None)
 
 
-def _state_of(files: SessionFiles, program: PythonProgram) -> tuple[State, Limits]:
+def _load_state_and_limits(files: SessionFiles, program: PythonProgram) -> tuple[State, Limits]:
     found = files.describe()
     runs = [
         PageRun(
-            begin * PAGE_BYTES, count * PAGE_BYTES, files.file(layout.pages_file(number)), first * PAGE_BYTES
+            begin * PAGE_BYTES,
+            count * PAGE_BYTES,
+            files.file(layout.pages_file_path(number)),
+            first * PAGE_BYTES,
         )
         for begin, count, number, first in found.pages
     ]

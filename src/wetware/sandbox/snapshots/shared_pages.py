@@ -5,8 +5,8 @@ of a thousand such functions would store the same megabyte.
 
 Invariants:
 
-1. A session with more than `MAX_SESSION_BYTES` of pages is left unchanged, so that data that is already
-   stored is not rewritten.
+1. A session with more than `MAX_BYTES_TO_DEDUPLICATE` of pages is left unchanged, so that data that is
+   already stored is not rewritten.
 2. If a session has more than `MIN_PACK_BYTES` of new pages, they form a *pack* that later sessions can reuse.
    The `MAX_PACKS` most recently used packs are remembered.
 3. Only durable functions of the same account share pages. A session is stored with whole packs, including
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
 __all__ = ["SharedPages"]
 
-MAX_SESSION_BYTES: Final = 4 << 20
+MAX_BYTES_TO_DEDUPLICATE: Final = 4 << 20
 MIN_PACK_BYTES: Final = 16 * PAGE_BYTES
 MAX_PACKS: Final = 32
 MAX_PACKS_PER_SESSION: Final = 4
@@ -46,9 +46,9 @@ class SharedPages:
         self._packs: OrderedDict[OwnedFile, tuple[str, dict[bytes, int]]] = OrderedDict()
         self._lock = threading.Lock()
 
-    def deduplicate_runs(self, runs: list[PageRun], account: str) -> list[PageRun]:
+    def deduplicate_page_runs(self, runs: list[PageRun], account: str) -> list[PageRun]:
         """Return page ranges with the same content as `runs`, reusing pages that the account has stored."""
-        if not runs or sum(run.size for run in runs) > MAX_SESSION_BYTES:
+        if not runs or sum(run.size for run in runs) > MAX_BYTES_TO_DEDUPLICATE:
             return runs
         with self._lock:
             return self._deduplicate(list(_pages(runs)), account)

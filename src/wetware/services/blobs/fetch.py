@@ -229,7 +229,7 @@ class _Fetch:
         async with self._slots:
             seeking = asyncio.create_task(self._find_holders())
             try:
-                incoming = await self._start_incoming(await self._manifest())
+                incoming = await self._create_incoming_blob(await self._fetch_first_valid_manifest())
                 if incoming is None:
                     return
                 try:
@@ -245,7 +245,7 @@ class _Fetch:
                 self._transfer = None
                 self._holders.clear()
 
-    async def _start_incoming(self, manifest: Manifest) -> IncomingBlob | None:
+    async def _create_incoming_blob(self, manifest: Manifest) -> IncomingBlob | None:
         """Create the `IncomingBlob` through which the downloaded pieces are written to the store.
 
         Return None if another process has fetched the blob meanwhile.
@@ -309,7 +309,7 @@ class _Fetch:
             else:
                 self._failures[holder.name] = "does not have it"
 
-    async def _manifest(self) -> Manifest:
+    async def _fetch_first_valid_manifest(self) -> Manifest:
         """Return the manifest from the first peer that sends a valid one."""
         asked: set[Holder] = set()
         while True:

@@ -24,7 +24,7 @@ __all__ = ["STORE_REFERENCE_LABEL", "HoldFiles"]
 
 STORE_REFERENCE_LABEL: Final = "named by the store"
 """The name that listings show for a blob that the key-value store refers to (`kv/named_blobs.py`)."""
-_SESSION_NAME: Final = "sessions"
+_SESSION_HOLD_LABEL: Final = "sessions"
 _HOLD_FOLDERS: Final = ("pins", "cached")
 _HOLD_PRECEDENCE: Final = ("session", "pin", "named", "cached")
 
@@ -69,7 +69,7 @@ class HoldFiles:
             if not part:
                 (folder / digest).unlink(missing_ok=True)
             elif part != _read(folder / digest):
-                write_private(folder / digest, _encode(part, size), replace=True)
+                write_private(folder / digest, _encode_holds(part, size), replace=True)
         if holds:
             self._index[digest] = holds
         else:
@@ -80,9 +80,9 @@ class HoldFiles:
         return [folder.stat().st_mtime_ns for folder in self._folders]
 
 
-def _encode(holds: Sequence[Hold], size: int) -> bytes:
+def _encode_holds(holds: Sequence[Hold], size: int) -> bytes:
     first = holds[0]
-    name = {"named": STORE_REFERENCE_LABEL, "session": _SESSION_NAME}.get(first.kind, first.name)
+    name = {"named": STORE_REFERENCE_LABEL, "session": _SESSION_HOLD_LABEL}.get(first.kind, first.name)
     fields: dict[str, Any] = {"name": name, "owner": first.owner, "size": size, "holds": holds}
     if first.kind == "session":
         fields["private"] = True
@@ -104,7 +104,7 @@ def _read(path: Path) -> list[Hold]:
             name, owner = str(fields.get("name", "")), str(fields.get("owner") or "")
             if name == STORE_REFERENCE_LABEL:
                 return [LEGACY_HOLD._replace(owner=owner)]
-            if fields.get("private") or name == _SESSION_NAME:
+            if fields.get("private") or name == _SESSION_HOLD_LABEL:
                 return [Hold(owner, "session", private=True)]
             return [Hold(owner, "pin", name=name)]
     # A damaged file must neither lose the blob nor publish it.

@@ -102,7 +102,7 @@ class IncomingBlob:
         self._sparse: set[str] = set()  # contents with all-zero pieces, which are not written
         self._descriptor = -1
         with store.locked():
-            self._lock_and_reserve()
+            self._lock_and_reserve_space()
         try:
             self._prepare()
         except BaseException:
@@ -110,7 +110,7 @@ class IncomingBlob:
             raise
         store.incoming[cid] = self
 
-    def _lock_and_reserve(self) -> None:
+    def _lock_and_reserve_space(self) -> None:
         """Lock the transfer's directory and reserve disk space.
 
         The caller must hold the blob store's lock.
@@ -133,7 +133,7 @@ class IncomingBlob:
                 size_on_disk(self.manifest.entries[self._contents[key]].size) for key in self._missing
             )
             self._reserve(0)
-            self._store.space.free_space(needed)
+            self._store.space.ensure_free_space(needed)
             self._reserve(needed)
         except BaseException as error:
             os.close(self._descriptor)
@@ -160,10 +160,10 @@ class IncomingBlob:
             entry, first = self.manifest.entries[number], self.manifest.pieces_of(number).start
             for at in _digest_indexes(entry.pieces, _ZERO_PIECE_DIGEST):
                 self._sparse.add(key)
-                self._mark_written(key, first + at)
+                self._mark_piece_written(key, first + at)
             if key in begun:
                 self._resume(key)
-        self._copy_pieces()
+        self._copy_pieces_from_store()
 
     def _resume(self, key: str) -> None:
         """Verify the pieces that an earlier transfer wrote to a file, and mark the valid ones as present."""
@@ -175,10 +175,10 @@ class IncomingBlob:
                 if not self.here[number] and digest_of(file.read(piece.size)) == entry.content.digest(
                     piece.number
                 ):
-                    self._mark_written(key, number)
+                    self._mark_piece_written(key, number)
                 file.seek(piece.offset + piece.size)
 
-    def _copy_pieces(self) -> None:
+    def _copy_pieces_from_store(self) -> None:
         """Copy missing pieces from other blobs in the store that contain the same data."""
         wanted: dict[bytes, int] = {}
         for key in self._missing:
@@ -244,7 +244,7 @@ class IncomingBlob:
                     flags = os.O_WRONLY | os.O_CREAT | os.O_CLOEXEC
                     descriptor, opened = os.open(f"{folder}/{key}", flags, 0o600), key
                 _write(descriptor, part, piece.offset)
-                self._mark_written(key, number)
+                self._mark_piece_written(key, number)
         except OSError as error:
             # If the folder is gone, another thread has already found the disk full and removed it.
             if error.errno not in (errno.ENOSPC, errno.EDQUOT) and self._folder.exists():
@@ -259,7 +259,7 @@ class IncomingBlob:
             if descriptor >= 0:
                 os.close(descriptor)
 
-    def _mark_written(self, key: str, number: int) -> None:
+    def _mark_piece_written(self, key: str, number: int) -> None:
         with self._lock:  # two threads that write the same piece must count it once
             if not self.here[number]:
                 self.here[number] = 1
@@ -276,17 +276,17 @@ class IncomingBlob:
         # Sync the contents before writing the manifest. Otherwise a power failure could leave a manifest
         # without its contents: a blob that counts as complete but cannot be read.
         for key in self._missing if len(self._missing) < _GLOBAL_SYNC_FILE_COUNT else ():
-            _sync(f"{folder}/{key}")
+            _flush_to_disk(f"{folder}/{key}")
         if len(self._missing) >= _GLOBAL_SYNC_FILE_COUNT:
             os.sync()
         manifest = self._store.root / "manifests" / self._cid.hex
         with self._store.locked():
-            with self._store.space.tracking_changes() as changes:
+            with self._store.space.tracking_disk_usage() as changes:
                 for key in self._missing:
                     if not os.path.exists(f"{contents}/{key}"):  # noqa: PTH110 - as above
                         changes.append(size_on_disk(self.manifest.entries[self._contents[key]].size))
                     os.replace(f"{folder}/{key}", f"{contents}/{key}")  # noqa: PTH105 - as above
-                _sync(self._store.root / "contents")
+                _flush_to_disk(self._store.root / "contents")
                 if self._viewer.account:  # before the manifest: a blob without holds is not private
                     hold = Hold(self._viewer.account, "cached", self._viewer.private)
                     self._store.add_hold(self._cid, hold, self.manifest.size)
@@ -294,7 +294,7 @@ class IncomingBlob:
                 if not manifest.exists():
                     changes.append(size_on_disk(len(encoded)))
                 write_private(manifest, encoded, replace=True)
-                _sync(self._store.root / "manifests")
+                _flush_to_disk(self._store.root / "manifests")
                 self._store.space.index_manifest(manifest.name, self.manifest)
             shutil.rmtree(self._folder, ignore_errors=True)
 
@@ -341,7 +341,7 @@ def _digest_indexes(digests: bytes, wanted: bytes) -> Iterator[int]:
         at = digests.find(wanted, at + 1)
 
 
-def _sync(path: Path | str) -> None:
+def _flush_to_disk(path: Path | str) -> None:
     """Flush a file, or the entries of a folder, to disk."""
     descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
     try:

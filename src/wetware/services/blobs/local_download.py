@@ -61,12 +61,12 @@ class LocalDownload:
             path = self._path(number)
             (path if entry.directory else path.parent).mkdir(parents=True, exist_ok=True)
             if not entry.directory:
-                self._create_or_verify(path, number)
+                self._create_or_verify_file(path, number)
 
     def _path(self, number: int) -> Path:
         return self._staging_dir / "blob" / self.manifest.entries[number].path
 
-    def _create_or_verify(self, path: Path, number: int) -> None:
+    def _create_or_verify_file(self, path: Path, number: int) -> None:
         """Create a file at its full size, or verify the pieces left by an interrupted download."""
         entry, numbers = self.manifest.entries[number], self.manifest.pieces_of(number)
         try:

@@ -110,7 +110,9 @@ def scan(path: str | os.PathLike[str], on_progress: Callable[[int], object] | No
     directory = root.is_dir()
     entries, files = [], {}
     try:
-        for name, found in _walk(root, (Path(os.path.realpath(root)),)) if directory else ((("", root)),):
+        for name, found in (
+            _walk_files(root, (Path(os.path.realpath(root)),)) if directory else ((("", root)),)
+        ):
             if found is None:
                 entries.append(Entry(name, directory=True))
                 continue
@@ -143,7 +145,7 @@ async def scan_in_thread(
         cancelled.set()
 
 
-def _walk(folder: Path, above: tuple[Path, ...]) -> Iterator[tuple[str, Path | None]]:
+def _walk_files(folder: Path, above: tuple[Path, ...]) -> Iterator[tuple[str, Path | None]]:
     """Yield (relative name, path) for each file below a folder. The path is None for an empty folder.
 
     `above` has the real paths of the folders from the blob's root down to this one.
@@ -166,7 +168,7 @@ def _walk(folder: Path, above: tuple[Path, ...]) -> Iterator[tuple[str, Path | N
             yield entry.name, path
             continue
         empty = True
-        for name, below in _walk(path, (*above, target)):
+        for name, below in _walk_files(path, (*above, target)):
             empty = False
             yield f"{entry.name}/{name}", below
         if empty:

@@ -89,9 +89,9 @@ class InFlightBytes:
         if not self._open[cid]:
             self.add(size, limit)
         self._open[cid] += 1
-        weakref.finalize(user, self._close, cid, size).atexit = False
+        weakref.finalize(user, self._release_blob_reference, cid, size).atexit = False
 
-    def _close(self, cid: BlobCid, size: int) -> None:
+    def _release_blob_reference(self, cid: BlobCid, size: int) -> None:
         self._open[cid] -= 1
         if not self._open[cid]:
             del self._open[cid]

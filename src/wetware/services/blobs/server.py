@@ -312,14 +312,14 @@ class BlobsServer(SourceServer, Blobs_Server):
                 await self._fetch(blob, source, progress)
             else:
                 self._holder.acquire_quota(_DIRECTORY_QUOTA, tree)
-                await self._count_unpinned(store, blob, tree)
+                await self._charge_unpinned_blob(store, blob, tree)
                 return {"volume": BlobVolume(tree)}
         await self._check_readable(store, blob)
         raise NoBlobError(
             f"the blob {blob} keeps being evicted to make room for other transfers: the store is too full"
         )
 
-    async def _count_unpinned(self, store: BlobStore, cid: BlobCid, tree: Tree) -> None:
+    async def _charge_unpinned_blob(self, store: BlobStore, cid: BlobCid, tree: Tree) -> None:
         """Count an unpinned directory blob toward the account's storage limit while the directory is open.
 
         An open directory cannot be evicted, so it occupies space just as a pinned blob does.

@@ -43,7 +43,7 @@ class SourceServer(BlobSource_Server):
             if access is None or not self._viewer.can_read(access):
                 raise NoBlobError(f"the blob {cid} is not on this node")
 
-    async def _find_readable(self, cid: Any) -> tuple[Manifest, Access, bytes | None] | None:
+    async def _find_readable_blob(self, cid: Any) -> tuple[Manifest, Access, bytes | None] | None:
         """Look up a blob, and return None if it is absent or the account cannot read it.
 
         Otherwise return its manifest, its access rights, and flags for the pieces that this node has. The
@@ -65,11 +65,11 @@ class SourceServer(BlobSource_Server):
         return None
 
     async def manifest(self, *, cid: Any, context: Any) -> Any:
-        found = await self._find_readable(cid)
+        found = await self._find_readable_blob(cid)
         return {} if found is None else {"manifest": await asyncio.to_thread(found[0].encode)}
 
     async def held(self, *, cid: Any, context: Any) -> Any:
-        found = await self._find_readable(cid)
+        found = await self._find_readable_blob(cid)
         if found is None:
             return {}
         _, access, here = found

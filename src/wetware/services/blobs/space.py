@@ -49,12 +49,12 @@ RESERVATION_FILE: Final = "room"
 DISK_RESERVE_BYTES: Final = 256 << 20
 DISK_BLOCK_BYTES: Final = 4096
 
-_COUNT_FILE: Final = "used"
+_USED_BYTES_FILE: Final = "used"
 """The file that caches the used bytes, with the modification times of the counted folders."""
 _COUNTED_FOLDERS: Final = ("contents", "manifests")
 _MAX_INDEXED_CONTENTS: Final = 1 << 18
 """The maximum number of contents in the in-memory index, which then takes about 60 MB."""
-_MAX_VERSION_NS: Final = 1_000_000_000 * 1_000_000_000
+_MAX_VERSION_MTIME_NS: Final = 1_000_000_000 * 1_000_000_000
 """A time in 2001. Earlier modification times of the manifests' folder are versions (invariant 7)."""
 _MAX_REUSED_SESSIONS: Final = 8
 
@@ -105,7 +105,7 @@ class SpaceManager:
         The cached total is used if it is current.
         """
         with contextlib.suppress(OSError, ValueError):
-            size, *changed = map(int, (self._root / _COUNT_FILE).read_bytes().split())
+            size, *changed = map(int, (self._root / _USED_BYTES_FILE).read_bytes().split())
             if changed == self._folder_mtimes():
                 return size
         total = 0
@@ -114,7 +114,7 @@ class SpaceManager:
                 for entry in found:
                     with contextlib.suppress(FileNotFoundError):
                         total += size_on_disk(entry.stat().st_size)
-        self._save_count(total)
+        self._save_used_bytes(total)
         return total
 
     def _folder_mtimes(self) -> list[int]:
@@ -123,12 +123,12 @@ class SpaceManager:
     def _manifests_mtime(self) -> int:
         return (self._root / "manifests").stat().st_mtime_ns
 
-    def _save_count(self, total: int) -> None:
+    def _save_used_bytes(self, total: int) -> None:
         with contextlib.suppress(OSError):  # if this fails, as on a full disk, the next call recounts
-            (self._root / _COUNT_FILE).write_text(" ".join(map(str, (total, *self._folder_mtimes()))))
+            (self._root / _USED_BYTES_FILE).write_text(" ".join(map(str, (total, *self._folder_mtimes()))))
 
     @contextlib.contextmanager
-    def tracking_changes(self) -> Iterator[list[int]]:
+    def tracking_disk_usage(self) -> Iterator[list[int]]:
         """Keep the cached disk usage up to date while a `with` block adds and removes files.
 
         The block appends each file's size to the yielded list, negated for a removal. It must also update the
@@ -138,10 +138,10 @@ class SpaceManager:
         is_indexed, self._indexed_at = self._manifests_mtime() == self._indexed_at, None
         yield changes
         with contextlib.suppress(OSError):  # the folder is then listed again
-            version = secrets.randbelow(_MAX_VERSION_NS)
+            version = secrets.randbelow(_MAX_VERSION_MTIME_NS)
             os.utime(self._root / "manifests", ns=(version, version))
             self._indexed_at = self._manifests_mtime() if is_indexed else None
-        self._save_count(before + sum(changes))
+        self._save_used_bytes(before + sum(changes))
 
     def _reserved_bytes(self) -> int:
         promised = 0
@@ -158,7 +158,7 @@ class SpaceManager:
         return max(self.used() + needed - self.max_bytes, needed - self._free_disk_bytes())
 
     # --- eviction ---
-    def free_space(self, needed: int) -> None:
+    def ensure_free_space(self, needed: int) -> None:
         """Ensure that `needed` bytes are free, evicting other blobs if necessary.
 
         Raises:
@@ -168,12 +168,12 @@ class SpaceManager:
         if missing <= 0:
             return
         for _, folder in self._store.incoming_manifests():
-            self.drop_unused(folder)
+            self.remove_unlocked_folder(folder)
         missing = self._shortfall_bytes(needed)
         if missing <= 0:
             return
         self.refresh_index()
-        arriving = self._arriving_contents()
+        arriving = self._incoming_content_keys()
         gone = self._orphaned_contents(arriving)
         freed = sum(gone.values())
         chosen: list[BlobCid] = []
@@ -181,7 +181,7 @@ class SpaceManager:
         for cid in self._least_recently_used():
             if freed >= missing:
                 break
-            if self._store.pin_name(cid) is not None or self._in_use(cid):
+            if self._store.pin_name(cid) is not None or self._is_blob_in_use(cid):
                 continue
             chosen.append(cid)
             for key, size in self._content_sizes[cid.hex].items():
@@ -204,28 +204,28 @@ class SpaceManager:
                 used=needed,
                 allowed=allowed,
             )
-        with self.tracking_changes() as changes:
+        with self.tracking_disk_usage() as changes:
             changes += [-self._remove_manifest(cid) for cid in chosen]
-            changes += [-_unlink(self._store.content_path(key)) for key in gone]
+            changes += [-_unlink_and_get_size(self._store.content_path(key)) for key in gone]
 
     def remove(self, cid: BlobCid) -> None:
         """Remove one blob, even if it is pinned. Raises `LocalError` if a program is using it."""
-        if self._in_use(cid):
+        if self._is_blob_in_use(cid):
             raise LocalError(
                 f"cannot remove the blob {cid}: a program is using it; wait until that program exits"
             )
         self.refresh_index()
-        arriving, contents = self._arriving_contents(), self._content_sizes.get(cid.hex, ())
-        with self.tracking_changes() as changes:
+        arriving, contents = self._incoming_content_keys(), self._content_sizes.get(cid.hex, ())
+        with self.tracking_disk_usage() as changes:
             changes.append(-self._remove_manifest(cid))
             for key in contents:
                 if key not in self._references and key not in arriving:
-                    changes.append(-_unlink(self._store.content_path(key)))
+                    changes.append(-_unlink_and_get_size(self._store.content_path(key)))
 
     def _remove_manifest(self, cid: BlobCid) -> int:
         """Remove a blob's manifest, directory tree and `Hold` records. Return the manifest's size on disk."""
         shutil.rmtree(self._root / "trees" / cid.hex, ignore_errors=True)
-        size = _unlink(self._root / "manifests" / cid.hex)
+        size = _unlink_and_get_size(self._root / "manifests" / cid.hex)
         self._forget_manifest(cid.hex)
         self._store.holds.write(cid.hex, ())  # last: a blob without holds is not private
         return size
@@ -247,14 +247,16 @@ class SpaceManager:
             except LocalError:  # a temporary or foreign file
                 continue
             if manifest is None:
-                with self.tracking_changes() as changes:  # the manifest is damaged, so its blob is unreadable
-                    changes.append(-_unlink(path))
+                with (
+                    self.tracking_disk_usage() as changes
+                ):  # the manifest is damaged, so its blob is unreadable
+                    changes.append(-_unlink_and_get_size(path))
                 continue
             self.index_manifest(name, manifest)
         changed = self._manifests_mtime()
-        self._indexed_at = changed if changed < _MAX_VERSION_NS else None
+        self._indexed_at = changed if changed < _MAX_VERSION_MTIME_NS else None
 
-    def _arriving_contents(self) -> set[str]:
+    def _incoming_content_keys(self) -> set[str]:
         """Return the content keys of the files that the transfers in progress need."""
         arriving = set[str]()
         for cid, folder in self._store.incoming_manifests():
@@ -342,16 +344,16 @@ class SpaceManager:
                 if entry.name not in self._references and entry.name not in arriving
             }
 
-    def _in_use(self, cid: BlobCid) -> bool:
+    def _is_blob_in_use(self, cid: BlobCid) -> bool:
         return _is_locked_by_others(self._root / "trees" / cid.hex)
 
-    def drop_unused(self, folder: Path) -> None:
+    def remove_unlocked_folder(self, folder: Path) -> None:
         """Remove the folder of a transfer, unless a process has locked the folder."""
         if not _is_locked_by_others(folder):
             shutil.rmtree(folder, ignore_errors=True)
 
 
-def _unlink(path: Path) -> int:
+def _unlink_and_get_size(path: Path) -> int:
     """Remove a file if it exists, and return the space that it took."""
     try:
         size = path.stat().st_size

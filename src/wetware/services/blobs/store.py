@@ -58,7 +58,7 @@ _SUBFOLDERS: Final = ("manifests", "contents", "pins", "cached", "incoming", "tr
 _MANIFEST_CACHE_SIZE: Final = 16
 """The number of parsed manifests that are cached in memory."""
 _MAX_NAME_LENGTH: Final = 255
-_MIN_BLOB_COUNT: Final = 1024
+_MIN_BLOB_COUNT_LIMIT: Final = 1024
 """The lower bound on the number of blobs that an account may keep.
 
 An account with a larger storage limit may keep one blob per disk block of that limit.
@@ -322,7 +322,7 @@ class BlobStore:
             if manifest is None:
                 raise NoBlobError(f"the blob {cid} is not on this node: fetch it first")
             if limit is not None:
-                self._check_limit(hold.owner, cid, manifest, limit)
+                self._check_storage_limit(hold.owner, cid, manifest, limit)
             self.add_hold(cid, hold._replace(name=hold.name[:_MAX_NAME_LENGTH]), manifest.size)
 
     def add_hold(self, cid: BlobCid, hold: Hold, size: int) -> None:
@@ -390,9 +390,9 @@ class BlobStore:
     def check_limit(self, owner: str, cid: BlobCid, manifest: Manifest, limit: int) -> None:
         """Raise `LimitError` if storing this blob would raise the owner's usage above `limit` bytes."""
         with self.locked():
-            self._check_limit(owner, cid, manifest, limit)
+            self._check_storage_limit(owner, cid, manifest, limit)
 
-    def _check_limit(self, owner: str, cid: BlobCid, manifest: Manifest, limit: int) -> None:
+    def _check_storage_limit(self, owner: str, cid: BlobCid, manifest: Manifest, limit: int) -> None:
         account = self.accounts.of(owner)
         kept, used = account.blobs, account.size
         if cid.hex in kept:  # not an addition, even if the account is over its limit
@@ -407,7 +407,7 @@ class BlobStore:
                 used=used + added,
                 allowed=limit,
             )
-        if len(kept) >= (count := max(limit // DISK_BLOCK_BYTES, _MIN_BLOB_COUNT)):
+        if len(kept) >= (count := max(limit // DISK_BLOCK_BYTES, _MIN_BLOB_COUNT_LIMIT)):
             raise LimitError(
                 f"too many blobs on this node: a limit of {format_size(limit)} allows {count} blobs; remove "
                 "some",

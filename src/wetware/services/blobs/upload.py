@@ -99,13 +99,15 @@ class Upload:
             cid = manifest.cid
             if self._limit is not None:
                 self._store.check_limit(self._viewer.account, cid, manifest, self._limit)
-            if not self._claim_existing(cid):
+            if not self._claim_existing_blob(cid):
                 for number, entry in enumerate(self._entries):
                     if entry.size:
                         (self._folder / f"-{number}").replace(self._folder / entry.content.key)
                 place = self._store.root / "incoming" / cid.hex
                 with self._store.locked():
-                    self._store.space.drop_unused(place)  # left by a killed transfer of the same blob
+                    self._store.space.remove_unlocked_folder(
+                        place
+                    )  # left by a killed transfer of the same blob
                     if not place.exists():
                         self._folder.rename(place)
                     os.close(self._descriptor)
@@ -123,7 +125,7 @@ class Upload:
         self.close()
         return cid
 
-    def _claim_existing(self, cid: BlobCid) -> bool:
+    def _claim_existing_blob(self, cid: BlobCid) -> bool:
         """If the store already has the blob, record the account as one of its users and return True."""
         with self._store.locked():
             manifest = self._store.manifest(cid)
@@ -158,7 +160,7 @@ class Upload:
         if self._used > self._reserved:
             with self._store.locked():
                 step = min(_MAX_RESERVATION_BYTES, self._used)
-                self._store.space.free_space(step)
+                self._store.space.ensure_free_space(step)
                 self._reserved += step
                 with (self._folder / RESERVATION_FILE).open("ab") as file:
                     file.truncate(self._reserved)

@@ -84,10 +84,10 @@ class UsageCounter:
             self._holds, self._pending, self._accounts, self._counted = holds, set(holds), {}, {}
         while self._pending:
             name = self._pending.pop()
-            self._recount(name, {hold.owner for hold in holds.get(name, ()) if hold.kind != "cached"})
+            self._recount_blob(name, {hold.owner for hold in holds.get(name, ()) if hold.kind != "cached"})
         return self._accounts.get(owner) or AccountUsage()
 
-    def _recount(self, name: str, owners: set[str]) -> None:
+    def _recount_blob(self, name: str, owners: set[str]) -> None:
         former, sizes = self._counted.pop(name, (set(), {}))
         for owner in former:
             self._accounts[owner].remove(name, sizes)

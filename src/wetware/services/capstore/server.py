@@ -73,7 +73,7 @@ PROBE_INTERVAL_SECONDS: Final = 5.0
 SWEEP_BATCH_SIZE: Final = 1000
 """The number of entries that one sweep checks."""
 
-_STATES: Final = {
+_STATES_TO_WIRE: Final = {
     "live": VersionedStore_State.LIVE,
     "lost": VersionedStore_State.LOST,
     "deleted": VersionedStore_State.DELETED,
@@ -183,7 +183,7 @@ class NodeStore(Generic[K]):
 
     def _schedule_sweep(self) -> None:
         if self._timer is None and len(self.table):
-            self._timer = asyncio.get_running_loop().call_later(SWEEP_INTERVAL_SECONDS, self._tick)
+            self._timer = asyncio.get_running_loop().call_later(SWEEP_INTERVAL_SECONDS, self._on_sweep_timer)
 
     async def wait_for_change(self, prefix: str) -> None:
         """Wait until an entry whose name starts with `prefix` changes."""
@@ -195,7 +195,7 @@ class NodeStore(Generic[K]):
             del self._watching[waiting]
 
     # --- lost providers ---
-    def _tick(self) -> None:
+    def _on_sweep_timer(self) -> None:
         self._timer = None
         self._sweeps += 1
         self.sweep(ping_remote=self._sweeps % round(PROBE_INTERVAL_SECONDS / SWEEP_INTERVAL_SECONDS) == 0)
@@ -208,7 +208,7 @@ class NodeStore(Generic[K]):
         """
         for name in [name for name, question in self._probes.items() if question.done]:
             del self._probes[name]
-        entries, self._sweep_cursor = self.table.live_page(self._sweep_cursor, SWEEP_BATCH_SIZE)
+        entries, self._sweep_cursor = self.table.page_of_live_entries(self._sweep_cursor, SWEEP_BATCH_SIZE)
         for name, held in entries:
             if isinstance(held, RemoteLocation):
                 continue
@@ -274,7 +274,7 @@ class CapStoreServer(VersionedStore_Server):
             cluster=cluster and self._cluster,
         )
 
-    def _check_read(self) -> None:
+    def _check_read_access(self) -> None:
         """Raise an error unless this handle may read entries."""
         if self._holder.revoked:
             raise FailedError(self._holder.revoked)
@@ -296,7 +296,7 @@ class CapStoreServer(VersionedStore_Server):
 
     # --- reading ---
     async def get(self, *, id: str, context: Any) -> Any:  # noqa: A002 - the schema's
-        self._check_read()
+        self._check_read_access()
         store, name = self._store, self._prefix + id
         shared = store.shared_names_for(name)
         if shared is not None:
@@ -313,7 +313,7 @@ class CapStoreServer(VersionedStore_Server):
         prefix = self._prefix + prefix
         self._store.shared_names_for(prefix)  # starts following cluster-wide names
         while True:
-            self._check_read()
+            self._check_read_access()
             told = self._store.table.changes(prefix, since)
             if told is None:
                 return {"relist": True}
@@ -332,12 +332,12 @@ class CapStoreServer(VersionedStore_Server):
     ) -> list[VersionedStore_Entry | VersionedStore_Entry_Fields]:
         start = len(self._prefix)
         return [
-            {"id": name[start:], "version": version, "state": _STATES[state]}
+            {"id": name[start:], "version": version, "state": _STATES_TO_WIRE[state]}
             for name, version, state in changes
         ]
 
     async def list(self, *, prefix: str, after: str, limit: int, context: Any) -> Any:
-        self._check_read()
+        self._check_read_access()
         behind = self._prefix + after if after else ""
         if (shared := self._store.shared_names_for(self._prefix + prefix)) is not None:
             await shared.refresh(self._prefix + prefix)

@@ -107,14 +107,14 @@ class Store:
         return answer.version if answer.done else None
 
     # --- listing and watching ---
-    async def _list(self, prefix: str) -> tuple[list[Entry], int]:
+    async def _list_entries_and_revision(self, prefix: str) -> tuple[list[Entry], int]:
         """Return the entries, and the revision from which to watch for changes."""
         found: list[Entry] = []
         revision: int | None = None
         while True:
             page = await self.capability.list(prefix=prefix, after=found[-1].name if found else "")
             revision = page.revision if revision is None else revision
-            found += map(_entry, page.entries)
+            found += map(_entry_from_wire, page.entries)
             if not page.more:
                 return found, revision
 
@@ -127,7 +127,7 @@ class Store:
         revision = -1
         while True:
             if revision < 0:
-                found, revision = await self._list(prefix)
+                found, revision = await self._list_entries_and_revision(prefix)
                 now = {entry.name: entry for entry in found}
                 gone = [entry for entry in known.values() if entry.name not in now]
                 changes = [entry._replace(state="deleted") for entry in gone]
@@ -137,7 +137,7 @@ class Store:
                 revision = -1 if answer.relist else answer.revision
                 changes = [
                     entry
-                    for entry in map(_entry, answer.changes)
+                    for entry in map(_entry_from_wire, answer.changes)
                     if known.get(entry.name) != entry and (entry.state != "deleted" or entry.name in known)
                 ]
             for entry in changes:
@@ -149,7 +149,7 @@ class Store:
 
     async def list(self, prefix: str = "") -> list[Entry]:
         """Return the entries whose names start with `prefix`, sorted by name."""
-        return (await self._list(prefix))[0]
+        return (await self._list_entries_and_revision(prefix))[0]
 
     # --- restricted handles ---
     def namespace(self, name: str) -> Store:
@@ -165,5 +165,5 @@ class Store:
         return Store(self.capability.write_only().store)
 
 
-def _entry(entry: VersionedStore_Entry) -> Entry:
+def _entry_from_wire(entry: VersionedStore_Entry) -> Entry:
     return Entry(entry.id, entry.version, VersionedStore_State(entry.state).name.lower())

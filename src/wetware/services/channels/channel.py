@@ -130,7 +130,7 @@ class Channel(Generic[T]):
         except UnimplementedError:
             pass
         except asyncio.CancelledError:
-            await _reject(call)
+            await _put_back_received_value(call)
             raise
         else:
             if not answer.open:
@@ -199,7 +199,7 @@ class Channel(Generic[T]):
         return cast("T", value)
 
 
-async def _reject(call: Any) -> None:
+async def _put_back_received_value(call: Any) -> None:
     """Put a value back into its channel, because the receive call that took the value was cancelled.
 
     If the call's response has not arrived yet, it is released on arrival, which also puts the value back.
@@ -237,13 +237,13 @@ async def select(*cases: Channel[Any] | tuple[Channel[Any], Any], wait: bool = T
     """
     if not cases:
         raise LocalError("select() needs at least one case")
-    wanted = [_case_fields(case) for case in cases]
+    wanted = [_select_case_fields(case) for case in cases]
     first = cases[0] if isinstance(cases[0], Channel) else cases[0][0]
     call = Selectable(hook_of(first.capability)).select(cases=wanted, poll=not wait)
     try:
         answer = await call
     except asyncio.CancelledError:
-        await _reject(call)
+        await _put_back_received_value(call)
         raise
     except UnimplementedError:
         receivers = [case for case in cases if isinstance(case, Channel)]
@@ -261,7 +261,7 @@ async def select(*cases: Channel[Any] | tuple[Channel[Any], Any], wait: bool = T
     return _select_result(answer.index, chosen, answer)
 
 
-def _case_fields(case: Channel[Any] | tuple[Channel[Any], Any]) -> Any:
+def _select_case_fields(case: Channel[Any] | tuple[Channel[Any], Any]) -> Any:
     if isinstance(case, Channel):
         return {"channel": {"receive": case.capability}}
     channel, value = case
@@ -299,5 +299,5 @@ async def _take(channel: Channel[Any]) -> Recver_TakeResults:
     try:
         return await call
     except asyncio.CancelledError:
-        await _reject(call)
+        await _put_back_received_value(call)
         raise

@@ -68,7 +68,7 @@ _CHANNEL_QUOTA: Final = "channels"
 _NODE_LIMITS: Final = {_CHANNEL_QUOTA: 16_384, BLOCKED_CALLS_QUOTA: 65_536, BYTES_QUOTA: 256 << 20}
 _ACCOUNT_LIMITS: Final = {_CHANNEL_QUOTA: 1024, BLOCKED_CALLS_QUOTA: 8192, BYTES_QUOTA: 32 << 20}
 MAX_CAPACITY: Final = 1 << 20
-MAX_CASES: Final = 256
+MAX_SELECT_CASES: Final = 256
 CLOSED_MESSAGE: Final = "the channel is closed"
 
 
@@ -184,7 +184,7 @@ def resolve_outcomes(outcomes: Sequence[Outcome]) -> None:
             resolve_outcomes(outcome.item.channel.requeue(outcome.item))
 
 
-def _own_outcome(operation: Operation, outcomes: Sequence[Outcome]) -> Outcome | None:
+def _immediate_outcome(operation: Operation, outcomes: Sequence[Outcome]) -> Outcome | None:
     """Return the outcome of `operation` if it completed immediately.
 
     Also resolve the futures of all other operations that have completed.
@@ -213,7 +213,7 @@ async def run(*cases: Case[Any], poll: bool = False) -> Outcome | None:
         DisconnectedError: no handle to the other end of the channel is left.
     """
     operation = Operation(cases, provisional=True)
-    outcome = _own_outcome(operation, start(operation))
+    outcome = _immediate_outcome(operation, start(operation))
     if outcome is None:
         if poll:
             resolve_outcomes(withdraw(operation))
@@ -242,7 +242,7 @@ def _copy_value(value: AnyPointerReader) -> tuple[Receiving_NextResults_Builder,
     return made, sum(map(len, made._m.segments_for_sending()))  # noqa: SLF001 - the root of its message
 
 
-def _send_case(host: _SharedChannel, value: AnyPointerReader) -> Case[Receiving_NextResults_Builder]:
+def _make_send_case(host: _SharedChannel, value: AnyPointerReader) -> Case[Receiving_NextResults_Builder]:
     return Case(host.channel, *_copy_value(value))
 
 
@@ -325,8 +325,8 @@ class _SelectMixin:
     """Implements `select` for every handle that can send or receive."""
 
     async def select(self, *, cases: Sequence[Selectable_Case], poll: bool, context: Any) -> Any:
-        if not 0 < len(cases) <= MAX_CASES:
-            raise LocalError(f"select() needs 1 to {MAX_CASES} cases, not {len(cases)}")
+        if not 0 < len(cases) <= MAX_SELECT_CASES:
+            raise LocalError(f"select() needs 1 to {MAX_SELECT_CASES} cases, not {len(cases)}")
         wanted: list[Case[Any]] = []
         for case in cases:
             sends = case.channel.which == "send"
@@ -341,7 +341,7 @@ class _SelectMixin:
                 raise LocalError(
                     f"a channel handle in this select is not allowed to {'send' if sends else 'receive'}"
                 )
-            wanted.append(_send_case(handle.host, case.value) if sends else Case(handle.host.channel))
+            wanted.append(_make_send_case(handle.host, case.value) if sends else Case(handle.host.channel))
         outcome = await run(*random.sample(wanted, len(wanted)), poll=poll)
         if outcome is None:
             return {"none": True}
@@ -356,7 +356,7 @@ class _SendMixin(_SelectMixin):
     host: _SharedChannel
 
     async def send(self, *, value: AnyPointerReader, context: Any) -> Any:
-        await run(_send_case(self.host, value))
+        await run(_make_send_case(self.host, value))
 
 
 class _ReceiveMixin(_SelectMixin):

@@ -25,7 +25,7 @@ from wetware.schema.http_capnp import Requester_Server
 from wetware.services.http.core.requests import METHODS, Request, Secrets, checked_methods
 from wetware.services.http.core.urls import DEFAULT_PORTS, parse_url
 from wetware.services.http.core.values import as_bytes, as_text, header_fields
-from wetware.services.http.permission import Permission, status_of
+from wetware.services.http.permission import Permission, http_status_for_error
 from wetware.services.outbound.byte_source import SourceServer
 from wetware.services.outbound.core.destinations import AllowList, Destination
 from wetware.services.outbound.dialer import Dialer
@@ -102,7 +102,7 @@ class RequesterServer(Requester_Server):
         except WetwareError as error:
             if not request.reports:
                 raise
-            return {"response": {"status": status_of(error), "error": str(error)}}
+            return {"response": {"status": http_status_for_error(error), "error": str(error)}}
 
     async def _request(self, request: Requester_Request) -> Any:
         source = request.source or None

@@ -88,7 +88,9 @@ class Pool:
         """
         await self._slots.acquire()
         try:
-            return (None if fresh else self._take_idle(url.origin)) or await self._open_connection(url)
+            return (None if fresh else self._take_idle_connection(url.origin)) or await self._open_connection(
+                url
+            )
         except BaseException:
             self._slots.release()
             raise
@@ -102,7 +104,7 @@ class Pool:
             self._close(connection)
         self._slots.release()
 
-    def _take_idle(self, origin: tuple[str, str, int]) -> Connection | None:
+    def _take_idle_connection(self, origin: tuple[str, str, int]) -> Connection | None:
         """Take the most recently used idle connection to an origin; None if there is none."""
         too_old = asyncio.get_running_loop().time() - IDLE_SECONDS
         while self._idle and (oldest := next(iter(self._idle))).idle_since < too_old:

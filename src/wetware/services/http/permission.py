@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from wetware.services.http.core.requests import Headers, Request, Secrets
     from wetware.services.outbound.scope import Scope
 
-__all__ = ["Permission", "status_of"]
+__all__ = ["Permission", "http_status_for_error"]
 
 _STATUS_BY_LIMIT: Final = {
     "granted": 403,
@@ -24,7 +24,7 @@ _STATUS_BY_LIMIT: Final = {
 }
 
 
-def status_of(error: WetwareError) -> int:
+def http_status_for_error(error: WetwareError) -> int:
     """Return the HTTP status with which the proxy reports an error (RFC 9110, section 15).
 
     403 is used only for requests that the grant does not permit.

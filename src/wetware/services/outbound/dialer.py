@@ -75,7 +75,7 @@ def _is_local_address(address: Address) -> bool:
             return False
 
 
-def _interleave(addresses: list[Address]) -> list[Address]:
+def _interleave_address_families(addresses: list[Address]) -> list[Address]:
     """Interleave IPv4 and IPv6 addresses (RFC 8305, section 4), since one family may be unreachable."""
     kinds = [[each for each in addresses if each.version == version] for version in (4, 6)]
     kinds.sort(key=lambda kind: kind[:1] != addresses[:1])
@@ -131,7 +131,10 @@ class Dialer:
                         route, await self._resolve(route.host, route.port), self._is_own
                     )
                 found = await race(
-                    [partial(attempt, address) for address in _interleave(addresses)[:MAX_ADDRESSES]],
+                    [
+                        partial(attempt, address)
+                        for address in _interleave_address_families(addresses)[:MAX_ADDRESSES]
+                    ],
                     discard=socket.socket.close,
                     failed=failed,
                 )

@@ -21,7 +21,14 @@ if TYPE_CHECKING:
     HttpGrant = str | Sequence[str] | Http | Leash | None
     TcpGrant = str | Sequence[str] | Tcp | Leash | None
 
-__all__ = ["HTTP_GRANT", "NETWORK", "TCP_GRANT", "AccountNetwork", "network_of", "with_network"]
+__all__ = [
+    "HTTP_GRANT",
+    "NETWORK",
+    "TCP_GRANT",
+    "AccountNetwork",
+    "guest_network_for",
+    "with_network_capabilities",
+]
 
 K = TypeVar("K")
 
@@ -31,7 +38,7 @@ NETWORK: Final = frozenset({HTTP_GRANT, TCP_GRANT})
 """The names of the network capabilities in a session, and in a policy's grants."""
 
 
-def with_network(
+def with_network_capabilities(
     capabilities: Mapping[str, object] | None,
     http: HttpGrant,
     tcp: TcpGrant,
@@ -70,7 +77,7 @@ def _as_network_capability(given: Any, kind: type[Http | Tcp]) -> Client | Serve
     return kind(*((given,) if isinstance(given, str) else given))
 
 
-def network_of(held: Mapping[str, Client | Server], usages: Sequence[Usage]) -> Network | None:
+def guest_network_for(held: Mapping[str, Client | Server], usages: Sequence[Usage]) -> Network | None:
     """Return the object that implements a process's sockets.
 
     Return None if the process's session has no network capability.
@@ -98,14 +105,14 @@ class AccountNetwork(Generic[K]):
     """
 
     def __init__(self, http: HttpGrant, tcp: TcpGrant, **others: CopyableCapability) -> None:
-        self._granted: dict[str, Any] = {**with_network(None, http, tcp), **others}
+        self._granted: dict[str, Any] = {**with_network_capabilities(None, http, tcp), **others}
         self._account_by_capability: weakref.WeakKeyDictionary[Any, K] = weakref.WeakKeyDictionary()
 
     def factories(self) -> dict[str, Callable[[K], Server]]:
         """Return, by capability name, a function that creates that network capability for an account."""
-        return {name: partial(self._copy_for, server) for name, server in self._granted.items()}
+        return {name: partial(self._revocable_copy_for, server) for name, server in self._granted.items()}
 
-    def _copy_for(self, server: CopyableCapability, account: K) -> Server:
+    def _revocable_copy_for(self, server: CopyableCapability, account: K) -> Server:
         lent: Server = server.lent()
         self._account_by_capability[lent] = account
         return lent

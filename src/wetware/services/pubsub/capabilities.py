@@ -232,7 +232,7 @@ class TopicServer(Topic_Server):
                 await subscription.wait_for_message()
                 lost, messages = subscription.mailbox.take(1)
                 if lost and reports_losses:
-                    reports_losses = await _report_lost(consumer, lost)
+                    reports_losses = await _report_lost_messages(consumer, lost)
                 for message in messages:
                     await consumer.consume(msg=message.content)
                 if subscription.mailbox.is_empty:
@@ -269,7 +269,7 @@ async def _send_packed_batch(reader: Topic_Reader, messages: Sequence[Message], 
     return True
 
 
-async def _report_lost(consumer: Topic_Consumer, lost: int) -> bool:
+async def _report_lost_messages(consumer: Topic_Consumer, lost: int) -> bool:
     """Tell a consumer how many messages it missed. Return False if it does not support that call."""
     try:
         await consumer.lost(count=lost)

@@ -23,7 +23,7 @@ from wetware.capnp.rpc.runner import Runner
 from wetware.capnp.rpc.stream import drained, window_waiter
 from wetware.schema.pubsub_capnp import Topic as TopicClient
 from wetware.services.pubsub.capabilities import TopicServer
-from wetware.services.pubsub.core.topics import BATCH_BYTES, MAX_BATCH_MESSAGES, check_sizes
+from wetware.services.pubsub.core.topics import BATCH_BYTES, MAX_BATCH_MESSAGES, check_message_sizes
 from wetware.services.pubsub.packed_messages import pack_messages
 
 if TYPE_CHECKING:
@@ -35,7 +35,7 @@ __all__ = ["Publisher", "local_topic_server"]
 
 YIELD_AFTER_BYTES: Final = 64 << 10
 """The bytes that a program can publish to an in-process node before it yields to the event loop."""
-_OVERHEAD_BYTES: Final = 128
+_MESSAGE_OVERHEAD_BYTES: Final = 128
 """The bytes charged per message in addition to its content."""
 
 
@@ -115,12 +115,12 @@ class Publisher:
 
     async def publish(self, messages: Sequence[bytes]) -> None:
         """Implement `Topic.publish`."""
-        check_sizes(messages)
+        check_message_sizes(messages)
         hook = self._capability._hook  # noqa: SLF001 - None once the capability was released
         if self._local_server is not None and hook is not None and not self._agenda.due:
             # If calls were queued in the agenda, this message would overtake earlier ones.
             self._local_server.publish_locally(messages)
-            self._bytes_since_yield += sum(map(len, messages)) + _OVERHEAD_BYTES * len(messages)
+            self._bytes_since_yield += sum(map(len, messages)) + _MESSAGE_OVERHEAD_BYTES * len(messages)
             if self._bytes_since_yield >= YIELD_AFTER_BYTES:
                 self._bytes_since_yield = 0
                 await asyncio.sleep(0)

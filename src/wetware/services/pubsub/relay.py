@@ -140,7 +140,7 @@ class Relays:
         if announcer is not None:
             announcer.task.cancel()
         self._topics.forget_sequence_numbers(peer)
-        self._forget(peer)
+        self._forget_peer(peer)
 
     def connection_lost(self, peer: PeerId) -> None:
         """Announce this node's topics to `peer` again after losing the connection to it.
@@ -155,7 +155,7 @@ class Relays:
         while True:
             await asyncio.sleep(RENEW_INTERVAL_SECONDS / 4)
             for peer in self._topics.expire(self._loop.time()):
-                self._forget(peer)
+                self._forget_peer(peer)
 
     # --- other nodes' subscriptions ---
     def on_peer_subscriptions(
@@ -174,7 +174,7 @@ class Relays:
             outbox = self._outboxes[peer] = Outbox(self, peer)
         outbox.set_receiver(receiver, rows=rows)
 
-    def _forget(self, peer: PeerId) -> None:
+    def _forget_peer(self, peer: PeerId) -> None:
         self._topics.forget(peer)
         outbox = self._outboxes.pop(peer, None)
         if outbox is not None:
@@ -186,7 +186,7 @@ class Relays:
             return  # the scheduled flush will send this message too
         self._flush = self._loop.call_soon(self._flush_now)
         if not self._are_all_outboxes_busy():
-            self._deliver()
+            self._move_batches_to_outboxes()
 
     def _are_all_outboxes_busy(self) -> bool:
         outboxes = self._outboxes.values()
@@ -202,9 +202,9 @@ class Relays:
             self._flush = self._loop.call_later(BATCH_DELAY_SECONDS, self._flush_now)
             return
         self._flush_delayed = False
-        self._deliver()
+        self._move_batches_to_outboxes()
 
-    def _deliver(self) -> None:
+    def _move_batches_to_outboxes(self) -> None:
         for batch, peers in self._topics.flush():
             delivery = Delivery(self._key, batch)
             for peer in peers:

@@ -37,7 +37,7 @@ __all__ = ["MAX_ENCODED_BATCH_BYTES", "BatchError", "checked_batch", "decode_bat
 SIGNATURE_DOMAIN: Final = "ww.pubsub.batch"
 MAX_ENCODED_BATCH_BYTES: Final = max(BATCH_BYTES, MAX_MESSAGE_BYTES) + MAX_BATCH_MESSAGES * 4 + 1024
 """The maximum size of an encoded batch: its messages, their sizes, and the topic's name."""
-_LIMITS: Final = Limits(
+_BATCH_DECODING_LIMITS: Final = Limits(
     traversal_words=MAX_ENCODED_BATCH_BYTES // 8 + 16,
     nesting=4,
     segments=1,
@@ -72,7 +72,7 @@ def decode_batch(peer: PeerId, payload: bytes, signature: bytes) -> Batch:
         )
     peer.verify(signature, SIGNATURE_DOMAIN, payload)
     try:
-        read = Relay_Batch.read(payload, _LIMITS)
+        read = Relay_Batch.read(payload, _BATCH_DECODING_LIMITS)
         return checked_batch(read.topic, read.stream, read.first, read.sizes, bytes(read.contents))
     except BatchError:
         raise

@@ -26,7 +26,7 @@ from wetware.capnp.rpc.exceptions import DisconnectedError, OverloadedError
 from wetware.errors import WetwareError
 from wetware.schema.http_capnp import Requester
 from wetware.schema.tcp_capnp import Dialer
-from wetware.services.outbound.core.addresses import parse_literal
+from wetware.services.outbound.core.addresses import parse_ip_literal
 from wetware.services.outbound.core.hosts import normalize_host
 from wetware.services.tcp.channel_stream import ChannelStream
 from wetware.wasm.streams.channel import Channel
@@ -198,7 +198,7 @@ class GuestNetwork:
             host = normalize_host(name)
         except WetwareError:
             return []
-        if parse_literal(host) is not None:
+        if parse_ip_literal(host) is not None:
             return [host]
         with self._lock:
             at = self._by_name.get(host)
@@ -212,7 +212,7 @@ class GuestNetwork:
     def connect(self, address: str, port: int) -> _GuestSocket:
         link = _GuestSocket(self)
         host = address
-        parsed = parse_literal(address)
+        parsed = parse_ip_literal(address)
         if isinstance(parsed, IPv4Address) and parsed in PLACEHOLDER_NETWORK:
             at = int(parsed) - int(PLACEHOLDER_NETWORK.network_address) - 1
             with self._lock:

@@ -52,7 +52,7 @@ class AddressGrants:
     def permits(self, address: Address) -> bool:
         """Return whether programs may listen on an address."""
         return any(
-            (port is None or port == address.port) and _covers(host, address.host)
+            (port is None or port == address.port) and _grant_covers_address(host, address.host)
             for host, port in self.entries
         )
 
@@ -62,7 +62,7 @@ def command_that_grants(address: str) -> str:
     return f"ww start --serve {address.removesuffix('0') + '*' if address.endswith(':0') else address}"
 
 
-def _covers(granted: str, asked: str) -> bool:
+def _grant_covers_address(granted: str, asked: str) -> bool:
     if granted == asked:
         return True
     try:

@@ -6,8 +6,8 @@ Invariants:
    with the fewest requests in progress wins.
 2. While no process is free, requests queue here in arrival order, so a busy or looping process delays only
    the requests already given to it.
-3. A process that becomes free takes as many queued requests as it can handle in `BATCH_SECONDS`, estimated
-   from its recent requests, but no more than its fair share.
+3. A process that becomes free takes as many queued requests as it can handle in `TARGET_BATCH_SECONDS`,
+   estimated from its recent requests, but no more than its fair share.
 4. With `once`, each process handles a single request.
 
 The tests are in `tests/serving/test_dispatcher.py`.
@@ -24,7 +24,7 @@ R = TypeVar("R")
 
 MAX_BATCH_SIZE: Final = 16
 """The maximum number of requests in one batch."""
-BATCH_SECONDS: Final = 0.05
+TARGET_BATCH_SECONDS: Final = 0.05
 
 
 class WorkerSlot:
@@ -47,7 +47,7 @@ class WorkerSlot:
 
     def record_latency(self, count: int, seconds: float) -> None:
         """Adjust the batch size from the duration of the process's last `count` requests."""
-        self.batch_size = max(1, min(MAX_BATCH_SIZE, int(BATCH_SECONDS * count / max(seconds, 1e-6))))
+        self.batch_size = max(1, min(MAX_BATCH_SIZE, int(TARGET_BATCH_SECONDS * count / max(seconds, 1e-6))))
 
 
 P = TypeVar("P", bound=WorkerSlot)

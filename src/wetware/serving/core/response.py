@@ -23,12 +23,14 @@ __all__ = ["InvalidResponseError", "ResponseEncoder", "error_response", "validat
 
 _TOKEN_PATTERN: Final = rb"[!#$%&'*+.^_`|~0-9A-Za-z-]+"
 _HEADER_LINES_PATTERN: Final = re.compile(rb"(?:" + _TOKEN_PATTERN + rb": [^\x00-\x08\x0a-\x1f\x7f]*\r\n)*")
-_SERVER_HEADERS: Final = re.compile(
+_SERVER_MANAGED_HEADER_PATTERN: Final = re.compile(
     rb"^(content-length|transfer-encoding|connection|keep-alive|date): ([^\r]*)\r\n",
     re.IGNORECASE | re.MULTILINE,
 )
-_LENGTH_PATTERN: Final = re.compile(rb"[0-9]{1,18}")
-_LENGTH_LINE_PATTERN: Final = re.compile(rb"^content-length: [0-9]+\r\n", re.IGNORECASE | re.MULTILINE)
+_CONTENT_LENGTH_PATTERN: Final = re.compile(rb"[0-9]{1,18}")
+_CONTENT_LENGTH_LINE_PATTERN: Final = re.compile(
+    rb"^content-length: [0-9]+\r\n", re.IGNORECASE | re.MULTILINE
+)
 _STATUS_LINES: Final = {
     each.value: f"HTTP/1.1 {each.value} {each.phrase}\r\n".encode() for each in HTTPStatus
 }
@@ -59,10 +61,10 @@ def _parse_headers(lines: bytes) -> tuple[bytes, int | None, bool, bool]:
         InvalidResponseError: a line is not a valid header, or the length is not a number.
     """
     length, dated, closes = None, False, False
-    for name, value in _SERVER_HEADERS.findall(validate_header_lines(lines)):
+    for name, value in _SERVER_MANAGED_HEADER_PATTERN.findall(validate_header_lines(lines)):
         name = name.lower()  # noqa: PLW2901 - the same name, in small letters
         if name == b"content-length":
-            if _LENGTH_PATTERN.fullmatch(value) is None or length is not None:
+            if _CONTENT_LENGTH_PATTERN.fullmatch(value) is None or length is not None:
                 raise InvalidResponseError("the application sent an invalid Content-Length")
             length = int(value)
         elif name == b"date":
@@ -142,7 +144,7 @@ class ResponseEncoder:
             self.keep = False
         bodiless = status in _STATUSES_WITHOUT_BODY
         if status in _STATUSES_WITHOUT_LENGTH and length is not None:
-            lines, length = _LENGTH_LINE_PATTERN.sub(b"", lines), None
+            lines, length = _CONTENT_LENGTH_LINE_PATTERN.sub(b"", lines), None
         end = b""
         if self._omit_body or bodiless:
             if status == _RESET_CONTENT_STATUS:

@@ -11,8 +11,8 @@ Invariants:
 2. A record from the application is a length, a kind (`RESPONSE` to `BINARY_FRAGMENT`), a request number and a
    payload. It does not use `marshal`, because malicious `marshal` data could crash the node.
 3. A small request or response fits in one record.
-4. Flow control: neither side has more than `WINDOW_BYTES` bytes of one body unacknowledged (`WINDOW_UPDATE`,
-   in both directions).
+4. Flow control: neither side has more than `FLOW_CONTROL_WINDOW_BYTES` bytes of one body unacknowledged
+   (`WINDOW_UPDATE`, in both directions).
 """
 
 from __future__ import annotations
@@ -29,6 +29,7 @@ __all__ = [
     "BODY_CHUNK",
     "CLIENT_DISCONNECTED",
     "CLIENT_HALF_CLOSED",
+    "FLOW_CONTROL_WINDOW_BYTES",
     "LAST_BODY_CHUNK",
     "LENGTH_FORMAT",
     "MAX_CHUNK_BYTES",
@@ -45,12 +46,11 @@ __all__ = [
     "WEBSOCKET_MESSAGE",
     "WEBSOCKET_OPEN",
     "WEBSOCKET_TEXT",
-    "WINDOW_BYTES",
     "WINDOW_UPDATE",
     "encode_record",
 ]
 
-WINDOW_BYTES: Final = 256 * 1024
+FLOW_CONTROL_WINDOW_BYTES: Final = 256 * 1024
 MAX_CHUNK_BYTES: Final = 64 * 1024
 """The maximum number of body bytes in one record."""
 MESSAGE_OVERHEAD_BYTES: Final = 64

@@ -10,7 +10,15 @@ from __future__ import annotations
 from binascii import Error, a2b_hex, b2a_hex
 from typing import Final
 
-__all__ = ["HEX_PREFIX", "PLAIN_PREFIX", "byte_count", "bytes_of", "decoder_wat", "encoder_wat", "text_of"]
+__all__ = [
+    "HEX_PREFIX",
+    "PLAIN_PREFIX",
+    "bytes_of",
+    "decoded_byte_count",
+    "decoder_wat",
+    "encoder_wat",
+    "text_of",
+]
 
 PLAIN_PREFIX: Final = b"."
 HEX_PREFIX: Final = b"x"
@@ -29,7 +37,7 @@ def bytes_of(text: bytes) -> bytes:
         raise ValueError("the encoded bytes are not valid hexadecimal digits") from None
 
 
-def byte_count(text: bytes) -> int:
+def decoded_byte_count(text: bytes) -> int:
     """Return the number of bytes that are encoded in a string from `text_of`."""
     return (len(text) - 1) // 2 if text.endswith(HEX_PREFIX) else len(text) - 1
 

@@ -39,7 +39,7 @@ def imports() -> str:
     )
 
 
-def _wrapper(name: str, before: str, after: str) -> str:
+def _wrapper_wat(name: str, before: str, after: str) -> str:
     count = WRAPPED[name]
     call = f"(call ${name} {' '.join(f'(local.get {at})' for at in range(count))})"
     return f"""(func (export "{name}") (param{" i32" * count}) (result i32) (local $copy i32) (local $end i32)
@@ -53,7 +53,7 @@ def functions(table_offset: int) -> str:
     `table_offset` is the offset of the wrappers' descriptor table in the record that all threads share.
     """
     one = [
-        _wrapper(
+        _wrapper_wat(
             name, "(call $hold (local.get 0) (i32.const 1))", "(call $hold (local.get 0) (i32.const -1))"
         )
         for name in _SINGLE_DESCRIPTOR_FUNCTIONS
@@ -111,5 +111,5 @@ def functions(table_offset: int) -> str:
       (call $close (local.get $descriptor)))
 
     {" ".join(one)}
-    {_wrapper("poll", polled.format(1), polled.format(-1))}
-    {_wrapper("select", copy_sets + selected.format(1), selected.format(-1) + free_copy)}"""
+    {_wrapper_wat("poll", polled.format(1), polled.format(-1))}
+    {_wrapper_wat("select", copy_sets + selected.format(1), selected.format(-1) + free_copy)}"""

@@ -28,17 +28,17 @@ from wetware.wasm.loading.module import read_module
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-__all__ = ["add_duplicates"]
+__all__ = ["add_duplicates_module"]
 
 _HOST_INTERFACE: Final = "ww:guest/host"
 _LINKED_FUNCTIONS: Final = frozenset({"duplicate", "appends"})
 """The functions in `guest.wit` whose calls are redirected to this module."""
-_METHODS_BYTES: Final = 256
+_METHOD_TABLE_BYTES: Final = 256
 """An upper bound on the size of a table of methods. A copy is followed by the original's address."""
 _EBADF, _EMFILE, _ENOMEM = 8, 33, 48
 _GET_FLAGS, _APPEND_FLAG = 3, 1
 
-_MODULE: Final = f"""(module
+_MODULE_WAT: Final = f"""(module
     (import "env" "memory" (memory 0))
     (import "wrapped" "close" (func $close (param i32) (result i32)))
     (import "GOT.func" "__SIG_IGN" (global $do_nothing (mut i32)))
@@ -56,7 +56,7 @@ _MODULE: Final = f"""(module
     (func $unshare_if_last (param $entry i32) (local $methods i32)
       (local.set $methods (i32.load offset=4 (local.get $entry)))
       (if (call $other_user (local.get $methods) (local.get $entry)) (then (return)))
-      (i32.store offset=4 (local.get $entry) (i32.load offset={_METHODS_BYTES} (local.get $methods)))
+      (i32.store offset=4 (local.get $entry) (i32.load offset={_METHOD_TABLE_BYTES} (local.get $methods)))
       (call $free (local.get $methods)))
     (func $other_user (param $methods i32) (param $except i32) (result i32)
       (local $descriptor i32) (local $entry i32) (local $before i32)
@@ -78,11 +78,12 @@ _MODULE: Final = f"""(module
       (if (i32.ge_u (local.get $descriptor) (i32.const {MAX_DESCRIPTORS})) (then
         (return (i32.const {-_EMFILE}))))
       (if (i32.eqz (call $is_shared (local.get $entry))) (then
-        (if (i32.eqz (local.tee $methods (call $malloc (i32.const {_METHODS_BYTES + 4})))) (then
+        (if (i32.eqz (local.tee $methods (call $malloc (i32.const {_METHOD_TABLE_BYTES + 4})))) (then
           (return (i32.const {-_ENOMEM}))))
-        (memory.copy (local.get $methods) (i32.load offset=4 (local.get $entry)) (i32.const {_METHODS_BYTES}))
+        (memory.copy (local.get $methods) (i32.load offset=4 (local.get $entry))
+          (i32.const {_METHOD_TABLE_BYTES}))
         (i32.store (local.get $methods) (global.get $do_nothing))
-        (i32.store offset={_METHODS_BYTES} (local.get $methods) (i32.load offset=4 (local.get $entry)))
+        (i32.store offset={_METHOD_TABLE_BYTES} (local.get $methods) (i32.load offset=4 (local.get $entry)))
         (i32.store offset=4 (local.get $entry) (local.get $methods))))
       ;; libc reads the entry before it moves its table.
       (local.set $descriptor (call $insert (local.get $entry)))
@@ -104,7 +105,7 @@ _MODULE: Final = f"""(module
         (i32.and (local.get $flags) (i32.const {_APPEND_FLAG})))))"""
 
 
-def add_duplicates(parts: list[Part]) -> None:
+def add_duplicates_module(parts: list[Part]) -> None:
     """Add this module to an interpreter's modules, and route their calls through it.
 
     Raises:
@@ -117,7 +118,9 @@ def add_duplicates(parts: list[Part]) -> None:
     libc, environment = providers["descriptor_table_insert"], parts[providers["PyOS_setsig"]].given
 
     def resolve_own(module: str, name: str) -> Item:
-        if module == "wrapped":  # `add_threads` would redirect "env" to its wrapper, which calls this one
+        if (
+            module == "wrapped"
+        ):  # `add_pthreads_module` would redirect "env" to its wrapper, which calls this one
             return environment("env", name)
         return Item(libc, name) if module == "libc" else environment(module, name)
 
@@ -131,4 +134,4 @@ def add_duplicates(parts: list[Part]) -> None:
 
     for part in parts:
         part.given = partial(redirect, part.given)
-    parts.append(Part(wat_to_wasm(_MODULE.encode()), resolve_own))
+    parts.append(Part(wat_to_wasm(_MODULE_WAT.encode()), resolve_own))

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.errors import WetwareError
 from wetware.wasm.component import libc_corrections
-from wetware.wasm.component.duplicates import add_duplicates
+from wetware.wasm.component.duplicates import add_duplicates_module
 from wetware.wasm.component.index_spaces import (
     ALIAS,
     CANON,
@@ -30,9 +30,9 @@ from wetware.wasm.component.index_spaces import (
     UnknownDefinitionError,
     section,
 )
-from wetware.wasm.component.pthreads import GilLayout, add_threads
+from wetware.wasm.component.pthreads import GilLayout, add_pthreads_module
 from wetware.wasm.engine import wat_to_wasm
-from wetware.wasm.loading.binary import Buffer, Cursor, leb, name_bytes, view_of
+from wetware.wasm.loading.binary import Buffer, Cursor, byte_view, leb, name_bytes
 from wetware.wasm.loading.merging import Item, LinkAddresses, Part, UnmergeableError, merge
 
 if TYPE_CHECKING:
@@ -105,7 +105,7 @@ def fuse(source: bytes, shared: LinkAddresses | None = None, gil: GilLayout | No
     interpreter.
     """
     try:
-        return _ComponentMerger(view_of(source), shared, gil).run()
+        return _ComponentMerger(byte_view(source), shared, gil).run()
     except (UnmergeableError, UnknownDefinitionError, WetwareError, LookupError, ValueError):
         return source
 
@@ -141,19 +141,19 @@ class _ComponentMerger:
         self._check(border)
         self.out = [self.data[:8]]
         for at, place in enumerate(all_.sections[:border]):
-            self._component_section(at, place)
+            self._copy_component_section(at, place)
         fillers = [n for n in kept if n not in shims]
         module, outside = self._merge(linked, fillers)
-        self._add_merged(module, outside)
+        self._add_merged_module(module, outside)
         for instance in sorted(fillers):
-            self._instance(instance)
+            self._new_instance_index(instance)
         lifted = {each.section for each in all_.lifted}
         for at, place in enumerate(all_.sections[border:], border):
             if at in lifted:
                 raws = [self._canon(each.raw) for each in all_.lifted if each.section == at]
                 self.out += section(CANON, leb(len(raws)) + b"".join(raws))
             else:
-                self._component_section(at, place)
+                self._copy_component_section(at, place)
         return b"".join(self.out)
 
     def _is_shim(self, instance: int) -> bool:
@@ -168,7 +168,7 @@ class _ComponentMerger:
             if canon.section > border:
                 raise UnmergeableError("a core function is defined after the first lifted function")
 
-    def _component_section(self, at: int, place: Section) -> None:
+    def _copy_component_section(self, at: int, place: Section) -> None:
         """Copy a component-level section, omitting aliases of core definitions."""
         if place.number == ALIAS:
             if found := self.all.aliases.get(at):
@@ -222,8 +222,8 @@ class _ComponentMerger:
             if found is not None and not isinstance(found, LoweredFunction) and found.instance in self.merged:
                 self.exports[f"{sort}:{index}"] = Item(self.merged[found.instance], found.name)
         if self.gil is not None:
-            add_duplicates(parts)
-            add_threads(parts, self.exports, self.gil)
+            add_duplicates_module(parts)
+            add_pthreads_module(parts, self.exports, self.gil)
         return merge(parts, self.exports, self.shared)
 
     def _source(self, instance: int) -> Buffer:
@@ -260,7 +260,7 @@ class _ComponentMerger:
             if sort == CORE_FUNCTION and index in self.all.lowered:
                 self._canon(self.all.lowered[index].raw, wanted)
 
-    def _add_merged(self, module: bytes, outside: list[int]) -> None:
+    def _add_merged_module(self, module: bytes, outside: list[int]) -> None:
         given = [name_bytes(str(at)) + b"\0" + leb(self._function(index)) for at, index in enumerate(outside)]
         self.out += section(CORE_MODULE, module)
         number, self.modules = self.modules, self.modules + 1
@@ -270,7 +270,7 @@ class _ComponentMerger:
         self.out += section(CORE_INSTANCE, b"\1\0" + leb(number) + b"\1\0\x12" + leb(bundle))
 
     # --- rewritten definitions, each after its dependencies
-    def _instance(self, old: int) -> int:
+    def _new_instance_index(self, old: int) -> int:
         if old in self.merged:
             raise UnmergeableError(
                 "cannot merge a core instance: the whole instance is an instantiation argument of another "
@@ -288,7 +288,10 @@ class _ComponentMerger:
                 place = self.all.modules[of.module]
                 if place is None:
                     raise UnmergeableError("a core module is imported instead of embedded in the component")
-                items = [name_bytes(n) + b"\x12" + leb(self._instance(i)) for n, (_, i) in of.items.items()]
+                items = [
+                    name_bytes(n) + b"\x12" + leb(self._new_instance_index(i))
+                    for n, (_, i) in of.items.items()
+                ]
                 self.out.append(self.data[place.begin : place.end])
                 content = b"\0" + leb(self.modules) + leb(len(items)) + b"".join(items)
                 self.modules += 1
@@ -323,7 +326,7 @@ class _ComponentMerger:
                 raise UnmergeableError("the merged module is instantiated after a use of one of its exports")
             instance, name = self.merged_instance, f"{sort}:{index}"
         else:
-            instance, name = self._instance(found.instance), found.name
+            instance, name = self._new_instance_index(found.instance), found.name
         self.out += section(ALIAS, b"\1\0" + bytes([sort]) + b"\1" + leb(instance) + name_bytes(name))
 
     def _canon(self, raw: bytes, wanted: set[tuple[int, int]] | None = None) -> bytes:

@@ -99,7 +99,7 @@ class Handles:
         self._dropped.append(number)
 
     @property
-    def ever_used(self) -> bool:
+    def ever_held_resource(self) -> bool:
         """Whether the process has ever held a resource."""
         return self._next != 1
 
@@ -127,13 +127,13 @@ class Handles:
         """Close the objects of dropped resources."""
         dropped = self._dropped
         while dropped:
-            _close(self._objects.pop(dropped.pop(), None))
+            _close_resource(self._objects.pop(dropped.pop(), None))
 
     def close(self) -> None:
         """Close all objects and files, because the process has ended."""
         self._dropped.clear()
         for resource in self._objects.values():
-            _close(resource)
+            _close_resource(resource)
         self._objects.clear()
         self._types.clear()
         if self.files is not None:
@@ -143,7 +143,7 @@ class Handles:
             self.tree = None
 
 
-def _close(resource: Any) -> None:
+def _close_resource(resource: Any) -> None:
     closing = getattr(resource, "drop", None)
     if closing is not None:
         with contextlib.suppress(OSError):

@@ -14,7 +14,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.component.reader import read_component
-from wetware.wasm.loading.binary import Buffer, Cursor, leb, view_of
+from wetware.wasm.loading.binary import Buffer, Cursor, byte_view, leb
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -36,7 +36,7 @@ def split_data_segments(component: bytes) -> tuple[bytes, bytearray] | None:
     if len(memories) != 1:
         return None
     content = bytearray(memories[0].minimum_bytes)
-    data = view_of(component)
+    data = byte_view(component)
     parts: list[Buffer] = [data[:8]]
     for number, begin, start, end in _sections(data, 8, len(data)):
         if number != _CORE_MODULE_SECTION:

@@ -130,12 +130,12 @@ class IndexSpaces:
 
     def _read(self) -> None:
         readers: dict[int, Callable[[Cursor], None]] = {
-            CORE_INSTANCE: self._core_instance,
+            CORE_INSTANCE: self._read_core_instance,
             5: self._instance,
             ALIAS: self._alias,
             CANON: self._canon,
-            IMPORT: self._import,
-            EXPORT: self._export,
+            IMPORT: self._read_import,
+            EXPORT: self._read_export,
         }
         cursor = Cursor(self.data, 8, len(self.data))
         while cursor.pos < cursor.end:
@@ -154,7 +154,7 @@ class IndexSpaces:
                     readers[number](content)
                 content.expect_end()
 
-    def _core_instance(self, cursor: Cursor) -> None:
+    def _read_core_instance(self, cursor: Cursor) -> None:
         if cursor.byte():
             items = {}
             for _ in range(cursor.unsigned()):
@@ -174,23 +174,23 @@ class IndexSpaces:
         if cursor.byte():
             for _ in range(cursor.unsigned()):
                 read_name(cursor)
-                self._sort(cursor)
+                self._read_sort(cursor)
                 cursor.unsigned()
         else:
             cursor.unsigned()
             for _ in range(cursor.unsigned()):
                 cursor.name(MAX_NAME_BYTES)
-                self._sort(cursor)
+                self._read_sort(cursor)
                 cursor.unsigned()
         self.instances.append(None)
 
     @staticmethod
-    def _sort(cursor: Cursor) -> tuple[int, int | None]:
+    def _read_sort(cursor: Cursor) -> tuple[int, int | None]:
         sort = cursor.byte()
         return sort, cursor.byte() if sort == _CORE else None
 
     def _alias(self, cursor: Cursor) -> None:
-        sort, core = self._sort(cursor)
+        sort, core = self._read_sort(cursor)
         target, index = cursor.byte(), cursor.unsigned()
         if target == 2:  # an alias of an outer component: a count and an index, no name
             cursor.unsigned()
@@ -240,7 +240,7 @@ class IndexSpaces:
             cursor.unsigned()  # the lifted function's type
             self.functions.append(None)
 
-    def _import(self, cursor: Cursor) -> None:
+    def _read_import(self, cursor: Cursor) -> None:
         name = read_name(cursor)
         self.imports.add(name)
         before = cursor.pos
@@ -252,9 +252,9 @@ class IndexSpaces:
         if kind == "core":
             self.modules.append(None)
 
-    def _export(self, cursor: Cursor) -> None:
+    def _read_export(self, cursor: Cursor) -> None:
         read_name(cursor)
-        sort, core = self._sort(cursor)
+        sort, core = self._read_sort(cursor)
         cursor.unsigned()
         if cursor.byte():
             read_description(cursor)

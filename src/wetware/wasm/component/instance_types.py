@@ -93,50 +93,50 @@ def read_type(cursor: Cursor, *, top: bool = False) -> Any:
     return reader(cursor)
 
 
-def _value(cursor: Cursor) -> ValueType:
+def _read_value_type(cursor: Cursor) -> ValueType:
     if cursor.pos < cursor.end and cursor.data[cursor.pos] in PRIMITIVES:
         return PRIMITIVES[cursor.byte()]
     return cursor.signed()
 
 
-def _optional_value(cursor: Cursor) -> ValueType:
-    return _value(cursor) if cursor.byte() else None
+def _read_optional_value_type(cursor: Cursor) -> ValueType:
+    return _read_value_type(cursor) if cursor.byte() else None
 
 
 def _fields(cursor: Cursor) -> list[tuple[str, ValueType]]:
-    return [(cursor.name(MAX_NAME_BYTES), _value(cursor)) for _ in range(cursor.unsigned())]
+    return [(cursor.name(MAX_NAME_BYTES), _read_value_type(cursor)) for _ in range(cursor.unsigned())]
 
 
 def _results(cursor: Cursor) -> ValueType:
     if not cursor.byte():
-        return _value(cursor)
+        return _read_value_type(cursor)
     if cursor.byte():  # several named results, as in early versions
         raise UnknownDefinitionError
     return None
 
 
-def _cases(cursor: Cursor) -> Type:
+def _read_variant_cases(cursor: Cursor) -> Type:
     cases = []
     for _ in range(cursor.unsigned()):
-        cases.append((cursor.name(MAX_NAME_BYTES), _optional_value(cursor)))
+        cases.append((cursor.name(MAX_NAME_BYTES), _read_optional_value_type(cursor)))
         if cursor.byte():
             raise UnknownDefinitionError
     return "variant", cases
 
 
-def _labels(cursor: Cursor) -> list[str]:
+def _read_labels(cursor: Cursor) -> list[str]:
     return [cursor.name(MAX_NAME_BYTES) for _ in range(cursor.unsigned())]
 
 
 _TYPE_READERS: Final[dict[int, Callable[[Cursor], Type]]] = {
     0x72: lambda cursor: ("record", _fields(cursor)),
-    0x71: _cases,
-    0x70: lambda cursor: ("list", _value(cursor)),
-    0x6F: lambda cursor: ("tuple", [_value(cursor) for _ in range(cursor.unsigned())]),
-    0x6E: lambda cursor: ("flags", _labels(cursor)),
-    0x6D: lambda cursor: ("enum", _labels(cursor)),
-    0x6B: lambda cursor: ("option", _value(cursor)),
-    0x6A: lambda cursor: ("result", _optional_value(cursor), _optional_value(cursor)),
+    0x71: _read_variant_cases,
+    0x70: lambda cursor: ("list", _read_value_type(cursor)),
+    0x6F: lambda cursor: ("tuple", [_read_value_type(cursor) for _ in range(cursor.unsigned())]),
+    0x6E: lambda cursor: ("flags", _read_labels(cursor)),
+    0x6D: lambda cursor: ("enum", _read_labels(cursor)),
+    0x6B: lambda cursor: ("option", _read_value_type(cursor)),
+    0x6A: lambda cursor: ("result", _read_optional_value_type(cursor), _read_optional_value_type(cursor)),
     0x69: lambda cursor: ("own", cursor.unsigned()),
     0x68: lambda cursor: ("borrow", cursor.unsigned()),
 }

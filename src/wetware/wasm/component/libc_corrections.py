@@ -75,7 +75,7 @@ _EINTR: Final = 27
 _EIO: Final = 29
 _ESPIPE: Final = 70
 _FIRST_PREOPEN_FD: Final = 3
-_MAX_ZONE_BYTES: Final = 128
+_MAX_TIMEZONE_NAME_BYTES: Final = 128
 _EINVAL: Final = 28
 _SEEK_CURRENT: Final = 1
 _NO_FOLLOW_FLAG: Final = 1
@@ -143,7 +143,7 @@ _FILE_CONTROL_WAT: Final = f"""
         (block $utc
           (i32.store (local.get $frame) {_four_characters_wat(b"TZ")})
           (br_if $utc (i32.eqz (local.tee $name (call $getenv (local.get $frame)))))
-          (br_if $utc (i32.gt_u (call $strlen (local.get $name)) (i32.const {_MAX_ZONE_BYTES})))
+          (br_if $utc (i32.gt_u (call $strlen (local.get $name)) (i32.const {_MAX_TIMEZONE_NAME_BYTES})))
           (if (i32.eqz (global.get $zone)) (then (global.set $zone (call $malloc (i32.const 64)))))
           (br_if $utc (i32.eqz (global.get $zone)))
           (i32.store8 offset=16 (local.get $frame) (i32.const {ord("/")}))

@@ -173,7 +173,7 @@ class ComponentLinkage:
                 kind, capi.component_type_import_count, capi.component_type_import_nth
             ):
                 if item.raw[0] == capi.COMPONENT_ITEM_INSTANCE:
-                    self._define_interface(root, name, _pointer(item), numbered=numbered)
+                    self._define_interface(root, name, _pointer_in_item(item), numbered=numbered)
         finally:
             capi.component_linker_instance_delete(root)
             capi.component_type_delete(kind)
@@ -245,5 +245,5 @@ class ComponentLinkage:
         return known
 
 
-def _pointer(item: ctypes.Array[ctypes.c_char]) -> int:
+def _pointer_in_item(item: ctypes.Array[ctypes.c_char]) -> int:
     return int.from_bytes(item.raw[8:16], "little")

@@ -21,7 +21,7 @@ from wetware.errors import BrokenError
 from wetware.wasm.component.index_spaces import ALIAS, CANON, TYPE, Alias, IndexSpaces, section
 from wetware.wasm.component.instance_types import InstanceType, read_type
 from wetware.wasm.component.reader import MAX_NAME_BYTES, read_description, read_name
-from wetware.wasm.loading.binary import Buffer, Cursor, leb, name_bytes, view_of
+from wetware.wasm.loading.binary import Buffer, Cursor, byte_view, leb, name_bytes
 from wetware.wasm.wasi2.interfaces import (
     INTERFACES,
     THREADS_INTERFACE,
@@ -33,7 +33,7 @@ from wetware.wasm.wasi2.interfaces import (
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-__all__ = ["number_handles"]
+__all__ = ["rewrite_handles_as_numbers"]
 
 _OWN, _BORROW, _INSTANCE_TYPE = 0x69, 0x68, 0x42
 _U32: Final = b"\x79"
@@ -43,7 +43,7 @@ _OUTER_ALIAS_TARGET: Final = 2
 _RESOURCE_DROP_KIND: Final = 3
 
 
-def number_handles(component: bytes) -> bytes:
+def rewrite_handles_as_numbers(component: bytes) -> bytes:
     """Rewrite a component to pass resource handles as plain numbers.
 
     The component must import `THREADS_INTERFACE`.
@@ -52,28 +52,28 @@ def number_handles(component: bytes) -> bytes:
         BrokenError: The component passes a handle that the host would not validate.
         UnknownDefinitionError, ValueError: The component has an unknown structure.
     """
-    data = view_of(component)
+    data = byte_view(component)
     spaces = IndexSpaces(data)
     _check_parameters(spaces)
     interface = [each and each[0] for each in spaces.instances].index(THREADS_INTERFACE)
     drop = b"\1\0" + leb(spaces.functions.index(Alias(interface, "drop-handle"))) + b"\0"
     rewriters: dict[int, Callable[[Cursor], bytes]] = {
-        TYPE: _type,
+        TYPE: _rewrite_type,
         ALIAS: _alias,
-        CANON: lambda cursor: _canonical_definition(cursor, drop),
+        CANON: lambda cursor: _rewrite_canonical_definition(cursor, drop),
     }
     pieces: list[Buffer] = [data[:8]]
     for place in spaces.sections:
         if place.number in rewriters:
             cursor = Cursor(data, place.start, place.end, "a section of the component")
-            pieces += section(place.number, _vector(cursor, rewriters[place.number]))
+            pieces += section(place.number, _rewrite_vector(cursor, rewriters[place.number]))
             cursor.expect_end()
         else:
             pieces.append(data[place.begin : place.end])
     return b"".join(pieces)
 
 
-def _vector(cursor: Cursor, rewrite: Callable[[Cursor], bytes]) -> bytes:
+def _rewrite_vector(cursor: Cursor, rewrite: Callable[[Cursor], bytes]) -> bytes:
     count = cursor.unsigned()
     return leb(count) + b"".join([rewrite(cursor) for _ in range(count)])
 
@@ -82,18 +82,18 @@ def _bytes_since(cursor: Cursor, start: int) -> bytes:
     return bytes(cursor.data[start : cursor.pos])
 
 
-def _type(cursor: Cursor) -> bytes:
+def _rewrite_type(cursor: Cursor) -> bytes:
     start, kind = cursor.pos, cursor.data[cursor.pos]
     if kind == _INSTANCE_TYPE:
-        return bytes([cursor.byte()]) + _vector(cursor, _declaration)
+        return bytes([cursor.byte()]) + _rewrite_vector(cursor, _rewrite_declaration)
     read_type(cursor)
     return _U32 if kind in (_OWN, _BORROW) else _bytes_since(cursor, start)
 
 
-def _declaration(cursor: Cursor) -> bytes:
+def _rewrite_declaration(cursor: Cursor) -> bytes:
     kind = cursor.byte()
     if kind == _TYPE_DECLARATION:
-        return bytes([kind]) + _type(cursor)
+        return bytes([kind]) + _rewrite_type(cursor)
     if kind == _ALIAS_DECLARATION:
         return bytes([kind]) + _alias(cursor)
     name = read_name(cursor)
@@ -115,7 +115,7 @@ def _alias(cursor: Cursor) -> bytes:
     return head + name_bytes(numbered_name(name) if head.startswith(_FUNCTION_EXPORT_ALIAS) else name)
 
 
-def _canonical_definition(cursor: Cursor, drop: bytes) -> bytes:
+def _rewrite_canonical_definition(cursor: Cursor, drop: bytes) -> bytes:
     start, kind = cursor.pos, cursor.byte()
     if kind > 1:  # an operation on a resource type
         cursor.unsigned()

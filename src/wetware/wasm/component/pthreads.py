@@ -37,14 +37,14 @@ if TYPE_CHECKING:
 
     from wetware.wasm.loading.binary import Buffer
 
-__all__ = ["GilLayout", "add_threads"]
+__all__ = ["GilLayout", "add_pthreads_module"]
 
 DEFAULT_STACK_BYTES: Final = 512 << 10
 MIN_STACK_BYTES: Final = 256 << 10
 MAX_STACK_BYTES: Final = 8 << 20
 """A thread's whole stack counts against the memory limit, but programs often request hundreds of MiB."""
 
-_GIL_BYTES: Final = 160
+_GIL_STRUCT_BYTES: Final = 160
 """The size of `struct _gil_runtime_state`: four words, two condition variables and two mutexes."""
 _MAX_PTHREAD_KEYS: Final = 128
 _EAGAIN, _EDEADLK, _ETIMEDOUT = 6, 16, 73
@@ -59,7 +59,7 @@ _WAITERS, _CLOCK = 0, 4
 """The offsets in a condition variable. Its clock is 0 if it was initialized statically or at build time."""
 _MONOTONIC, _WALL = 1, 2
 
-_STATE_GETTER: Final = "PyThreadState_GetUnchecked"
+_THREAD_STATE_GETTER: Final = "PyThreadState_GetUnchecked"
 _EXPORT_START: Final = "wit_dylib_export_start"
 _ENTRY_POINTS: Final = frozenset({"run-thread", "cabi_post_run-thread"})
 _REPLACED_NAMES: Final = frozenset(
@@ -70,7 +70,7 @@ _REPLACED_NAMES: Final = frozenset(
         *("cond_init", "cond_wait", "cond_timedwait", "cond_signal", "cond_broadcast"),
     )
 )
-_RELEASE_GIL: Final = frozenset(
+_GIL_RELEASING_FUNCTIONS: Final = frozenset(
     {
         *(("ww:guest/host", name) for name in ("wait", "exchange", "serve", "inputs", "request")),
         ("ww:guest/host", "call-object"),
@@ -94,7 +94,7 @@ class GilLayout(NamedTuple):
     breaker_offset: int
 
 
-def _imports() -> str:
+def _imports_wat() -> str:
     libc = {
         "malloc": 1,
         "calloc": 2,
@@ -259,7 +259,7 @@ def _synchronization_wat(gil: GilLayout) -> str:
     """Return the WAT functions that implement mutexes and condition variables."""
     return f"""
     (func $is_in_gil (param i32) (result i32)
-      (i32.lt_u (i32.sub (local.get 0) (i32.const {gil.address})) (i32.const {_GIL_BYTES})))
+      (i32.lt_u (i32.sub (local.get 0) (i32.const {gil.address})) (i32.const {_GIL_STRUCT_BYTES})))
     (func $add (param $at i32) (param $more i32)
       (i32.store (local.get $at) (i32.add (i32.load (local.get $at)) (local.get $more))))
 
@@ -353,7 +353,7 @@ def _host_wrapper(number: int, function: _HostImport) -> str:
     call = f"(call $host{number} {' '.join(f'(local.get {at})' for at in range(len(function.kind.params)))})"
     label = f"${function.name}" if function.module == THREADS_INTERFACE else ""
     release = acquire = ""
-    if (function.module, function.name) in _RELEASE_GIL:
+    if (function.module, function.name) in _GIL_RELEASING_FUNCTIONS:
         release = "(if (i32.load (call $state_address)) (then (local.set $released (call $release_gil))))"
         acquire = "(if (local.get $released) (then (call $acquire_gil (local.get $released))))"
     return f"""(func {label} (export "{_wrapper_name(number)}") {function.signature}
@@ -382,11 +382,11 @@ def _wrapper_name(number: int) -> str:
     return f"ww:host{number}"
 
 
-def _state_offset(python: Buffer) -> int:
+def _thread_state_offset(python: Buffer) -> int:
     """Return the offset of the variable that holds the current thread state, within CPython's data."""
     part = Part(python, lambda _module, _name: Item(-1, 0))
     part.read()
-    start, end = part.bodies[part.exports[_STATE_GETTER][1] - len(part.import_types)]
+    start, end = part.bodies[part.exports[_THREAD_STATE_GETTER][1] - len(part.import_types)]
     cursor = Cursor(python, start, end, "a function")
     # The only code that is understood: no locals; global.get BASE; i32.const OFFSET; i32.add; i32.load; end
     found = [cursor.byte(), cursor.byte()]
@@ -394,11 +394,11 @@ def _state_offset(python: Buffer) -> int:
     found.append(cursor.byte())
     offset = cursor.signed(32)
     if found != [0x00, 0x23, 0x41] or bytes(python[cursor.pos : end]) != b"\x6a\x28\x02\x00\x0b":
-        raise UnmergeableError(f"{_STATE_GETTER} has unexpected code: it must only load a variable")
+        raise UnmergeableError(f"{_THREAD_STATE_GETTER} has unexpected code: it must only load a variable")
     return offset
 
 
-def add_threads(parts: list[Part], exports: dict[str, Item], gil: GilLayout) -> None:
+def add_pthreads_module(parts: list[Part], exports: dict[str, Item], gil: GilLayout) -> None:
     """Add the pthreads module to an interpreter's modules, and route their calls through the new module.
 
     Args:
@@ -421,7 +421,7 @@ def add_threads(parts: list[Part], exports: dict[str, Item], gil: GilLayout) -> 
                 host[int(found.name)] = _HostImport(each.module, each.name, each.type)
     sources = {
         "libc": providers["pthread_attr_setstack"],
-        "python": providers[_STATE_GETTER],
+        "python": providers[_THREAD_STATE_GETTER],
         "runtime": providers[_EXPORT_START],
         "corrections": providers[OWN_NETWORK_GLOBAL],
     }
@@ -456,7 +456,7 @@ def add_threads(parts: list[Part], exports: dict[str, Item], gil: GilLayout) -> 
     for index, part in enumerate(parts):
         part.given = partial(redirect, part.given, index)
     text = [
-        _imports(),
+        _imports_wat(),
         deferred_close.imports(),
         contexts.IMPORTS,
         *(f'(import "host" "{n}" (func $host{n} {each.signature}))' for n, each in host.items()),
@@ -464,7 +464,7 @@ def add_threads(parts: list[Part], exports: dict[str, Item], gil: GilLayout) -> 
             f'(import "allocator" "{n}" (func $allocator{n} (param i32 i32 i32 i32) (result i32)))'
             for n in range(len(allocators))
         ),
-        _thread_switching_wat(_state_offset(python.data)),
+        _thread_switching_wat(_thread_state_offset(python.data)),
         _thread_lifecycle_wat(gil),
         _synchronization_wat(gil),
         deferred_close.functions(_DESCRIPTORS),

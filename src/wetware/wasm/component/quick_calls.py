@@ -43,7 +43,7 @@ from wetware.wasm.component.index_spaces import (
 )
 from wetware.wasm.component.instance_types import PRIMITIVES, InstanceType, ValueType, read_types
 from wetware.wasm.engine import wat_to_wasm
-from wetware.wasm.loading.binary import Buffer, Cursor, leb, name_bytes, signed_leb, view_of
+from wetware.wasm.loading.binary import Buffer, Cursor, byte_view, leb, name_bytes, signed_leb
 from wetware.wasm.loading.module import read_module
 from wetware.wasm.wasi2.interfaces import base_name
 
@@ -65,7 +65,7 @@ _STRING_TYPE_CODE: Final = _TYPE_CODES["string"]
 _U64: Final = _TYPE_CODES["u64"]
 
 
-class _Types:
+class _AddedTypeDeclarations:
     """The declarations that are added to an instance's type."""
 
     def __init__(self, instance: InstanceType) -> None:
@@ -114,7 +114,7 @@ class _FastVariant:
         """Whether bytes are passed as text."""
         return not isinstance(self.gives, int)
 
-    def declare(self, types: _Types, original_type: int) -> bool:
+    def declare(self, types: _AddedTypeDeclarations, original_type: int) -> bool:
         """Declare the fast function in the type of the imported instance that has the original function.
 
         Return False if the original function has an unexpected type.
@@ -147,7 +147,7 @@ class _FastVariant:
         types.export(self.name, taken, given)
         return True
 
-    def _result_type(self, types: _Types, result: ValueType) -> bytes | None:
+    def _result_type(self, types: _AddedTypeDeclarations, result: ValueType) -> bytes | None:
         instance = types.instance
         kind, *parts = instance.of(result) or ("nothing",)
         if kind != "result":
@@ -228,7 +228,7 @@ FAST_VARIANTS: Final = {
 
 
 @dataclass(frozen=True, slots=True)
-class _Call:
+class _CallToRewrite:
     """A host call to rewrite: the core function `old`, its slot in the shim table, and its fast variant."""
 
     table: int
@@ -243,14 +243,14 @@ class _ComponentRewriter:
     def __init__(self, data: Buffer) -> None:
         self.data = data
         self.spaces = IndexSpaces(data)
-        self.types: dict[int, _Types] = {}  # by instance
+        self.types: dict[int, _AddedTypeDeclarations] = {}  # by instance
 
     def run(self) -> bytes | None:
         """Return the rewritten component.
 
         Return None if none of the functions that the component calls has a fast variant.
         """
-        calls = [call for call in self._calls() if self._declare(call)]
+        calls = [call for call in self._calls() if self._declare_fast_variant(call)]
         if not calls:
             return None
         changed = {}
@@ -259,13 +259,13 @@ class _ComponentRewriter:
         parts: list[Buffer] = [self.data[:8]]
         for place in self.spaces.sections:
             if place.number == TYPE:
-                parts += self._type_section(place.begin, place.start, place.end, changed)
+                parts += self._rewrite_type_section(place.begin, place.start, place.end, changed)
             else:
                 parts.append(self.data[place.begin : place.end])
         return b"".join([*parts, *self._appended_sections(calls)])
 
     # --- the original component
-    def _calls(self) -> list[_Call]:
+    def _calls(self) -> list[_CallToRewrite]:
         spaces, found = self.spaces, []
         for instance in spaces.core_instances:
             given = instance.items.get("")
@@ -305,7 +305,7 @@ class _ComponentRewriter:
             and inside[elements.content : elements.end] == expected
         )
 
-    def _call(self, table: int, slot: int, lowered: LoweredFunction, index: int) -> _Call | None:
+    def _call(self, table: int, slot: int, lowered: LoweredFunction, index: int) -> _CallToRewrite | None:
         function = self.spaces.functions[lowered.function]
         if function is None or lowered.others or lowered.memory is None:
             return None
@@ -317,16 +317,16 @@ class _ComponentRewriter:
             return None
         if form.gives in ("bytes", "bytes, end") and lowered.realloc is None:
             return None
-        return _Call(table, slot, function.instance, form, lowered, index)
+        return _CallToRewrite(table, slot, function.instance, form, lowered, index)
 
-    def _declare(self, call: _Call) -> bool:
+    def _declare_fast_variant(self, call: _CallToRewrite) -> bool:
         types = self.types.get(call.instance)
         if types is None:
             imported = self.spaces.instances[call.instance]
             kind = None if imported is None else self._instance_type(imported[1])
             if kind is None:
                 return False
-            types = self.types[call.instance] = _Types(kind)
+            types = self.types[call.instance] = _AddedTypeDeclarations(kind)
         name = next(name for (_, name), form in FAST_VARIANTS.items() if form is call.form)
         original_type = types.instance.functions.get(name)
         return original_type is not None and call.form.declare(types, original_type)
@@ -341,7 +341,9 @@ class _ComponentRewriter:
         return kind if isinstance(kind, InstanceType) else None
 
     # --- the rewritten component
-    def _type_section(self, begin: int, start: int, end: int, changed: dict[int, _Types]) -> list[Buffer]:
+    def _rewrite_type_section(
+        self, begin: int, start: int, end: int, changed: dict[int, _AddedTypeDeclarations]
+    ) -> list[Buffer]:
         within = sorted(at for at in changed if start <= at < end)
         if not within:
             return [self.data[begin:end]]
@@ -354,7 +356,7 @@ class _ComponentRewriter:
             start = types.instance.end
         return section(TYPE, b"".join([*pieces, self.data[start:end]]))
 
-    def _appended_sections(self, calls: list[_Call]) -> list[Buffer]:
+    def _appended_sections(self, calls: list[_CallToRewrite]) -> list[Buffer]:
         spaces = self.spaces
         buffer, memory, realloc = (
             len(spaces.core_instances),
@@ -395,7 +397,7 @@ class _ComponentRewriter:
         ]
 
 
-def _wrapper_module_text(calls: dict[int, _Call]) -> str:
+def _wrapper_module_text(calls: dict[int, _CallToRewrite]) -> str:
     """Return the WAT text of a module whose functions replace the originals in the table."""
     imports, bodies, elements = [], [], []
     for n, call in calls.items():
@@ -461,6 +463,6 @@ def _encode_type_reference(kind: ValueType) -> bytes:
 def rewrite_with_fast_calls(source: bytes) -> bytes:
     """Rewrite a component to use fast host calls. Return it unchanged if that is not possible."""
     try:
-        return _ComponentRewriter(view_of(source)).run() or source
+        return _ComponentRewriter(byte_view(source)).run() or source
     except (UnknownDefinitionError, WetwareError, LookupError, ValueError):
         return source  # the engine refuses malformed components

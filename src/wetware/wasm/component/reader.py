@@ -16,7 +16,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Final
 
-from wetware.wasm.loading.binary import Buffer, Cursor, MalformedModuleError, view_of
+from wetware.wasm.loading.binary import Buffer, Cursor, MalformedModuleError, byte_view
 from wetware.wasm.loading.module import ModuleKind, ModuleTooLargeError, kind_of, read_module
 from wetware.wasm.loading.types import MemoryType, TableType
 
@@ -57,7 +57,7 @@ class ComponentInfo:
 def read_component(source: bytes) -> ComponentInfo:
     """Read what a component declares. Raises the errors of `read_module`."""
     info = ComponentInfo()
-    data = view_of(source)
+    data = byte_view(source)
     _read(data, Cursor(data, 8, len(data)), info, depth=0)
     return info
 
@@ -72,7 +72,7 @@ def _read(data: Buffer, cursor: Cursor, info: ComponentInfo, depth: int) -> None
             raise cursor.malformed_error(f"has a section with the unknown id {number}")
         section = Cursor(data, start, cursor.pos, "a section of the component")
         if number == _CORE_MODULE:
-            _read_core(data, start, cursor.pos, info)
+            _read_core_module(data, start, cursor.pos, info)
         elif number == _COMPONENT:
             if cursor.pos - start < 8:
                 raise section.truncated_error()
@@ -85,7 +85,7 @@ def _read(data: Buffer, cursor: Cursor, info: ComponentInfo, depth: int) -> None
             _read_exports(section, info)
 
 
-def _read_core(data: Buffer, start: int, end: int, info: ComponentInfo) -> None:
+def _read_core_module(data: Buffer, start: int, end: int, info: ComponentInfo) -> None:
     info.modules += 1
     if info.modules > MAX_MODULES:
         raise _too_many_error("core modules", info.modules, MAX_MODULES)

@@ -43,7 +43,7 @@ __all__ = [
     "flags",
     "list_of",
     "option",
-    "owned_resource",
+    "owned_resource_encoder",
     "parameters",
     "put_text",
     "record",
@@ -55,7 +55,7 @@ __all__ = [
     "u16",
     "u32",
     "u64",
-    "u64_tuple",
+    "u64_tuple_encoder",
     "variant",
 ]
 
@@ -136,7 +136,7 @@ def decode(address: int, caller: Caller, context: int) -> Any:
         return [decode(data + i * _VALUE_BYTES, caller, context) for i in range(size)]
     if kind == _RESOURCE:
         (resource,) = struct.unpack_from("<Q", raw, 8)
-        return caller.handles.get(_representation(resource, context))
+        return caller.handles.get(_take_resource_number(resource, context))
     if kind == _TUPLE:
         size, data = _SIZE_AND_ADDRESS_LAYOUT.unpack(raw)
         return tuple(decode(data + i * _VALUE_BYTES, caller, context) for i in range(size))
@@ -189,7 +189,7 @@ class Parameters(NamedTuple):
                 content = string_at(values[at + 1], length) if length else b""
                 values[at : at + 2] = [content if is_raw else content.decode()]
             for at in resources:
-                values[at] = caller.handles.get(_representation(values[at], context))
+                values[at] = caller.handles.get(_take_resource_number(values[at], context))
             return values
 
         return take
@@ -208,12 +208,12 @@ def _name(raw: bytes) -> str:
     return ctypes.string_at(data, size).decode()
 
 
-def _representation(resource: int, context: int) -> int:
+def _take_resource_number(resource: int, context: int) -> int:
     """Return the host's number for a resource. This also releases a borrowed resource."""
     host = ctypes.c_size_t()
     error = capi.component_resource_any_to_host(context, resource, ctypes.addressof(host))
     if error:
-        raise KeyError(capi.take_error(error))
+        raise KeyError(capi.take_error_message(error))
     representation = capi.component_resource_host_rep(host.value)
     capi.component_resource_host_delete(host.value)
     return representation
@@ -267,7 +267,7 @@ def enumeration(value: str, _caller: Caller, _context: int) -> bytes:
     return _VECTOR_LAYOUT.pack(_ENUM, *_bytes_vector(value.encode()))
 
 
-def _vector(kind: int, new: Callable[..., int], content: bytes, count: int) -> bytes:
+def _encode_vector(kind: int, new: Callable[..., int], content: bytes, count: int) -> bytes:
     vector = capi.ByteVec()
     new(ctypes.addressof(vector), count)
     if count:
@@ -297,7 +297,7 @@ def list_of(shape: Shape) -> Shape:
 
     def encode(values: Collection[Any], caller: Caller, context: int) -> bytes:
         content = b"".join([shape(value, caller, context) for value in values])
-        return _vector(_LIST, capi.component_vallist_new_uninit, content, len(values))
+        return _encode_vector(_LIST, capi.component_vallist_new_uninit, content, len(values))
 
     return encode
 
@@ -309,19 +309,19 @@ def tuple_of(*shapes: Shape) -> Shape:
         content = b"".join(
             [shape(value, caller, context) for shape, value in zip(shapes, values, strict=True)]
         )
-        return _vector(_TUPLE, capi.component_valtuple_new_uninit, content, len(shapes))
+        return _encode_vector(_TUPLE, capi.component_valtuple_new_uninit, content, len(shapes))
 
     return encode
 
 
-def u64_tuple(count: int) -> Shape:
+def u64_tuple_encoder(count: int) -> Shape:
     """Return the encoder for a tuple of `count` 64-bit integers."""
     layout, kinds = struct.Struct("<" + "8xQ16x" * count), bytes([_U64]) * count
 
     def encode(values: Sequence[int], _caller: Caller, _context: int) -> bytes:
         content = bytearray(layout.pack(*values))
         content[::_VALUE_BYTES] = kinds
-        return _vector(_TUPLE, capi.component_valtuple_new_uninit, bytes(content), count)
+        return _encode_vector(_TUPLE, capi.component_valtuple_new_uninit, bytes(content), count)
 
     return encode
 
@@ -338,7 +338,7 @@ def record(**fields: Shape) -> Shape:
                 for name, shape, value in zip(names, shapes, values, strict=True)
             ]
         )
-        return _vector(_RECORD, capi.component_valrecord_new_uninit, content, len(shapes))
+        return _encode_vector(_RECORD, capi.component_valrecord_new_uninit, content, len(shapes))
 
     return encode
 
@@ -346,7 +346,7 @@ def record(**fields: Shape) -> Shape:
 def flags(values: Collection[str], _caller: Caller, _context: int) -> bytes:
     """Encode a set of flags by their names."""
     content = b"".join([_NAME_LAYOUT.pack(*_bytes_vector(value.encode())) for value in values])
-    return _vector(_FLAGS, capi.component_valflags_new_uninit, content, len(values))
+    return _encode_vector(_FLAGS, capi.component_valflags_new_uninit, content, len(values))
 
 
 def _box_value(content: bytes) -> int:
@@ -391,7 +391,7 @@ def variant(**cases: Shape | None) -> Shape:
     return encode
 
 
-def owned_resource(resource: int) -> Shape:
+def owned_resource_encoder(resource: int) -> Shape:
     """Return an encoder that passes a host object to the guest as a new owned resource of this type."""
 
     def encode(value: Any, caller: Caller, context: int) -> bytes:

@@ -53,12 +53,12 @@ class ChannelSocket:
         if not self._woken:
             self._woken = True
             with contextlib.suppress(RuntimeError):  # the loop is closed
-                self._loop.call_soon_threadsafe(self._retry)
+                self._loop.call_soon_threadsafe(self._resume_relaying)
 
     def call_on_loop(self, callback: Callable[[], object]) -> None:
         self._loop.call_soon(callback)
 
-    def _retry(self) -> None:
+    def _resume_relaying(self) -> None:
         self._woken = False
         if self._closed:
             return

@@ -115,7 +115,9 @@ class WorkerCodes:
         return await asyncio.shield(making)
 
     async def _make(self, program: Program) -> WorkerCode:
-        made = await (self._core(program) if isinstance(program, CoreProgram) else self._component(program))
+        made = await (
+            self._core(program) if isinstance(program, CoreProgram) else self._component_worker_code(program)
+        )
         self._code_by_cid[program.cid] = made
         while len(self._code_by_cid) > MAX_OPEN_PROGRAMS:
             self._code_by_cid.popitem(last=False)
@@ -129,7 +131,7 @@ class WorkerCodes:
         needs, budget = program.needs, program.budget
         return WorkerCode(file, lambda memory: CoreRecipe(needs, budget(memory)))
 
-    async def _component(self, program: Program) -> WorkerCode:
+    async def _component_worker_code(self, program: Program) -> WorkerCode:
         from wetware.wasm.component.program import ComponentProgram
         from wetware.wasm.python.bundle import MAIN
         from wetware.wasm.python.module_code import COMPILER_MAIN_SOURCE
@@ -140,14 +142,14 @@ class WorkerCodes:
             runner = program.runner
             codes: dict[Cid, Component | Module] = {runner.parts.code: runner.component}
             codes |= {runner.parts.modules[name]: module for name, module in runner.modules.items()}
-            files = await self._compiled_for_workers(codes)
+            files = await self._open_cached_worker_code(codes)
             worker = bool(files)
             if not files:
                 files = [
                     await self._compiler.cached_native_code(cid, code, program.engine)
                     for cid, code in codes.items()
                 ]
-                self._compile_later(runner)
+                self._compile_in_background(runner)
             file, *modules = files
             image = runner.parts.image
             parts = runner.cid.binary, runner.parts.memories, runner.parts.tables, runner.parts.landmarks
@@ -166,7 +168,7 @@ class WorkerCodes:
             return WorkerCode(file, lambda _memory: recipe)
         raise LocalError("this kind of program does not support process isolation")
 
-    async def _compiled_for_workers(self, codes: Mapping[Cid, Component | Module]) -> list[IO[bytes]]:
+    async def _open_cached_worker_code(self, codes: Mapping[Cid, Component | Module]) -> list[IO[bytes]]:
         """Open the cached worker code of each module. Return an empty list if any module is not cached."""
         files: list[IO[bytes]] = []
         for cid, code in codes.items():
@@ -178,7 +180,7 @@ class WorkerCodes:
             files.append(file)
         return files
 
-    def _compile_later(self, runner: Runner) -> None:
+    def _compile_in_background(self, runner: Runner) -> None:
         """Compile an interpreter for workers in the background, for use by later processes."""
         from wetware.wasm.python.runner import cached_units
 

@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.errors import InternalError
 from wetware.wasm.isolation.files import landlock_version, restrict_files
-from wetware.wasm.isolation.system_calls import has_seccomp_filter, restrict_calls
+from wetware.wasm.isolation.system_calls import has_seccomp_filter, restrict_system_calls
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -64,7 +64,9 @@ def confine(task: Task, make_threads: Callable[[], object] = lambda: None) -> No
     # The order matters: earlier threads would keep their file access, and later none can be created.
     restrict_files(task.directories)
     make_threads()
-    restrict_calls(files=bool(task.directories), writable=any(each.writable for each in task.directories))
+    restrict_system_calls(
+        files=bool(task.directories), writable=any(each.writable for each in task.directories)
+    )
 
 
 def _set_rlimits(task: Task) -> None:

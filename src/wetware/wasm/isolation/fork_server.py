@@ -27,7 +27,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.isolation.records import STILL_RUNNING, WORKER_STATUS_RECORD
 from wetware.wasm.linux import pidfd_open
-from wetware.wasm.quick_asyncio import import_without_tls
+from wetware.wasm.quick_asyncio import import_asyncio_without_tls
 
 if TYPE_CHECKING:
     from wetware.wasm.isolation.recipes import Engines
@@ -39,7 +39,7 @@ _PR_SET_PDEATHSIG: Final = 1
 
 def main() -> None:
     """Fork workers until the node is gone."""
-    import_without_tls()
+    import_asyncio_without_tls()
     from wetware.wasm.isolation import worker  # noqa: F401 - for the workers
     from wetware.wasm.isolation.recipes import Engines
 
@@ -57,7 +57,7 @@ def main() -> None:
     poller.register(reads, select.POLLIN)
     while True:
         poller.poll()
-        _reap(node, reads, numbers)
+        _reap_workers(node, reads, numbers)
         try:
             asked = node.recv(64, socket.MSG_DONTWAIT)
         except BlockingIOError:
@@ -103,7 +103,7 @@ def _freeze_heap() -> None:
     gc.freeze()
 
 
-def _reap(node: socket.socket, reads: int, numbers: dict[int, int]) -> None:
+def _reap_workers(node: socket.socket, reads: int, numbers: dict[int, int]) -> None:
     """Reap the workers that have exited, and report them to the node."""
     if select.select([reads], [], [], 0)[0]:
         os.read(reads, 4096)

@@ -253,13 +253,13 @@ class IsolatedGuest:
         if self.suspended:
             worker.signal(signal.SIGSTOP)
         if self.limits.cpu is not None:
-            self._watch_cpu(self.limits.cpu)
+            self._enforce_cpu_limit(self.limits.cpu)
 
     def _relay_channel(self, channel: Channel, files: list[int], passed: list[socket.socket]) -> None:
         """Relay a channel over a socket pair. The worker receives the other socket with its task."""
         own, other = socket.socketpair()
         other.setblocking(False)
-        self._relays.append(ChannelSocket(own, channel, self._finish))
+        self._relays.append(ChannelSocket(own, channel, self._report_exit_when_ready))
         files.append(other.fileno())
         passed.append(other)
 
@@ -301,7 +301,7 @@ class IsolatedGuest:
     def _call_later(self, what: str, seconds: float, call: Callable[[], None]) -> None:
         self._timers[what] = asyncio.get_running_loop().call_later(seconds, call)
 
-    def _watch_cpu(self, allowed: float) -> None:
+    def _enforce_cpu_limit(self, allowed: float) -> None:
         """End the guest if its CPU time is used up, or else schedule the next check.
 
         A single thread cannot use CPU time faster than real time, so the next check is due only when the
@@ -311,7 +311,7 @@ class IsolatedGuest:
         if left < 0:
             self.end(Limit("cpu", self.cpu_ns / 1e9, allowed))
         else:
-            self._call_later("cpu", max(left, 0.001), partial(self._watch_cpu, allowed))
+            self._call_later("cpu", max(left, 0.001), partial(self._enforce_cpu_limit, allowed))
 
     def end(self, reason: ExitReason) -> None:
         """Kill the guest. If this is called more than once, the first exit reason is kept."""
@@ -323,7 +323,7 @@ class IsolatedGuest:
             self.worker.signal(signal.SIGKILL)
             self._server.discard()
         else:
-            asyncio.get_running_loop().call_soon(self._finish)
+            asyncio.get_running_loop().call_soon(self._report_exit_when_ready)
 
     def suspend(self) -> None:
         """Stop the guest between two instructions, until `resume`."""
@@ -343,12 +343,12 @@ class IsolatedGuest:
 
     def capture_when_idle(self, callback: Callable[[WorkerSnapshot | Exception], object]) -> None:
         """Like `resumed.capture_when_idle`, but `callback` is called on the event loop."""
-        from wetware.wasm.isolation.worker_snapshot import new_file
+        from wetware.wasm.isolation.worker_snapshot import create_snapshot_file
 
         if self._server is None:
             callback(LocalError("this session has not started yet, or has ended"))
             return
-        file = new_file(self.limits)
+        file = create_snapshot_file(self.limits)
         self._snapshot_request = file, callback
         self._server.request_snapshot(os.fdopen(os.dup(file.descriptor), "wb"))
 
@@ -378,20 +378,20 @@ class IsolatedGuest:
         except (MessageError, KeyError, TypeError, ValueError) as error:
             self.on_protocol_error(error)
         else:
-            self._finish()
+            self._report_exit_when_ready()
 
     def on_protocol_error(self, error: Exception) -> None:
         """End the guest, because its worker has violated the protocol."""
         self._reported_reason = Trapped(f"its worker violated the protocol: {error}")
         self.end(self._reported_reason)
-        self._finish()
+        self._report_exit_when_ready()
 
     def on_worker_disconnected(self) -> None:
         """Record that the worker closed its socket without reporting an exit reason."""
         self._closed_silently = True
         self._finish_after_disconnect()
 
-    def worker_ended(self, status: int | None) -> None:
+    def on_worker_exited(self, status: int | None) -> None:
         """Record the worker's exit status, as from `os.waitstatus_to_exitcode`; None if it is unknown."""
         self._status = (status,)
         if status != 0 and self._server is not None:
@@ -400,12 +400,12 @@ class IsolatedGuest:
 
     def _finish_after_disconnect(self) -> None:
         if self._closed_silently and self.ending is not None:
-            self._finish()
+            self._report_exit_when_ready()
         elif self._closed_silently and self._status is not None and self._reported_reason is None:
             self.ending = _crash_reason(self._status[0], self.limits)
-            self._finish()
+            self._report_exit_when_ready()
 
-    def _finish(self) -> None:
+    def _report_exit_when_ready(self) -> None:
         """Report the guest's exit, once the exit reason is known and all its channel data is delivered."""
         reason = self.ending or self._reported_reason
         if reason is None or self._ended is None:

@@ -47,7 +47,7 @@ LOOKUP_REQUEST: Final = 9
 """A host name to resolve; answered by `LOOKUP_RESPONSE`."""
 CONNECT_REQUEST: Final = 10
 """The connection id and port (u32 each), and the address to connect to; answered by `CONNECT_RESPONSE`."""
-HANG_UP: Final = 11
+CONNECTION_CLOSED: Final = 11
 """A notice that the guest has closed a connection. The payload is the connection id (u32)."""
 SNAPSHOT_WRITTEN: Final = 12
 """A notice that the requested snapshot is written. The payload is three sizes (u64), or an error message."""

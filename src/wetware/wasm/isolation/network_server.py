@@ -50,7 +50,7 @@ class NetworkServer:
             found = self._network.lookup(content[:_MAX_NAME_BYTES].decode(errors="replace"))
             self._send(messages.LOOKUP_RESPONSE, json.dumps(found).encode(), None)
             return
-        if kind == messages.HANG_UP and len(content) == U32.size:
+        if kind == messages.CONNECTION_CLOSED and len(content) == U32.size:
             self._hang_up(U32.unpack(content)[0])
             return
         if len(content) < 2 * U32.size:

@@ -22,10 +22,10 @@ if TYPE_CHECKING:
     from wetware.wasm.streams.channel import Channel
     from wetware.wasm.streams.waker import Waker
 
-__all__ = ["NodeNetwork", "socket_of"]
+__all__ = ["NodeNetwork", "socket_from_descriptor"]
 
 
-def socket_of(descriptor: int) -> socket.socket:
+def socket_from_descriptor(descriptor: int) -> socket.socket:
     """Wrap a received descriptor as a socket.
 
     The socket type is passed explicitly, because workers are not allowed to query it.
@@ -81,7 +81,7 @@ class NodeNetwork:
     def connect(self, address: str, port: int) -> _ConnectionAttempt:
         self._count += 1
         number = U32.pack(self._count)
-        connecting = _ConnectionAttempt(partial(self._send_request, messages.HANG_UP, number))
+        connecting = _ConnectionAttempt(partial(self._send_request, messages.CONNECTION_CLOSED, number))
         self._connecting[self._count] = connecting
         self._send_request(messages.CONNECT_REQUEST, number + U32.pack(port) + address.encode())
         return connecting
@@ -104,4 +104,4 @@ class NodeNetwork:
         connecting = self._connecting.pop(U32.unpack_from(content)[0])
         connecting.problem = content[U32.size :].decode()
         if not connecting.problem:
-            connecting.channel = self._make_channel(socket_of(files.pop(0)))
+            connecting.channel = self._make_channel(socket_from_descriptor(files.pop(0)))

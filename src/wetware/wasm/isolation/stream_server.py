@@ -135,12 +135,12 @@ class StreamServer:
         if not self._woken:
             self._woken = True
             with contextlib.suppress(RuntimeError):  # the loop is closed
-                self._loop.call_soon_threadsafe(self._retry)
+                self._loop.call_soon_threadsafe(self._resume_handling_messages)
 
     def call_on_loop(self, callback: Callable[[], object]) -> None:
         self._loop.call_soon(callback)
 
-    def _retry(self) -> None:
+    def _resume_handling_messages(self) -> None:
         self._woken = False
         self._handle_messages()
 
@@ -241,13 +241,13 @@ class StreamServer:
         if kind == messages.WRITE_OUTPUT and content:
             return self._write(content[0], content[1:])
         if kind in {messages.FLUSH_OUTPUT, messages.CLOSE_STREAM} and len(content) == 1:
-            self._on_stream(kind, content[0])
+            self._flush_or_close_stream(kind, content[0])
         elif kind == messages.READ_INPUT and len(content) == U32.size:
             self._answer(kind, U32.unpack(content)[0])
         elif kind == messages.POLL_INPUT:
             self._answer(kind, 0)
         elif (
-            kind in {messages.LOOKUP_REQUEST, messages.CONNECT_REQUEST, messages.HANG_UP}
+            kind in {messages.LOOKUP_REQUEST, messages.CONNECT_REQUEST, messages.CONNECTION_CLOSED}
             and self._network is not None
         ):
             self._network.handle_request(kind, content)
@@ -280,7 +280,7 @@ class StreamServer:
             content = content[taken:]
         return True
 
-    def _on_stream(self, kind: int, descriptor: int) -> None:
+    def _flush_or_close_stream(self, kind: int, descriptor: int) -> None:
         if kind == messages.FLUSH_OUTPUT:
             if descriptor in self._outputs:
                 self._outputs[descriptor].suspend()

@@ -17,7 +17,7 @@ import platform
 import struct
 from typing import Final
 
-__all__ = ["filter_program", "has_seccomp_filter", "restrict_calls"]
+__all__ = ["build_seccomp_filter", "has_seccomp_filter", "restrict_system_calls"]
 
 # The numbers on x86_64 and aarch64, or None if the call does not exist. The most frequent come first.
 _BASE_SYSCALLS: Final = {
@@ -98,17 +98,17 @@ _FILE_SYSCALLS: Final = {
     "faccessat": (269, 48),
     "faccessat2": (439, 439),
 }
-_FCHMOD: Final = (91, 52)
+_FCHMOD_SYSCALL: Final = (91, 52)
 """Allowed only with a writable directory, because Landlock does not restrict changes of modes.
 
 For the same reason `fchmodat` is never allowed: it would reach every file.
 """
-_MMAP: Final = (9, 222)
-_MPROTECT: Final = (10, 226)
-_CLONE: Final = (56, 220)
-_CLONE3: Final = (435, 435)
-_TGKILL: Final = (234, 131)
-_FCNTL: Final = (72, 25)
+_MMAP_SYSCALL: Final = (9, 222)
+_MPROTECT_SYSCALL: Final = (10, 226)
+_CLONE_SYSCALL: Final = (56, 220)
+_CLONE3_SYSCALL: Final = (435, 435)
+_TGKILL_SYSCALL: Final = (234, 131)
+_FCNTL_SYSCALL: Final = (72, 25)
 
 _ARCHITECTURES: Final = {"x86_64": (0, 0xC000003E), "aarch64": (1, 0xC00000B7)}
 
@@ -124,27 +124,27 @@ _CLONE_THREAD: Final = 0x10000
 _F_SETFL: Final = 4
 _F_OFD_GETLK, _F_OFD_SETLK = 36, 37
 _F_DUPFD_CLOEXEC: Final = 1030
-_SECCOMP: Final = (317, 277)
+_SECCOMP_SYSCALL: Final = (317, 277)
 _SECCOMP_SET_MODE_FILTER: Final = 1
 _SECCOMP_FILTER_FLAG_TSYNC: Final = 1
 
 
-def filter_program(machine: str, pid: int, *, files: bool, writable: bool = False) -> bytes:
+def build_seccomp_filter(machine: str, pid: int, *, files: bool, writable: bool = False) -> bytes:
     """Return the filter for an architecture and process. Raises `KeyError` for an unknown architecture."""
     column, audit = _ARCHITECTURES[machine]
     allowed = [numbers[column] for numbers in (_BASE_SYSCALLS | (_FILE_SYSCALLS if files else {})).values()]
     if writable:
-        allowed.append(_FCHMOD[column])
+        allowed.append(_FCHMOD_SYSCALL[column])
     allow, refuse = (_RETURN, 0, 0, _ALLOW), (_RETURN, 0, 0, _ERROR | _EPERM)
     # The calls whose arguments are checked: their numbers, and the instructions that decide them.
     closer = [
         (
-            (_MMAP, _MPROTECT),
+            (_MMAP_SYSCALL, _MPROTECT_SYSCALL),
             [(_LOAD, 0, 0, _ARGUMENT_OFFSETS[2]), (_ANY_BIT, 0, 1, _PROT_EXEC), refuse, allow],
         ),
-        ((_TGKILL,), [(_LOAD, 0, 0, _ARGUMENT_OFFSETS[0]), (_EQUAL, 0, 1, pid), allow, refuse]),
+        ((_TGKILL_SYSCALL,), [(_LOAD, 0, 0, _ARGUMENT_OFFSETS[0]), (_EQUAL, 0, 1, pid), allow, refuse]),
         (  # except the commands that cause signals to be sent
-            (_FCNTL,),
+            (_FCNTL_SYSCALL,),
             [
                 (_LOAD, 0, 0, _ARGUMENT_OFFSETS[1]),
                 (_EQUAL, 3, 0, _F_OFD_GETLK),
@@ -158,13 +158,13 @@ def filter_program(machine: str, pid: int, *, files: bool, writable: bool = Fals
     ]
     if files:
         threads = [(_LOAD, 0, 0, _ARGUMENT_OFFSETS[0]), (_ANY_BIT, 0, 1, _CLONE_THREAD), allow, refuse]
-        closer.append(((_CLONE,), threads))
+        closer.append(((_CLONE_SYSCALL,), threads))
     code: list[tuple[int, int, int, int]] = [
         (_LOAD, 0, 0, _MACHINE),
         (_EQUAL, 1, 0, audit),
         (_RETURN, 0, 0, _KILL),
         (_LOAD, 0, 0, _NUMBER),
-        (_EQUAL, 0, 1, _CLONE3[column]),  # its flags cannot be inspected; libc falls back to `clone`
+        (_EQUAL, 0, 1, _CLONE3_SYSCALL[column]),  # its flags cannot be inspected; libc falls back to `clone`
         (_RETURN, 0, 0, _ERROR | _ENOSYS),
     ]
     for calls, answer in closer:
@@ -180,20 +180,20 @@ def has_seccomp_filter() -> bool:
     return platform.machine() in _ARCHITECTURES
 
 
-def restrict_calls(*, files: bool, writable: bool = False) -> bool:
+def restrict_system_calls(*, files: bool, writable: bool = False) -> bool:
     """Restrict all threads of this process to the listed calls. Return False if unsupported.
 
     `files` permits opening and modifying files, and `writable` permits changing file modes. The process must
     have set `no_new_privs` first.
     """
     try:
-        program = filter_program(platform.machine(), os.getpid(), files=files, writable=writable)
+        program = build_seccomp_filter(platform.machine(), os.getpid(), files=files, writable=writable)
     except KeyError:
         return False
     code = ctypes.create_string_buffer(program, len(program))
     header = struct.pack("@HP", len(program) // 8, ctypes.addressof(code))
     filter_ = ctypes.create_string_buffer(header, len(header))
-    number = _SECCOMP[_ARCHITECTURES[platform.machine()][0]]
+    number = _SECCOMP_SYSCALL[_ARCHITECTURES[platform.machine()][0]]
     return not ctypes.CDLL(None).syscall(
         number,
         _SECCOMP_SET_MODE_FILTER,

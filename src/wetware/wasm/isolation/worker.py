@@ -6,7 +6,7 @@ signals, and need no code here.
 
 Invariants:
 
-1. The thread blocks in one place, `_wait`, and only while the guest waits.
+1. The thread blocks in one place, `_wait_for_events`, and only while the guest waits.
 2. Bytes that the guest writes to its channel are sent before the host call returns.
 3. The final message reports the guest's exit. A worker that has not sent it was killed or has crashed.
 """
@@ -30,7 +30,7 @@ from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.confinement import confine
 from wetware.wasm.isolation.guest_watch import GuestWatch, SignalInterrupter, SliceTimer
 from wetware.wasm.isolation.messages import U64
-from wetware.wasm.isolation.node_network import NodeNetwork, socket_of
+from wetware.wasm.isolation.node_network import NodeNetwork, socket_from_descriptor
 from wetware.wasm.isolation.streams import FileOutput, Link, NodeInput, NodeOutput
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.program import CoreProgram
@@ -144,7 +144,7 @@ class SingleFiberScheduler:
                         self._reported_memory_bytes = held
                         self._link.send(messages.MEMORY_SIZE, U64.pack(held))
                     if not self._woken:  # otherwise the event has already arrived, and waiting could hang
-                        self._wait()
+                        self._wait_for_events()
                 elif outcome != ENDED:
                     self._poll_once()
                     continue
@@ -156,7 +156,7 @@ class SingleFiberScheduler:
                 assert fiber.reason is not None
                 return fiber.close(fiber.reason)
 
-    def _wait(self) -> None:
+    def _wait_for_events(self) -> None:
         """Block until there are messages, data or buffer space, or until the guest's timer is due."""
         link = self._link
         poller = select.poll()
@@ -294,8 +294,10 @@ def _fiber(
     channel, listening, late = None, False, False
     if task.channel is not None:
         listening, late = task.channel
-        channel = scheduler.socket_channel(socket_of(files.pop(0)), connected=not listening)
-    requests = None if task.application is None else scheduler.socket_channel(socket_of(files.pop(0)))
+        channel = scheduler.socket_channel(socket_from_descriptor(files.pop(0)), connected=not listening)
+    requests = (
+        None if task.application is None else scheduler.socket_channel(socket_from_descriptor(files.pop(0)))
+    )
     streams = [_stream(link, number, stream, files) for number, stream in enumerate(task.streams)]
     wasi = None
     if task.arguments is not None:
@@ -322,7 +324,7 @@ def _watch(fiber: Fiber, scheduler: SingleFiberScheduler, link: Link) -> None:
         fiber.output_watch = GuestWatch()
 
 
-def _capture_when_idle(fiber: Fiber, link: Link, file: int) -> None:
+def _snapshot_when_idle(fiber: Fiber, link: Link, file: int) -> None:
     from wetware.wasm.isolation.worker_snapshot import SnapshotWriter
 
     fiber.on_rest = SnapshotWriter(link, file)
@@ -335,7 +337,7 @@ def run(engines: Engines, connection: socket.socket, task: Task, files: list[int
     used = {"memory": 0, "output": 0}
     try:
         fiber = _fiber(engines, scheduler, link, task, files)
-        link.on_snapshot_file = partial(_capture_when_idle, fiber, link)
+        link.on_snapshot_file = partial(_snapshot_when_idle, fiber, link)
         fiber.program.precompile_helpers(fiber)  # after confinement, new code cannot become executable
         confine(task, lambda: _watch(fiber, scheduler, link))
     except (LocalError, OSError) as error:

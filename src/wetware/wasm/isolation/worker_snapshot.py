@@ -22,7 +22,7 @@ from wetware.wasm.isolation.messages import U64, MessageError
 from wetware.wasm.linux import memfd_create, seal_size
 from wetware.wasm.memory_image import MemoryImage, MemoryRange, PageRun, overlay_runs
 from wetware.wasm.python import session_format as layout
-from wetware.wasm.python.resumed import ResumedProgram, State, check_no_threads, files_of
+from wetware.wasm.python.resumed import ResumedProgram, State, capture_files_and_clock, check_no_threads
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Guest
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from wetware.wasm.limits import Limits
     from wetware.wasm.python.program import PythonProgram
 
-__all__ = ["SnapshotWriter", "WorkerSnapshot", "new_file"]
+__all__ = ["SnapshotWriter", "WorkerSnapshot", "create_snapshot_file"]
 
 _MAX_NON_PAGE_BYTES: Final = layout.MAX_DESCRIPTION_BYTES + layout.MAX_CONTENT_BYTES
 """The maximum size of a snapshot, excluding its memory pages."""
@@ -65,7 +65,7 @@ def _write(fiber: Guest, file: int) -> tuple[int, int, int]:
     for begin, count in runs:
         placed.append((begin // PAGE_BYTES, count // PAGE_BYTES, 0, at // PAGE_BYTES))
         at += count
-    files, clock = files_of(fiber)
+    files, clock = capture_files_and_clock(fiber)
     name = program.name_of(fiber)
     described = layout.encode(
         layout.Description(name, size, placed, files, clock, fiber.cpu_now_ns(), fiber.limits)
@@ -80,7 +80,7 @@ def _write(fiber: Guest, file: int) -> tuple[int, int, int]:
 
 
 # --- in the node
-def new_file(limits: Limits) -> OwnedFile:
+def create_snapshot_file(limits: Limits) -> OwnedFile:
     """Create the snapshot file for a guest with these limits. Raises `OSError`."""
     file = memfd_create("ww-rested", sealable=True)
     held = OwnedFile(file)
@@ -116,7 +116,7 @@ class WorkerSnapshot:
             os.pread(self._file.descriptor, described, pages),
             os.pread(self._file.descriptor, contents, pages + described),
             image.size,
-            {layout.pages_file(0): pages},
+            {layout.pages_file_path(0): pages},
         )
         runs = [
             PageRun(begin * PAGE_BYTES, count * PAGE_BYTES, self._file, first * PAGE_BYTES)

@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LocalError
 from wetware.process.reasons import ExitReason, Trapped
-from wetware.wasm.installation import check_installation
+from wetware.wasm.installation import check_installation_unchanged
 from wetware.wasm.isolation.guest import IsolatedGuest, Worker
 from wetware.wasm.isolation.records import STILL_RUNNING, WORKER_STATUS_RECORD
 from wetware.wasm.linux import pidfd_open
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 
 __all__ = ["Workers"]
 
-_ENVIRONMENT: Final = (
+_INHERITED_ENV_NAMES: Final = (
     "LD_LIBRARY_PATH",
     "LANG",
     "LC_ALL",
@@ -83,7 +83,7 @@ class Workers:
         guest.start(partial(self._on_guest_ended, guest))
         self._components |= guest.program.is_component
         self._waiting.append(guest)
-        self._loop.call_soon(self._assign)
+        self._loop.call_soon(self._assign_workers)
 
     def end(self, guest: IsolatedGuest, reason: ExitReason) -> None:
         """End a guest. If this is called more than once, the first exit reason is kept."""
@@ -101,7 +101,7 @@ class Workers:
         return state if state in ("running", "waiting") else "runnable"
 
     # --- workers ---
-    def _assign(self) -> None:
+    def _assign_workers(self) -> None:
         """Assign a worker to each waiting guest, and ask the fork server for new spare workers."""
         while self._waiting and self._idle:
             guest = self._waiting.popleft()
@@ -111,15 +111,15 @@ class Workers:
                 guest.begin(worker)
         wanted = len(self._waiting) + SPARE_WORKERS - len(self._idle) - self._requested_count
         if wanted > 0:
-            self._fork(wanted)
+            self._request_new_workers(wanted)
         if self._running and self._sample_timer is None:
             self._sample_timer = self._loop.call_later(SAMPLE_INTERVAL_SECONDS, self._sample_usage)
 
     def prefork(self) -> None:
         """Fork spare workers before any guest needs one."""
-        self._assign()
+        self._assign_workers()
 
-    def _fork(self, count: int) -> None:
+    def _request_new_workers(self, count: int) -> None:
         try:
             if self._server is None:
                 self._server = _ForkServer(
@@ -140,7 +140,7 @@ class Workers:
         if status != STILL_RUNNING:
             guest = self._running.get(number)
             if guest is not None:
-                guest.worker_ended(status)
+                guest.on_worker_exited(status)
             else:
                 for worker in [worker for worker in self._idle if worker.number == number]:
                     self._idle.remove(worker)
@@ -148,7 +148,7 @@ class Workers:
             return
         self._requested_count -= 1
         self._idle.append(Worker(number, pid, socket.socket(fileno=files[0]), files[1]))
-        self._assign()
+        self._assign_workers()
 
     def _on_fork_server_lost(self) -> None:
         self._server = None
@@ -157,7 +157,7 @@ class Workers:
             worker.close()
         self._idle.clear()
         for guest in list(self._running.values()):
-            guest.worker_ended(None)
+            guest.on_worker_exited(None)
         if failed:
             self._fail("the fork server exited before it started a worker")
 
@@ -206,9 +206,9 @@ class _ForkServer:
         self._lost = lost
         self._loop = asyncio.get_running_loop()
         self._socket, theirs = socket.socketpair()
-        check_installation()
+        check_installation_unchanged()
         # Pass no other variables: workers inherit them, and they may contain secrets.
-        environment = {name: os.environ[name] for name in _ENVIRONMENT if name in os.environ}
+        environment = {name: os.environ[name] for name in _INHERITED_ENV_NAMES if name in os.environ}
         environment["PYTHONPATH"] = os.pathsep.join(path for path in sys.path if path)
         with theirs:
             command = [sys.executable, "-P", "-m", "wetware.wasm.isolation.fork_server", str(theirs.fileno())]

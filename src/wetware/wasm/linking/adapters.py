@@ -51,13 +51,13 @@ class _FunctionPointerFinder:
     def _is_null(self, at: int) -> bool:
         return at not in self._pointers and not self._word(at)
 
-    def _is_function(self, at: int) -> bool:
+    def _is_function_pointer(self, at: int) -> bool:
         return at in self._pointers and self._pointers[at].base == _TABLE
 
-    def _is_data(self, at: int) -> bool:
+    def _is_data_pointer_or_null(self, at: int) -> bool:
         return self._is_null(at) or (at in self._pointers and self._pointers[at].base != _TABLE)
 
-    def _is_name(self, at: int) -> bool:
+    def _is_name_pointer(self, at: int) -> bool:
         base, start = self._pointers.get(at, ("", 0))
         if base != _MEMORY or not 0 <= start < len(self._image):
             return False
@@ -67,13 +67,13 @@ class _FunctionPointerFinder:
     def _is_getset(self, at: int) -> bool:
         functions = at + 4, at + 8
         return (
-            self._is_name(at)
-            and any(map(self._is_function, functions))
-            and all(self._is_function(each) or self._is_null(each) for each in functions)
-            and self._is_data(at + 12)
+            self._is_name_pointer(at)
+            and any(map(self._is_function_pointer, functions))
+            and all(self._is_function_pointer(each) or self._is_null(each) for each in functions)
+            and self._is_data_pointer_or_null(at + 12)
         )
 
-    def _is_terminated(self, at: int) -> bool:
+    def _is_getset_array_terminated(self, at: int) -> bool:
         """Return whether the `PyGetSetDef` array at this address ends with an all-zero entry."""
         while self._is_getset(at):
             at += _GETSET_SIZE
@@ -82,27 +82,27 @@ class _FunctionPointerFinder:
     def find(self) -> Iterator[tuple[int, int]]:
         """Yield the address of each function pointer, and the number of arguments that CPython passes."""
         for at in sorted(self._pointers):
-            if not self._is_name(at):
+            if not self._is_name_pointer(at):
                 continue
             parameters = _PARAMETER_COUNTS.get(self._word(at + 8) & ~_IGNORED_METHOD_FLAGS)
             if (
                 parameters
-                and self._is_function(at + 4)
+                and self._is_function_pointer(at + 4)
                 and at + 8 not in self._pointers
-                and self._is_data(at + 12)
+                and self._is_data_pointer_or_null(at + 12)
             ):
                 yield at + 4, parameters
-            elif self._is_getset(at) and self._is_terminated(at):
+            elif self._is_getset(at) and self._is_getset_array_terminated(at):
                 for slot, called_with in ((at + 4, _GETTER), (at + 8, _SETTER)):
-                    if self._is_function(slot):
+                    if self._is_function_pointer(slot):
                         yield slot, called_with
 
 
-def _signature(parameters: int) -> bytes:
+def _encode_i32_signature(parameters: int) -> bytes:
     return b"\x60" + leb(parameters) + bytes([I32]) * parameters + b"\1" + bytes([I32])
 
 
-def _find_mismatches(library: SharedLibrary) -> list[tuple[int, int, int]]:
+def _find_mistyped_pointers(library: SharedLibrary) -> list[tuple[int, int, int]]:
     """Return the function pointers that point to a function of the wrong type.
 
     Each is returned as (address, function, number of arguments).
@@ -115,7 +115,7 @@ def _find_mismatches(library: SharedLibrary) -> list[tuple[int, int, int]]:
             continue
         given = library.type_of(library.elements[at])
         # CPython's own adapters also handle only 32-bit parameters.
-        if given != _signature(parameters) and given == _signature(given[1]):
+        if given != _encode_i32_signature(parameters) and given == _encode_i32_signature(given[1]):
             found.append((slot, library.elements[at], parameters))
     return found
 
@@ -126,8 +126,8 @@ def adapt_functions(library: SharedLibrary) -> int:
     stores = bytearray()
     bases = {each.name: leb(index) for index, each in enumerate(library.imported(GLOBAL))}
     imported = len(library.imported(FUNCTION))
-    for slot, function, parameters in _find_mismatches(library):
-        wanted, count = _signature(parameters), library.type_of(function)[1]
+    for slot, function, parameters in _find_mistyped_pointers(library):
+        wanted, count = _encode_i32_signature(parameters), library.type_of(function)[1]
         if (function, parameters) not in places:
             places[function, parameters] = len(library.elements)
             library.elements.append(imported + len(library.functions))

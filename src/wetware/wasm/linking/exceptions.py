@@ -22,9 +22,9 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.wasm.linking.shared_library import TAG, parameters_and_results
+from wetware.wasm.linking.shared_library import TAG, split_function_type
 from wetware.wasm.loading.binary import Buffer, Cursor, leb, signed_leb
-from wetware.wasm.loading.instructions import GrowthFinder, skip_pattern
+from wetware.wasm.loading.instructions import GrowthFinder, ordinary_instructions_pattern
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -91,7 +91,7 @@ def convert_legacy_exceptions(library: SharedLibrary) -> None:
     for index, body in enumerate(library.bodies):
         cursor = Cursor(body, 0, len(body), f"a function of {library.name}")
         groups, start = cursor.unsigned(), cursor.pos
-        first_free = len(parameters_and_results(library.types[library.functions[index]])[0])
+        first_free = len(split_function_type(library.types[library.functions[index]])[0])
         for _ in range(groups):
             first_free += cursor.unsigned()
             cursor.byte()
@@ -110,7 +110,7 @@ def convert_legacy_exceptions(library: SharedLibrary) -> None:
 
 def _first_try_opcode(cursor: Cursor, finder: GrowthFinder) -> int | None:
     """Return the opcode of the first `try` or `try_table`, or None if there is neither."""
-    ordinary = skip_pattern(frozenset())
+    ordinary = ordinary_instructions_pattern(frozenset())
     while cursor.pos < cursor.end:
         if (found := ordinary.match(cursor.data, cursor.pos, cursor.end)) is not None:
             cursor.pos = found.end()
@@ -134,14 +134,14 @@ class _Reader:
 
     def read(self) -> list[_Instruction]:
         """Return the function's instructions, with blocks in place of label numbers."""
-        cursor, ordinary, instructions = self._cursor, skip_pattern(_CONTROL_OPCODES), []
+        cursor, ordinary, instructions = self._cursor, ordinary_instructions_pattern(_CONTROL_OPCODES), []
         while cursor.pos < cursor.end:
             if not self._open:
                 raise cursor.malformed_error("has an end instruction without a matching block")
             start = cursor.pos
             if (found := ordinary.match(cursor.data, start, cursor.end)) is not None:
                 cursor.pos = found.end()
-            elif (control := self._control(cursor.byte())) is not None:
+            elif (control := self._read_control_instruction(cursor.byte())) is not None:
                 instructions.append(control)
                 continue
             else:
@@ -152,7 +152,7 @@ class _Reader:
             raise cursor.malformed_error("has a block without an end instruction")
         return instructions
 
-    def _control(self, opcode: int) -> _Instruction | None:
+    def _read_control_instruction(self, opcode: int) -> _Instruction | None:
         """Read the operands of a control instruction. Return None for any other instruction."""
         if opcode in (_BLOCK, _LOOP, _IF, _TRY):
             return _Instruction(opcode, [self._begin(opcode)])
@@ -160,9 +160,9 @@ class _Reader:
             count = self._cursor.unsigned() + 1 if opcode == _BR_TABLE else 1
             return _Instruction(opcode, [self._open[self._label()] for _ in range(count)])
         if opcode in (_CATCH, _CATCH_ALL):
-            return self._catch(self._cursor.unsigned() if opcode == _CATCH else None)
+            return self._read_catch(self._cursor.unsigned() if opcode == _CATCH else None)
         if opcode in (_END, _DELEGATE):
-            return _Instruction(_END, [self._open.pop() if opcode == _END else self._delegate()])
+            return _Instruction(_END, [self._open.pop() if opcode == _END else self._read_delegate()])
         if opcode == _RETHROW:
             block = self._open[self._label()]
             if block.clause < 0:
@@ -185,13 +185,13 @@ class _Reader:
         start, index = cursor.pos, cursor.signed(33)
         if index >= len(self._types):
             raise cursor.malformed_error(f"uses type {index}, which does not exist")
-        if opcode == _TRY and index >= 0 and parameters_and_results(self._types[index])[0]:
+        if opcode == _TRY and index >= 0 and split_function_type(self._types[index])[0]:
             raise cursor.malformed_error("has a try block with parameters, which is not supported")
         depth = outer.handler_depth + (outer.clause >= 0)
         self._open.append(_Block(opcode, bytes(cursor.data[start : cursor.pos]), depth))
         return self._open[-1]
 
-    def _catch(self, tag: int | None) -> _Instruction:
+    def _read_catch(self, tag: int | None) -> _Instruction:
         block = self._open[-1]
         if block.opcode != _TRY:
             raise self._cursor.malformed_error("has a catch instruction outside a try block")
@@ -201,7 +201,7 @@ class _Reader:
         block.clause += 1
         return _Instruction(_CATCH, [block], block.clause)
 
-    def _delegate(self) -> _Block:
+    def _read_delegate(self) -> _Block:
         block = self._open.pop()
         if block.opcode != _TRY or block.clauses:
             raise self._cursor.malformed_error("has a delegate instruction outside a try block")
@@ -245,9 +245,9 @@ class _Writer:
                     self._end_body(blocks[0])
                 self._end()
             elif opcode == _RETHROW:
-                self._out.append(_LOCAL_GET + self._local(blocks[0]) + _THROW_REF)
+                self._out.append(_LOCAL_GET + self._exception_local_index(blocks[0]) + _THROW_REF)
             else:
-                self._branch(opcode, blocks)
+                self._write_branch(opcode, blocks)
         return b"".join(self._out)
 
     def _begin(self, opcode: int, operands: bytes) -> int:
@@ -259,11 +259,11 @@ class _Writer:
         self._out.append(bytes([_END]))
         self._depth -= 1
 
-    def _branch(self, opcode: int, targets: Sequence[_Block]) -> None:
+    def _write_branch(self, opcode: int, targets: Sequence[_Block]) -> None:
         count = leb(len(targets) - 1) if opcode == _BR_TABLE else b""
         self._out += [bytes([opcode]), count, *(leb(self._depth - each.label) for each in targets)]
 
-    def _local(self, block: _Block) -> bytes:
+    def _exception_local_index(self, block: _Block) -> bytes:
         """Return the index of the local that holds a `try`'s caught exception."""
         self.added_locals = max(self.added_locals, block.handler_depth + 1)
         return leb(self._first_free_local + block.handler_depth)
@@ -288,7 +288,7 @@ class _Writer:
     def _handler_type(self, block: _Block, clause: int) -> bytes:
         """Return the type of the block to which a clause branches."""
         tag = block.clauses[clause]
-        results = b"" if tag is None else parameters_and_results(self._tags[tag])[0]
+        results = b"" if tag is None else split_function_type(self._tags[tag])[0]
         results += _EXNREF * (clause in block.rethrown)
         if len(results) <= 1:
             return results or _NO_RESULT
@@ -298,14 +298,14 @@ class _Writer:
         if clause == 0:
             self._end_body(block)
             self._end()
-        self._branch(_BR, [block])
+        self._write_branch(_BR, [block])
         self._end()
         if clause in block.rethrown:
-            self._out.append(_LOCAL_SET + self._local(block))
+            self._out.append(_LOCAL_SET + self._exception_local_index(block))
 
     def _end_body(self, block: _Block) -> None:
         """End the body of a `try` block with code that rethrows the exceptions delegated to the block."""
         if block.is_delegated_to:
-            self._branch(_BR, [block])
+            self._write_branch(_BR, [block])
             self._end()
             self._out.append(_THROW_REF)

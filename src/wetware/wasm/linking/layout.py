@@ -145,11 +145,11 @@ class Layout:
                     ADDRESSES_MODULE, f"{library.name} {each.name}", GLOBAL, _CONSTANT_I32_TYPE
                 )
             elif each.kind == GLOBAL and each.module in (_ADDRESSES, GOT_FUNCTION_MODULE):
-                found = self._pointer(library, each) or self._null_pointer(library, each)
+                found = self._pointer_global(library, each) or self._null_pointer_global(library, each)
                 if found is not None:
                     library.imports[index] = LibraryImport(*found, GLOBAL, _CONSTANT_I32_TYPE)
             elif each.kind == FUNCTION:
-                found = self._source(library, each.name) or self._absent_function(library, each)
+                found = self._source(library, each.name) or self._undefined_function_stub(library, each)
                 if found is not None:
                     library.imports[index] = LibraryImport(*found, FUNCTION, each.description)
             elif each.kind == TAG:
@@ -180,14 +180,16 @@ class Layout:
             library.imports.append(LibraryImport(_ENVIRONMENT, name, TAG, description))
         library.tags = []
 
-    def _null_pointer(self, library: SharedLibrary, wanted: LibraryImport) -> tuple[str, str] | None:
+    def _null_pointer_global(self, library: SharedLibrary, wanted: LibraryImport) -> tuple[str, str] | None:
         """Return a global that holds a null address for an undefined symbol, if the symbol is weak."""
         if wanted.name not in library.weak:
             return None
         self.places[_NULL_POINTER_KEY] = 0
         return ADDRESSES_MODULE, _NULL_POINTER_KEY
 
-    def _absent_function(self, library: SharedLibrary, wanted: LibraryImport) -> tuple[str, str] | None:
+    def _undefined_function_stub(
+        self, library: SharedLibrary, wanted: LibraryImport
+    ) -> tuple[str, str] | None:
         """Return a trapping stub for an undefined function, if the function's symbol is weak."""
         if wanted.name not in library.weak:
             return None
@@ -217,7 +219,7 @@ class Layout:
             self.table += 1
         return self.functions[source, name]
 
-    def _pointer(self, library: SharedLibrary, wanted: LibraryImport) -> tuple[str, str] | None:
+    def _pointer_global(self, library: SharedLibrary, wanted: LibraryImport) -> tuple[str, str] | None:
         """Return the global that holds a data address or a function's table slot."""
         name = wanted.name
         is_function = wanted.module == GOT_FUNCTION_MODULE
@@ -246,5 +248,5 @@ class Layout:
             self.places[key] = self._table_slot(source, name)
         else:
             provider = next(each for each in self.libraries if each.name == source)
-            self.places[key] = self.places[f"{source} {MEMORY_BASE}"] + provider.data_address(name)
+            self.places[key] = self.places[f"{source} {MEMORY_BASE}"] + provider.exported_data_offset(name)
         return ADDRESSES_MODULE, key

@@ -25,7 +25,7 @@ from wetware.wasm.linking.setup import addresses_module, initializer_module
 from wetware.wasm.linking.shared_library import SharedLibrary
 from wetware.wasm.linking.stack_checks import add_stack_checks
 from wetware.wasm.linking.start_function import export_start_without_zeroing
-from wetware.wasm.loading.binary import Buffer, leb, name_bytes, view_of
+from wetware.wasm.loading.binary import Buffer, byte_view, leb, name_bytes
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -133,7 +133,7 @@ def link(
         UnlinkableError: A library has an unsupported structure, or an unresolved symbol.
         LocalError: A library is corrupt.
     """
-    data = view_of(component)
+    data = byte_view(component)
     layout = Layout(interpreter, _prepare_libraries(interpreter, libraries, prepared))
     opening, behind, table = initializer_module(layout)
     memory = bytearray(layout.memory - interpreter.memory)

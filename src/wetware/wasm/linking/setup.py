@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.linking.layout import INTERPRETER
 from wetware.wasm.linking.relocations import RELOCATION_EXPORT
-from wetware.wasm.linking.shared_library import FUNCTION, VALUE_TYPES, parameters_and_results
+from wetware.wasm.linking.shared_library import FUNCTION, VALUE_TYPES, split_function_type
 from wetware.wasm.linking.start_function import START_EXPORT
 
 if TYPE_CHECKING:
@@ -44,24 +44,24 @@ def addresses_module(layout: Layout, more: int) -> bytes:
     table. It defines the exception tags, and stubs for undefined weak functions.
     """
     exports = [f"(global (export {_wat_string(n)}) i32 (i32.const {v}))" for n, v in layout.places.items()]
-    exports += (f"(tag (export {_wat_string(n)}) {_signature(kind)})" for n, kind in layout.tags.items())
+    exports += (f"(tag (export {_wat_string(n)}) {_signature_wat(kind)})" for n, kind in layout.tags.items())
     exports += (
-        f"(func (export {_wat_string(n)}) {_signature(kind)} unreachable)"
+        f"(func (export {_wat_string(n)}) {_signature_wat(kind)} unreachable)"
         for n, kind in layout.absent.items()
     )
     grow = f"(func $grow (drop (table.grow 0 (ref.null func) (i32.const {more})))) (start $grow)"
     calls = []
     for key, (library, name) in layout.indirect.items():
         kind = library.type_of(library.exports[name][1])
-        given = " ".join(f"(local.get {index})" for index in range(len(parameters_and_results(kind)[0])))
-        signature, place = _signature(kind), layout.functions[library.name, name]
+        given = " ".join(f"(local.get {index})" for index in range(len(split_function_type(kind)[0])))
+        signature, place = _signature_wat(kind), layout.functions[library.name, name]
         call = f"(call_indirect {signature} {given} (i32.const {place}))"
         calls.append(f"(func (export {_wat_string(key)}) {signature} {call})")
     return wat_to_wasm(f"(module {_TABLE_IMPORT_WAT} {' '.join([*exports, *calls])} {grow})".encode())
 
 
-def _signature(kind: bytes) -> str:
-    parameters, results = parameters_and_results(kind)
+def _signature_wat(kind: bytes) -> str:
+    parameters, results = split_function_type(kind)
     words = (
         f"({what} {' '.join(VALUE_TYPES[each] for each in types)})"
         for what, types in (("param", parameters), ("result", results))
@@ -119,7 +119,7 @@ class _OpenerModuleBuilder:
             source = self.layout.interpreter.module
             if module != INTERPRETER:
                 source = next(each for each in self.layout.libraries if each.name == module)
-            signature = _signature(source.type_of(source.exports[name][1]))
+            signature = _signature_wat(source.type_of(source.exports[name][1]))
             self._add_import(module, name, f"pointed{number}", signature)
             elements.append(f"(elem (i32.const {place}) func $pointed{number})")
         set_ = self._add_import(INTERPRETER, "__wasm_set_libraries", "set", "(param i32)")

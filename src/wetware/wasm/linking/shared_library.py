@@ -16,7 +16,7 @@ from dataclasses import dataclass, field, fields
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.errors import LocalError
-from wetware.wasm.loading.binary import Buffer, Cursor, export_entry, leb, name_bytes, view_of
+from wetware.wasm.loading.binary import Buffer, Cursor, byte_view, export_entry, leb, name_bytes
 from wetware.wasm.loading.instructions import skip_expression
 
 if TYPE_CHECKING:
@@ -33,8 +33,8 @@ __all__ = [
     "LibraryImport",
     "SharedLibrary",
     "UnlinkableError",
-    "parameters_and_results",
     "read_index",
+    "split_function_type",
 ]
 
 FUNCTION, TABLE, MEMORY, GLOBAL, TAG = range(5)
@@ -110,7 +110,7 @@ class SharedLibrary:
 
         Raises `UnlinkableError`, and the errors of `Cursor`.
         """
-        library, data = cls(name), view_of(source)
+        library, data = cls(name), byte_view(source)
         if bytes(data[:8]) != b"\0asm\1\0\0\0":
             raise library.unlinkable_error("it is not a WebAssembly module")
         cursor = Cursor(data, 8, len(data))
@@ -156,7 +156,7 @@ class SharedLibrary:
                 raise self.unlinkable_error(f"it is corrupt: its export {name[:200]} does not exist")
         if len(self.functions) != len(self.bodies):
             raise self.unlinkable_error("it is corrupt: its function and code sections differ in length")
-        if any(not VALUE_TYPES.keys() >= set(b"".join(parameters_and_results(each))) for each in self.types):
+        if any(not VALUE_TYPES.keys() >= set(b"".join(split_function_type(each))) for each in self.types):
             raise self.unlinkable_error("it has a function type with an unsupported value type")
 
     def unlinkable_error(self, why: str) -> UnlinkableError:
@@ -166,22 +166,22 @@ class SharedLibrary:
     def _section(self, number: int, content: Cursor) -> None:
         if number == _CUSTOM:
             if content.name(_MAX_NAME_BYTES) == "dylink.0":
-                self._dylink(content)
+                self._read_dylink_section(content)
         elif number == _START:
             self.start = content.unsigned()
         elif number == _DATA_COUNT:
             pass  # not needed: data goes into the memory image
         else:
             readers = {
-                _TYPE: self._type,
-                _IMPORT: self._import,
+                _TYPE: self._read_type_entry,
+                _IMPORT: self._read_import_entry,
                 _FUNCTION: lambda cursor: self.functions.append(cursor.unsigned()),
                 _TAG: lambda cursor: self.tags.append(bytes([cursor.byte()]) + leb(cursor.unsigned())),
-                _GLOBAL: self._global,
-                _EXPORT: self._export,
-                _ELEMENT: self._element,
+                _GLOBAL: self._read_global_entry,
+                _EXPORT: self._read_export_entry,
+                _ELEMENT: self._read_element_segment,
                 _CODE: self._body,
-                _DATA: self._segment,
+                _DATA: self._read_data_segment,
             }
             if number not in readers:
                 raise self.unlinkable_error(f"it has an unsupported section with id {number}")
@@ -189,7 +189,7 @@ class SharedLibrary:
                 readers[number](content)
             content.expect_end()
 
-    def _dylink(self, cursor: Cursor) -> None:
+    def _read_dylink_section(self, cursor: Cursor) -> None:
         while cursor.pos < cursor.end:
             number, size = cursor.byte(), cursor.unsigned()
             part = Cursor(cursor.data, cursor.skip(size), cursor.pos, f"the section dylink.0 of {self.name}")
@@ -210,7 +210,7 @@ class SharedLibrary:
                     if flags & _WEAK_FLAG:
                         self.weak.add(name)
 
-    def _type(self, cursor: Cursor) -> None:
+    def _read_type_entry(self, cursor: Cursor) -> None:
         start = cursor.pos
         if cursor.byte() != 0x60:
             raise self.unlinkable_error("it declares a type other than a function type")
@@ -218,7 +218,7 @@ class SharedLibrary:
             cursor.skip(cursor.unsigned())
         self.types.append(bytes(cursor.data[start : cursor.pos]))
 
-    def _import(self, cursor: Cursor) -> None:
+    def _read_import_entry(self, cursor: Cursor) -> None:
         module, name, kind = cursor.name(_MAX_NAME_BYTES), cursor.name(_MAX_NAME_BYTES), cursor.byte()
         start = cursor.pos
         if kind == GLOBAL:
@@ -237,12 +237,12 @@ class SharedLibrary:
             raise self.unlinkable_error(f"it imports {name}, which is of an unknown kind")
         self.imports.append(LibraryImport(module, name, kind, bytes(cursor.data[start : cursor.pos])))
 
-    def _global(self, cursor: Cursor) -> None:
+    def _read_global_entry(self, cursor: Cursor) -> None:
         start = cursor.skip(2)
         skip_expression(cursor)
         self.globals.append(bytes(cursor.data[start : cursor.pos]))
 
-    def _export(self, cursor: Cursor) -> None:
+    def _read_export_entry(self, cursor: Cursor) -> None:
         name = cursor.name(_MAX_NAME_BYTES)
         self.exports[name] = cursor.byte(), cursor.unsigned()
 
@@ -262,7 +262,7 @@ class SharedLibrary:
             raise self.unlinkable_error("it has a segment whose offset is not constant")
         return found
 
-    def _element(self, cursor: Cursor) -> None:
+    def _read_element_segment(self, cursor: Cursor) -> None:
         if cursor.unsigned() or self.elements or self._read_offset(cursor, "__table_base"):
             raise self.unlinkable_error("it has an unsupported element segment")
         self.elements = [cursor.unsigned() for _ in range(cursor.unsigned())]
@@ -271,7 +271,7 @@ class SharedLibrary:
         size = cursor.unsigned()
         self.bodies.append(cursor.data[cursor.skip(size) : cursor.pos])
 
-    def _segment(self, cursor: Cursor) -> None:
+    def _read_data_segment(self, cursor: Cursor) -> None:
         if cursor.unsigned():
             raise self.unlinkable_error("it has an unsupported kind of data segment, such as a passive one")
         place, size = self._read_offset(cursor, "__memory_base"), cursor.unsigned()
@@ -300,7 +300,7 @@ class SharedLibrary:
         descriptions = (*(each.description for each in self.imported(TAG)), *self.tags)
         return [read_index(each[1:]) for each in descriptions]
 
-    def data_address(self, name: str) -> int:
+    def exported_data_offset(self, name: str) -> int:
         """Return the offset of exported data within the library's memory."""
         own = self.exports[name][1] - len(self.imported(GLOBAL))
         if not 0 <= own < len(self.globals):
@@ -357,7 +357,7 @@ def _section(number: int, content: Iterable[Buffer]) -> list[Buffer]:
     return [bytes([number]), leb(sum(map(len, parts))), *parts]
 
 
-def parameters_and_results(function_type: bytes) -> tuple[bytes, bytes]:
+def split_function_type(function_type: bytes) -> tuple[bytes, bytes]:
     """Split a function type into its parameter types and its result types, one byte each."""
     cursor = Cursor(function_type, 1, len(function_type))
     parameters = function_type[cursor.skip(cursor.unsigned()) : cursor.pos]

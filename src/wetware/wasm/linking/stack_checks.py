@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.linking.shared_library import FUNCTION, GLOBAL, I32, LibraryImport
 from wetware.wasm.loading.binary import Buffer, Cursor, leb, signed_leb
-from wetware.wasm.loading.instructions import GrowthFinder, skip_pattern
+from wetware.wasm.loading.instructions import GrowthFinder, ordinary_instructions_pattern
 from wetware.wasm.loading.merging import STACK_POINTER_GLOBAL
 
 if TYPE_CHECKING:
@@ -21,7 +21,7 @@ __all__ = [
     "OVERFLOW_TRAP_BODY",
     "STACK_FLOOR_GLOBAL",
     "add_stack_checks",
-    "floor_check",
+    "encode_overflow_check",
 ]
 
 STACK_FLOOR_GLOBAL: Final = "ww:stack-floor"
@@ -34,7 +34,7 @@ _RED_ZONE_BYTES: Final = 128
 _LOCAL_GET, _LOCAL_TEE, _GLOBAL_GET, _GLOBAL_SET, _I32_ADD = 0x20, 0x22, 0x23, 0x24, 0x6A
 
 
-def floor_check(pointer: int, floor: int, size: int, overflow: int) -> bytes:
+def encode_overflow_check(pointer: int, floor: int, size: int, overflow: int) -> bytes:
     """Encode `if pointer < floor + size: overflow()`, given the indices of two globals and a function."""
     compare = b"\x23" + leb(pointer) + b"\x23" + leb(floor) + b"\x41" + signed_leb(size) + b"\x6a\x49"
     return compare + b"\x04\x40\x10" + leb(overflow) + b"\x00\x0b"
@@ -61,12 +61,14 @@ def add_stack_checks(library: SharedLibrary) -> None:
         names.index(STACK_POINTER_GLOBAL),
         len(library.imported(FUNCTION)) + len(library.functions),
     )
-    rewriter = _Rewriter(pointer, floor, moved, floor_check(pointer, floor, _RED_ZONE_BYTES, overflow))
+    rewriter = _StackCheckInserter(
+        pointer, floor, moved, encode_overflow_check(pointer, floor, _RED_ZONE_BYTES, overflow)
+    )
     library.bodies = [*(rewriter.rewrite(body, library.name) for body in library.bodies), OVERFLOW_TRAP_BODY]
     library.functions.append(library.type_index(NO_PARAMETERS_OR_RESULTS))
 
 
-class _Rewriter:
+class _StackCheckInserter:
     """Inserts `check` after writes to the global `pointer`, and renumbers the global `old` to `new`."""
 
     def __init__(self, pointer: int, old: int, new: int, check: bytes) -> None:
@@ -79,7 +81,9 @@ class _Rewriter:
         reads_old = any(bytes((_GLOBAL_GET, self._old & 0x7F | more)) in body for more in (0, 0x80))
         if not reads_old and _GLOBAL_SET not in body:
             return original
-        ordinary = skip_pattern(frozenset((_GLOBAL_GET, _GLOBAL_SET) if reads_old else (_GLOBAL_SET,)))
+        ordinary = ordinary_instructions_pattern(
+            frozenset((_GLOBAL_GET, _GLOBAL_SET) if reads_old else (_GLOBAL_SET,))
+        )
         cursor = Cursor(body, 0, len(body), f"a function of {name}")
         for _ in range(cursor.unsigned()):  # groups of local variables: a count and a type
             cursor.unsigned()

@@ -24,7 +24,7 @@ from wetware.wasm.linking.shared_library import (
     SharedLibrary,
     read_index,
 )
-from wetware.wasm.loading.binary import Buffer, leb, name_bytes, view_of
+from wetware.wasm.loading.binary import Buffer, byte_view, leb, name_bytes
 from wetware.wasm.loading.module import read_module
 
 if TYPE_CHECKING:
@@ -53,7 +53,7 @@ class CompilationUnits:
 
 def split_into_units(component: Buffer) -> CompilationUnits:
     """Split a component into compilation units. Raises the errors of `Cursor` for malformed input."""
-    data = view_of(component)
+    data = byte_view(component)
     spaces = IndexSpaces(data)
     contents = [b"" if each is None else bytes(data[each.start : each.end]) for each in spaces.modules]
     declared = [SharedLibrary.read("a module", each, interface=True) for each in contents]
@@ -61,9 +61,9 @@ def split_into_units(component: Buffer) -> CompilationUnits:
     modules: dict[str, bytes] = {}
     replaced: dict[int, list[Buffer]] = {}
     for index, place in enumerate(spaces.modules):
-        if place is not None and _is_unit(declared[index]):
+        if place is not None and _is_compiled_separately(declared[index]):
             name = f"module{index}"
-            kind = _interface(declared[index], contents[index], sorted(used[index]))
+            kind = _encode_module_type(declared[index], contents[index], sorted(used[index]))
             described = b"\1\0" + name_bytes(name) + b"\0" + bytes([_MODULE_SORT]) + leb(len(modules))
             replaced[place.begin] = [*section(_CORE_TYPE_SECTION, b"\1" + kind), *section(IMPORT, described)]
             modules[name] = contents[index]
@@ -73,7 +73,7 @@ def split_into_units(component: Buffer) -> CompilationUnits:
     return CompilationUnits(b"".join(pieces), modules)
 
 
-def _is_unit(module: SharedLibrary) -> bool:
+def _is_compiled_separately(module: SharedLibrary) -> bool:
     # Even a small library is a unit: otherwise each set of packages would compile it again.
     is_library = any(each.module == ADDRESSES_MODULE for each in module.imports)
     return is_library or module.code_bytes >= _MIN_UNIT_BYTES
@@ -106,7 +106,7 @@ def _memory_or_table_type(sort: int, content: bytes) -> bytes:
     return bytes((TABLE, 0x70, 0)) + leb(max((each.minimum for each in info.tables), default=0))
 
 
-def _interface(module: SharedLibrary, content: bytes, exports: Iterable[str]) -> bytes:
+def _encode_module_type(module: SharedLibrary, content: bytes, exports: Iterable[str]) -> bytes:
     """Return the type of a core module, with all its imports and the given exports."""
     types: dict[bytes, int] = {}
     declared: list[bytes] = []

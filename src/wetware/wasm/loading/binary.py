@@ -25,11 +25,11 @@ __all__ = [
     "MalformedModuleError",
     "NotWasmError",
     "TruncatedModuleError",
+    "byte_view",
     "export_entry",
     "leb",
     "name_bytes",
     "signed_leb",
-    "view_of",
 ]
 
 Buffer = bytes | memoryview
@@ -47,7 +47,7 @@ class MalformedModuleError(LocalError):
     """The module violates the binary format: it is corrupt, or a broken tool produced it."""
 
 
-def view_of(source: bytes | bytearray | memoryview | mmap.mmap) -> Buffer:
+def byte_view(source: bytes | bytearray | memoryview | mmap.mmap) -> Buffer:
     """Return a view of the bytes that yields integers when indexed, without copying."""
     if isinstance(source, bytes):
         return source

@@ -18,9 +18,9 @@ from collections import OrderedDict
 from wetware.errors import LimitError, LocalError
 from wetware.wasm.loading.cid import Cid, CidMismatchError
 
-__all__ = ["DEFAULT_MAX_BYTES", "DEFAULT_MAX_COUNT", "BytecodeCache", "NotCachedError"]
+__all__ = ["DEFAULT_MAX_BYTES", "DEFAULT_MAX_CACHED_PROGRAMS", "BytecodeCache", "NotCachedError"]
 
-DEFAULT_MAX_COUNT = 4096
+DEFAULT_MAX_CACHED_PROGRAMS = 4096
 """The default maximum number of programs. Each needs about 1 KB of bookkeeping."""
 
 DEFAULT_MAX_BYTES = 512 * 1024 * 1024
@@ -47,7 +47,9 @@ class BytecodeCache:
         max_bytes: Their maximum total size.
     """
 
-    def __init__(self, *, max_count: int = DEFAULT_MAX_COUNT, max_bytes: int = DEFAULT_MAX_BYTES) -> None:
+    def __init__(
+        self, *, max_count: int = DEFAULT_MAX_CACHED_PROGRAMS, max_bytes: int = DEFAULT_MAX_BYTES
+    ) -> None:
         self.max_count = max_count
         self.max_bytes = max_bytes
         self._lock = threading.Lock()
@@ -70,7 +72,7 @@ class BytecodeCache:
             raise CidMismatchError(f"the bytes have CID {cid}, but {expected} was expected; fetch them again")
         with self._lock:
             if cid not in self._idle and cid not in self._pinned:
-                self._evict_for(len(bytecode))
+                self._evict_to_fit(len(bytecode))
                 self._idle[cid] = bytecode
                 self._bytes += len(bytecode)
             if pin:
@@ -134,7 +136,7 @@ class BytecodeCache:
         self._pinned_bytes += len(bytecode)
         return bytecode
 
-    def _evict_for(self, size: int) -> None:
+    def _evict_to_fit(self, size: int) -> None:
         needed = self._pinned_bytes + size
         if needed > self.max_bytes:
             raise LimitError(

@@ -28,8 +28,8 @@ PROGRAM_CODEC = 2020
 MULTIHASH_BLAKE3 = 0x1E
 DIGEST_SIZE = 64
 
-_PREFIX = bytes((0x01, 0xE4, 0x0F, MULTIHASH_BLAKE3, DIGEST_SIZE))
-_BINARY_SIZE = len(_PREFIX) + DIGEST_SIZE
+_BINARY_CID_PREFIX = bytes((0x01, 0xE4, 0x0F, MULTIHASH_BLAKE3, DIGEST_SIZE))
+_BINARY_SIZE = len(_BINARY_CID_PREFIX) + DIGEST_SIZE
 _MAX_TEXT_LENGTH = 128  # base32 of 69 bytes takes 112 characters, base58 95
 
 
@@ -55,7 +55,7 @@ class Cid:
     def __init__(self, binary: bytes) -> None:
         """Validate and wrap the binary form. Raises `InvalidCidError`."""
         binary = bytes(binary)
-        if len(binary) != _BINARY_SIZE or not binary.startswith(_PREFIX):
+        if len(binary) != _BINARY_SIZE or not binary.startswith(_BINARY_CID_PREFIX):
             raise InvalidCidError(_describe_invalid_cid(binary))
         self.binary = binary
         self._text = ""
@@ -63,7 +63,7 @@ class Cid:
     @classmethod
     def of(cls, content: bytes | memoryview) -> Cid:
         """Compute the CID of some bytes. This takes about half a second per GB."""
-        return cls(_PREFIX + blake3(content).digest(length=DIGEST_SIZE))
+        return cls(_BINARY_CID_PREFIX + blake3(content).digest(length=DIGEST_SIZE))
 
     @classmethod
     def parse(cls, text: str) -> Cid:
@@ -85,7 +85,7 @@ class Cid:
     @property
     def digest(self) -> bytes:
         """The 64-byte BLAKE3 digest."""
-        return self.binary[len(_PREFIX) :]
+        return self.binary[len(_BINARY_CID_PREFIX) :]
 
     @property
     def base32(self) -> str:
@@ -141,8 +141,8 @@ def _describe_invalid_cid(binary: bytes) -> str:
         return "this is a CID of version 0; programs have version 1"
     if binary[:1] != b"\x01":
         return "these bytes are not a CID of version 1"
-    if binary[1:3] != _PREFIX[1:3]:
+    if binary[1:3] != _BINARY_CID_PREFIX[1:3]:
         return f"the CID does not identify a program: its codec is not {PROGRAM_CODEC}"
-    if binary[3:5] != _PREFIX[3:5]:
+    if binary[3:5] != _BINARY_CID_PREFIX[3:5]:
         return "the CID uses another hash function; programs use 64-byte BLAKE3 digests (multihash 0x1e)"
-    return f"the CID's digest has {len(binary) - len(_PREFIX)} bytes instead of {DIGEST_SIZE}"
+    return f"the CID's digest has {len(binary) - len(_BINARY_CID_PREFIX)} bytes instead of {DIGEST_SIZE}"

@@ -8,8 +8,8 @@ bytes), the path of an existing output file, and the bytecode. EOF means that th
 process then exits immediately.
 
 Each reply on standard output is a header (`REPLY_HEADER`: a code and a length) and a message. The code is
-`STATUS_COMPILED`, or `STATUS_REFUSED` with the compiler's message. After any other code, no further request
-is handled.
+`STATUS_COMPILED`, or `STATUS_COMPILE_ERROR` with the compiler's message. After any other code, no further
+request is handled.
 """
 
 from __future__ import annotations
@@ -34,9 +34,9 @@ __all__ = [
     "REPLY_HEADER",
     "REQUEST_HEADER",
     "STATUS_COMPILED",
+    "STATUS_COMPILE_ERROR",
     "STATUS_NO_COMPILER",
     "STATUS_OUT_OF_MEMORY",
-    "STATUS_REFUSED",
     "main",
 ]
 
@@ -49,7 +49,7 @@ LOW_PRIORITY_ARGUMENT = "yield"
 """The argument that selects the lowest scheduling priority."""
 
 STATUS_COMPILED = 0
-STATUS_REFUSED = 1
+STATUS_COMPILE_ERROR = 1
 STATUS_OUT_OF_MEMORY = 3
 STATUS_PARENT_GONE = 4
 STATUS_NO_COMPILER = 5
@@ -85,7 +85,7 @@ def _handle_request(
     except MemoryError:
         return STATUS_OUT_OF_MEMORY, ""
     except Exception as error:  # noqa: BLE001 - whatever the compiler has against the module
-        return STATUS_REFUSED, str(error)
+        return STATUS_COMPILE_ERROR, str(error)
     return STATUS_COMPILED, ""
 
 

@@ -42,7 +42,7 @@ MAX_INLINE_CODE_BYTES: Final = 2 * 1024
 """The maximum code size of a core module that is compiled in this process."""
 MAX_INLINE_MODULE_BYTES: Final = 64 * 1024
 """The maximum size of such a module's other sections, which cost almost nothing to compile."""
-THREADED_CHECK_BYTES: Final = 4 * 1024 * 1024
+VERIFY_IN_THREAD_MIN_BYTES: Final = 4 * 1024 * 1024
 """Cached code is verified in a thread for programs of at least this size."""
 
 INTERPRETER_TIMEOUT_SECONDS: Final = 3600.0
@@ -133,25 +133,25 @@ class Compiler:
         """Return a component's native code if it is cached."""
         if self.cache is None:
             return None
-        return await _in_thread(self.cache.load, self._key(cid), self._engine.load_component)
+        return await _to_thread_uninterrupted(self.cache.load, self._key(cid), self._engine.load_component)
 
     async def cached_module(self, cid: Cid) -> Module | None:
         """Return a core module's native code if it is cached."""
         if self.cache is None:
             return None
-        return await _in_thread(self.cache.load, self._key(cid, core=True), self._engine.load)
+        return await _to_thread_uninterrupted(self.cache.load, self._key(cid, core=True), self._engine.load)
 
     async def load_module(self, path: Path) -> Module | None:
         """Like `load_component`, for a core module."""
         try:
-            return await _in_thread(self._engine.load, path)
+            return await _to_thread_uninterrupted(self._engine.load, path)
         except (InvalidModuleError, OSError):
             return None
 
     async def load_component(self, path: Path) -> Component | None:
         """Load a component's native code from a trusted file. Return None if the engine rejects it."""
         try:
-            return await _in_thread(self._engine.load_component, path)
+            return await _to_thread_uninterrupted(self._engine.load_component, path)
         except (InvalidModuleError, OSError):
             return None
 
@@ -170,7 +170,9 @@ class Compiler:
         """
         if self.cache is None:
             return None
-        return await _in_thread(self.cache.load, self._key(cid, core=core, worker=True), _open_binary)
+        return await _to_thread_uninterrupted(
+            self.cache.load, self._key(cid, core=core, worker=True), _open_binary
+        )
 
     async def cache_worker_code(self, cid: Cid, source: bytes, *, core: bool = False) -> None:
         """Compile for workers at idle priority, and cache the code."""
@@ -184,7 +186,7 @@ class Compiler:
         """Return an open file with the native code of `code`, taken from the cache or else serialized now."""
         if self.cache is not None:
             key = self._key(cid, core=isinstance(code, Module), engine=engine)
-            kept: IO[bytes] | None = await _in_thread(self.cache.load, key, _open_binary)
+            kept: IO[bytes] | None = await _to_thread_uninterrupted(self.cache.load, key, _open_binary)
             if kept is not None:
                 return kept
         from wetware.base.scratch import scratch_file
@@ -236,14 +238,14 @@ class Compiler:
     ) -> _Code:
         key = self._key(cid, core=core, worker=worker)
         if self.cache is not None:
-            if len(source) < THREADED_CHECK_BYTES:
+            if len(source) < VERIFY_IN_THREAD_MIN_BYTES:
                 kept = self.cache.load(key, load)
             else:
-                kept = await _in_thread(self.cache.load, key, load)
+                kept = await _to_thread_uninterrupted(self.cache.load, key, load)
             if kept is not None:
                 return kept
         if here is not None:
-            return await _in_thread(self._compile_in_process, key, here)
+            return await _to_thread_uninterrupted(self._compile_in_process, key, here)
         from wetware.wasm.loading.compiling import BACKGROUND_LIMITS
 
         allowance = BACKGROUND_LIMITS if background or self._background else None
@@ -290,22 +292,24 @@ class Compiler:
             await self._processes.compile(
                 source, scratch, allowance, compiler=compiler, code_bytes=code_bytes
             )
-            kept = None if self.cache is None else await _in_thread(self.cache.store, key, scratch)
-            return await _in_thread(load, kept or scratch)
+            kept = (
+                None if self.cache is None else await _to_thread_uninterrupted(self.cache.store, key, scratch)
+            )
+            return await _to_thread_uninterrupted(load, kept or scratch)
 
 
-async def _in_thread(function: Callable[..., _T], *arguments: object) -> _T:
+async def _to_thread_uninterrupted(function: Callable[..., _T], *arguments: object) -> _T:
     """Like `asyncio.to_thread`, but wait for the thread even if the call is cancelled.
 
     The thread uses the engine, so it must finish before the engine can be closed.
     """
-    return await uninterrupted(asyncio.to_thread(function, *arguments), _close)
+    return await uninterrupted(asyncio.to_thread(function, *arguments), _close_native_code)
 
 
 def _open_binary(path: Path) -> IO[bytes]:
     return path.open("rb")
 
 
-def _close(code: object) -> None:
+def _close_native_code(code: object) -> None:
     if isinstance(code, Module | Component):
         code.close()

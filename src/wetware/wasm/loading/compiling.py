@@ -31,15 +31,15 @@ from wetware.base.scratch import scratch_file
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, ClosedError, LimitError, WetwareError
 from wetware.wasm.engine import InvalidModuleError, compiler_message
-from wetware.wasm.installation import check_installation
+from wetware.wasm.installation import check_installation_unchanged
 from wetware.wasm.loading.compile_child import (
     LOW_PRIORITY_ARGUMENT,
     MAX_MESSAGE_BYTES,
     REPLY_HEADER,
     REQUEST_HEADER,
+    STATUS_COMPILE_ERROR,
     STATUS_COMPILED,
     STATUS_OUT_OF_MEMORY,
-    STATUS_REFUSED,
 )
 
 __all__ = [
@@ -65,12 +65,12 @@ IDLE_SECONDS: Final = 10.0
 MAX_REUSE_MODULE_BYTES: Final = 4 * 1024 * 1024
 """The module size above which a child is not reused, because it may have grown too much."""
 
-_SECONDS_PER_BYTE: Final = 2e-6
+_COMPILE_SECONDS_PER_BYTE: Final = 2e-6
 """The approximate CPU time to compile one byte of code."""
 _MAX_PROGRESS: Final = 0.95
 """The highest progress that is reported."""
 
-_BLOCK_BYTES: Final = 1024 * 1024
+_PIPE_CHUNK_BYTES: Final = 1024 * 1024
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -176,9 +176,9 @@ class CompileProcesses:
             BrokenError: The child could not start, or exited without a reply.
         """
         async with self._semaphores.setdefault(allowance, asyncio.Semaphore(allowance.concurrency)):
-            child = await self._take(low_priority=allowance.low_priority)
+            child = await self._acquire_child(low_priority=allowance.low_priority)
             if code_bytes:
-                self._estimated_seconds[child] = code_bytes * _SECONDS_PER_BYTE
+                self._estimated_seconds[child] = code_bytes * _COMPILE_SECONDS_PER_BYTE
             try:
                 await child.compile(bytecode, output, allowance, compiler)
             finally:
@@ -189,11 +189,11 @@ class CompileProcesses:
                     and not self._closed
                     and len(bytecode) <= MAX_REUSE_MODULE_BYTES
                 ):
-                    self._keep(child)
+                    self._keep_idle_child(child)
                 else:
                     await uninterrupted(child.end())
 
-    async def _take(self, *, low_priority: bool) -> _Child:
+    async def _acquire_child(self, *, low_priority: bool) -> _Child:
         if self._closed:
             raise ClosedError("cannot compile: this node is closed")
         await self._reap()
@@ -207,7 +207,7 @@ class CompileProcesses:
         # Cancelling halfway through the start would leak a process.
         return await uninterrupted(_Child.start(low_priority=low_priority), self._kill_child)
 
-    def _keep(self, child: _Child) -> None:
+    def _keep_idle_child(self, child: _Child) -> None:
         self._idle = child
         self._idle_timer = asyncio.get_running_loop().call_later(IDLE_SECONDS, self._expire, child)
 
@@ -254,7 +254,7 @@ class _Child:
 
     @classmethod
     async def start(cls, *, low_priority: bool) -> _Child:
-        check_installation()
+        check_installation_unchanged()
         environment = {**os.environ, "PYTHONPATH": os.pathsep.join(path for path in sys.path if path)}
         with contextlib.ExitStack() as cleanup:
             try:
@@ -300,7 +300,9 @@ class _Child:
         self._used_before = self._cpu_seconds()
         try:
             async with asyncio.timeout(allowance.seconds):
-                replied, code, message = await self._request(bytecode, output, allowance, compiler)
+                replied, code, message = await self._send_compile_request(
+                    bytecode, output, allowance, compiler
+                )
         except TimeoutError:
             raise CompileLimitError(
                 f"compiling the program took longer than {allowance.seconds:g} seconds; raise the limit "
@@ -309,13 +311,13 @@ class _Child:
                 used=allowance.seconds,
                 allowed=allowance.seconds,
             ) from None
-        self.usable = replied and code in (STATUS_COMPILED, STATUS_REFUSED)
+        self.usable = replied and code in (STATUS_COMPILED, STATUS_COMPILE_ERROR)
         if not self.usable:
             raise _failure(code, message, allowance)
-        if code == STATUS_REFUSED:
+        if code == STATUS_COMPILE_ERROR:
             raise InvalidModuleError(f"the program cannot be compiled: {compiler_message(message)}")
 
-    async def _request(
+    async def _send_compile_request(
         self, bytecode: bytes, output: Path, allowance: CompileLimits, compiler: str
     ) -> tuple[bool, int, str]:
         """Send a compile request to the child.
@@ -329,8 +331,8 @@ class _Child:
             names = compiler.encode(), os.fsencode(output)
             limits = allowance.memory_bytes, allowance.cpu_seconds
             stdin.write(REQUEST_HEADER.pack(len(bytecode), *limits, *map(len, names)) + b"".join(names))
-            for start in range(0, len(bytecode), _BLOCK_BYTES):
-                stdin.write(bytecode[start : start + _BLOCK_BYTES])
+            for start in range(0, len(bytecode), _PIPE_CHUNK_BYTES):
+                stdin.write(bytecode[start : start + _PIPE_CHUNK_BYTES])
                 await stdin.drain()
         try:
             code, length = REPLY_HEADER.unpack(await stdout.readexactly(REPLY_HEADER.size))

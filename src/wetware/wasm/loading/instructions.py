@@ -33,8 +33,8 @@ __all__ = [
     "GrowInstruction",
     "GrowthFinder",
     "UnknownInstructionError",
+    "ordinary_instructions_pattern",
     "skip_expression",
-    "skip_pattern",
 ]
 
 
@@ -117,7 +117,7 @@ _PREFIXED_OPCODES: dict[int, list[tuple[bytes, Iterable[int]]]] = {
 _END_OPCODE = 0x0B
 
 
-def _any_of(codes: Iterable[int]) -> bytes:
+def _byte_class_pattern(codes: Iterable[int]) -> bytes:
     return b"[" + b"".join(rb"\x%02x" % code for code in codes) + b"]"
 
 
@@ -129,7 +129,11 @@ def _prefixed_opcode_patterns() -> Iterator[bytes]:
             for code in codes:
                 by_last.setdefault(code >> 7, []).append(code & 0x7F)
             for last, lows in by_last.items():
-                sub = _any_of(low | 0x80 for low in lows) + rb"\x%02x" % last if last else _any_of(lows)
+                sub = (
+                    _byte_class_pattern(low | 0x80 for low in lows) + rb"\x%02x" % last
+                    if last
+                    else _byte_class_pattern(lows)
+                )
                 yield rb"\x%02x" % prefix + sub + operands
 
 
@@ -141,7 +145,10 @@ class _Patterns:
 
     def __init__(self) -> None:
         one = b"|".join(
-            [*(_any_of(codes) + operands for operands, codes in _PLAIN_OPCODES), *_prefixed_opcode_patterns()]
+            [
+                *(_byte_class_pattern(codes) + operands for operands, codes in _PLAIN_OPCODES),
+                *_prefixed_opcode_patterns(),
+            ]
         )
         # The bound keeps the matcher's own memory small.
         self.run = re.compile(b"(?:" + one + b"){0,500}", re.DOTALL)
@@ -161,7 +168,7 @@ def _patterns() -> _Patterns:
 
 
 @cache
-def skip_pattern(besides: frozenset[int]) -> re.Pattern[bytes]:
+def ordinary_instructions_pattern(besides: frozenset[int]) -> re.Pattern[bytes]:
     """Return a regular expression that matches a sequence of ordinary instructions.
 
     The match ends at the one-byte opcodes in `besides`, at blocks with a type index, at exception
@@ -172,7 +179,8 @@ def skip_pattern(besides: frozenset[int]) -> re.Pattern[bytes]:
     for operands, codes in _PLAIN_OPCODES:
         if rest := [code for code in codes if code not in left_out]:
             parts.append(
-                _any_of(rest) + (rb"[\x40-\x62\x65-\x7f]" if operands is _TYPE_PATTERN else operands)
+                _byte_class_pattern(rest)
+                + (rb"[\x40-\x62\x65-\x7f]" if operands is _TYPE_PATTERN else operands)
             )
     parts += [
         rb"\xfc[\x00-\x07]",
@@ -207,7 +215,7 @@ class GrowthFinder:
                 continue
             cursor = Cursor(data, pos, end, "the code")
             try:
-                growth = self._skip_special(cursor)
+                growth = self._skip_unmatched_instruction(cursor)
             except MalformedModuleError as error:
                 raise UnknownInstructionError(str(error)) from None
             if growth is not None:
@@ -219,7 +227,7 @@ class GrowthFinder:
         """Skip one instruction of any kind. See `find` for errors."""
         match = _patterns().single.match(cursor.data, cursor.pos, cursor.end)
         if match is None:
-            self._skip_special(cursor)
+            self._skip_unmatched_instruction(cursor)
         else:
             cursor.pos = match.end()
 
@@ -230,7 +238,7 @@ class GrowthFinder:
                 "the code is too complex to scan within the limit on decoding steps"
             )
 
-    def _skip_special(self, cursor: Cursor) -> GrowInstruction | None:
+    def _skip_unmatched_instruction(self, cursor: Cursor) -> GrowInstruction | None:
         """Skip one instruction that the regular expression does not cover."""
         self._spend_steps(1)
         start = cursor.pos
@@ -240,7 +248,7 @@ class GrowthFinder:
                 target = cursor.unsigned()
                 return GrowInstruction(start, cursor.pos, table=False, target=target)
             case 0x0E:  # br_table: its labels, and the default one
-                self._labels(cursor, cursor.unsigned() + 1)
+                self._skip_branch_labels(cursor, cursor.unsigned() + 1)
             case 0x1C:  # select with its types
                 count = cursor.unsigned()
                 self._spend_steps(count)
@@ -260,7 +268,7 @@ class GrowthFinder:
                 raise UnknownInstructionError(f"instruction 0x{opcode:02x} is unknown or truncated")
         return None
 
-    def _labels(self, cursor: Cursor, count: int) -> None:
+    def _skip_branch_labels(self, cursor: Cursor, count: int) -> None:
         start = cursor.skip(count)  # each takes at least one byte, and almost always exactly one
         if bytes(cursor.data[start : cursor.pos]).isascii():
             return
@@ -303,7 +311,7 @@ class CallFinder(GrowthFinder):
                     continue
                 cursor = Cursor(data, pos, end, "the code")
                 try:
-                    self._skip_special(cursor)
+                    self._skip_unmatched_instruction(cursor)
                 except MalformedModuleError as error:
                     raise UnknownInstructionError(str(error)) from None
                 pos = cursor.pos

@@ -258,7 +258,7 @@ class Loader:
         else:
             program.keep(pinned=True)
         self._loaded_bytes += program.size
-        self._drop_idle()
+        self._evict_idle_programs()
         return program
 
     async def _load_core_module(self, cid: Cid, source: bytes) -> Program:
@@ -317,8 +317,8 @@ class Loader:
         return await self._load_python_program(Cid.of(source), source, runner)
 
     async def _load_python_program(self, cid: Cid, source: bytes, runner: Runner | None = None) -> Program:
-        from wetware.wasm.python.linked_interpreter import libraries_in
-        from wetware.wasm.python.module_code import COMPILER_MAIN_SOURCE, ModuleCode, code_key
+        from wetware.wasm.python.linked_interpreter import find_native_modules
+        from wetware.wasm.python.module_code import COMPILER_MAIN_SOURCE, ModuleCode, code_cache_key
         from wetware.wasm.python.preloading import IMPORTS_FILE, PreloadedPrograms, read_imports_file
         from wetware.wasm.python.program import PythonProgram
 
@@ -327,7 +327,7 @@ class Loader:
             imports = read_imports_file(files.pop(IMPORTS_FILE, b""))
         except BundleError as error:
             raise NotRunnableError([error]) from None
-        libraries = libraries_in(files)
+        libraries = find_native_modules(files)
         files.update(dict.fromkeys(libraries, b""))  # a process only needs to see that they exist
         if runner is None:
             try:
@@ -342,7 +342,7 @@ class Loader:
             compiling = python(
                 Cid.of(COMPILER_MAIN_SOURCE), len(COMPILER_MAIN_SOURCE), {MAIN: COMPILER_MAIN_SOURCE}
             )
-            cache, key = self.compiler.cache, code_key(cid, runner.cid)
+            cache, key = self.compiler.cache, code_cache_key(cid, runner.cid)
             module_code = partial(ModuleCode, cache, key, partial(start, compiling), self._module_code)
         program = python(cid, len(source), files, module_code)
         if imports and self.run_alone is not None:
@@ -360,10 +360,12 @@ class Loader:
         if self._interpreters is None:
             from wetware.wasm.python.interpreters import Interpreters
 
-            self._interpreters = Interpreters(self._engine, self.compiler, self._drop_programs_of)
+            self._interpreters = Interpreters(
+                self._engine, self.compiler, self._evict_programs_of_interpreter
+            )
         return self._interpreters
 
-    def _drop_programs_of(self, runner: Runner) -> None:
+    def _evict_programs_of_interpreter(self, runner: Runner) -> None:
         """Evict the programs that use a replaced interpreter, so that they are reloaded from their bytes."""
         for cid, program in list(self._programs.items()):
             if getattr(program, "runner", None) is runner:
@@ -392,7 +394,7 @@ class Loader:
         return program
 
     @property
-    def worker_codes(self) -> WorkerCodes:
+    def worker_code_cache(self) -> WorkerCodes:
         """The cache of programs that were compiled for isolated worker processes."""
         if self._worker_codes is None:
             from wetware.wasm.isolation.code import WorkerCodes
@@ -400,7 +402,7 @@ class Loader:
             self._worker_codes = WorkerCodes(self.compiler, self._bytecode)
         return self._worker_codes
 
-    def _drop_idle(self) -> None:
+    def _evict_idle_programs(self) -> None:
         while len(self._programs) > MAX_IDLE_PROGRAMS or (
             self._loaded_bytes > MAX_IDLE_BYTES and len(self._programs) > 1
         ):
@@ -441,7 +443,7 @@ async def program_bytes(source: Source) -> bytes:
     if not isinstance(source, bytes):
         path = os.fspath(source)
         python = stat.S_ISDIR(_stat(path).st_mode) or path.endswith(".py")
-        source = await asyncio.to_thread(_bundle if python else _read, path)
+        source = await asyncio.to_thread(_bundle_python_program if python else _read, path)
     source = strip_bom(source)
     if kind_of(source) is ModuleKind.TEXT:
         try:
@@ -469,7 +471,7 @@ def _file_cache_key(path: str, found: os.stat_result) -> tuple[str, int, int, in
     return path, found.st_mtime_ns, found.st_ctime_ns, found.st_size, found.st_dev, found.st_ino
 
 
-def _bundle(path: str) -> bytes:
+def _bundle_python_program(path: str) -> bytes:
     try:
         return bundle(path)
     except BundleError as error:

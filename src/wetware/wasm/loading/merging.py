@@ -21,7 +21,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.wasm.loading.binary import Buffer, Cursor, export_entry, leb, name_bytes, signed_leb
-from wetware.wasm.loading.instructions import GrowthFinder, skip_expression, skip_pattern
+from wetware.wasm.loading.instructions import GrowthFinder, ordinary_instructions_pattern, skip_expression
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -76,7 +76,7 @@ class LinkAddresses:
     places: dict[str, int] = field(default_factory=dict)
 
 
-class _Definition(NamedTuple):
+class _DefinitionLocation(NamedTuple):
     """The location of a definition: the number of its input module, and its index in that module.
 
     The number -1 stands for an external function.
@@ -112,10 +112,10 @@ class Part:
     def read(self) -> None:
         """Read the module to its end."""
         readers: dict[int, Callable[[Cursor], None]] = {
-            _TYPE: self._type,
-            _IMPORT: self._import,
+            _TYPE: self._read_type_entry,
+            _IMPORT: self._read_import_entry,
             _FUNCTION: lambda cursor: self.functions.append(cursor.unsigned()),
-            _TABLE: self._table,
+            _TABLE: self._read_table_entry,
             _MEMORY: lambda cursor: self.memories.append(self._limits(cursor)),
             _GLOBAL: self._global,
             _EXPORT: self._export,
@@ -139,17 +139,17 @@ class Part:
     def _bytes_since(self, cursor: Cursor, start: int) -> bytes:
         return bytes(self.data[start : cursor.pos])
 
-    def _type(self, cursor: Cursor) -> None:
+    def _read_type_entry(self, cursor: Cursor) -> None:
         start = cursor.pos
         if cursor.byte() != 0x60:
             raise UnmergeableError("a module declares a non-function type")
         for _ in range(2):
             for _ in range(cursor.unsigned()):
-                self._value_type(cursor)
+                self._skip_value_type(cursor)
         self.types.append(self._bytes_since(cursor, start))
 
     @staticmethod
-    def _value_type(cursor: Cursor) -> None:
+    def _skip_value_type(cursor: Cursor) -> None:
         if cursor.byte() in (0x63, 0x64):
             raise UnmergeableError("a module uses typed references")
 
@@ -161,12 +161,12 @@ class Part:
             cursor.unsigned()
         return self._bytes_since(cursor, start)
 
-    def _table(self, cursor: Cursor) -> None:
+    def _read_table_entry(self, cursor: Cursor) -> None:
         if cursor.byte() != 0x70:
             raise UnmergeableError("a module has a table whose elements are not functions")
         self.tables.append(b"\x70" + self._limits(cursor))
 
-    def _import(self, cursor: Cursor) -> None:
+    def _read_import_entry(self, cursor: Cursor) -> None:
         item = self.given(cursor.name(_MAX_NAME_BYTES), cursor.name(_MAX_NAME_BYTES))
         kind = cursor.byte()
         if kind > GLOBAL:
@@ -181,14 +181,14 @@ class Part:
                 cursor.byte()
             self._limits(cursor)
 
-    def _expression(self, cursor: Cursor) -> bytes:
+    def _read_constant_expression(self, cursor: Cursor) -> bytes:
         start = cursor.pos
         skip_expression(cursor)
         return self._bytes_since(cursor, start)
 
     def _global(self, cursor: Cursor) -> None:
         start = cursor.skip(2)
-        self.globals.append((self._bytes_since(cursor, start), self._expression(cursor)))
+        self.globals.append((self._bytes_since(cursor, start), self._read_constant_expression(cursor)))
 
     def _export(self, cursor: Cursor) -> None:
         name = cursor.name(_MAX_NAME_BYTES)
@@ -198,7 +198,7 @@ class Part:
         kind = cursor.unsigned()
         if kind not in (0, 2) or (kind and cursor.unsigned()):
             raise UnmergeableError("a module has an unsupported kind of element segment")
-        offset = self._expression(cursor)
+        offset = self._read_constant_expression(cursor)
         if kind and cursor.byte():
             raise UnmergeableError("a module has an unsupported kind of element segment")
         self.elements.append((offset, [cursor.unsigned() for _ in range(cursor.unsigned())]))
@@ -245,18 +245,18 @@ class _ModuleMerger:
         self.first_global: list[int] = []
         self.changed: set[int] = set()  # the globals that code modifies
 
-    def _resolve(self, part: int, kind: int, index: int) -> _Definition:
+    def _resolve(self, part: int, kind: int, index: int) -> _DefinitionLocation:
         """Return the definition that an index in one of the input modules refers to."""
         while index < len(found := self.parts[part].imports[kind]):
             part, name = found[index]
             if part < 0:
                 if kind != FUNCTION or not isinstance(name, int):
                     raise UnmergeableError("an external import is not a function")
-                return _Definition(-1, name)
+                return _DefinitionLocation(-1, name)
             actual, index = self.parts[part].exports[str(name)]
             if actual != kind:
                 raise UnmergeableError("an import and the export that it refers to differ in kind")
-        return _Definition(part, index - len(found))
+        return _DefinitionLocation(part, index - len(found))
 
     def _function(self, part: int, index: int) -> int:
         place = self._resolve(part, FUNCTION, index)
@@ -291,7 +291,11 @@ class _ModuleMerger:
             self._find_modified_globals(number, part)
         if shared is not None:
             exports = exports | self._record_link_addresses(shared)
-        code = [body for number, part in enumerate(parts) for body in self._bodies(number, part)]
+        code = [
+            body
+            for number, part in enumerate(parts)
+            for body in self._renumbered_function_bodies(number, part)
+        ]
         kinds = [self._type_index(n, kind) for n, part in enumerate(parts) for kind in part.functions]
         sections = {
             _IMPORT: [
@@ -301,7 +305,7 @@ class _ModuleMerger:
             _TABLE: [table for part in parts for table in part.tables],
             _MEMORY: [memory for part in parts for memory in part.memories],
             _GLOBAL: [
-                kind + (self._constant(n, begin) if kind[0] == _I32 else begin)
+                kind + (self._fold_to_i32_const(n, begin) if kind[0] == _I32 else begin)
                 for n, part in enumerate(parts)
                 for kind, begin in part.globals
             ],
@@ -317,7 +321,7 @@ class _ModuleMerger:
         return b"".join([*content, self._names()]), list(self.outside)
 
     # --- sections that do not depend on code
-    def _value(self, part: int, expression: bytes) -> int:
+    def _evaluate_expression(self, part: int, expression: bytes) -> int:
         """Evaluate a constant expression."""
         cursor = Cursor(expression, 0, len(expression))
         stack: list[int] = []
@@ -326,15 +330,17 @@ class _ModuleMerger:
                 stack.append(cursor.signed(32))
             elif code == _GLOBAL_GET:
                 place = self._resolve(part, GLOBAL, cursor.unsigned())
-                stack.append(self._value(place.part, self.parts[place.part].globals[place.number][1]))
+                stack.append(
+                    self._evaluate_expression(place.part, self.parts[place.part].globals[place.number][1])
+                )
             elif code == _I32_ADD:
                 stack.append(_wrap_to_i32(stack.pop() + stack.pop()))
             else:
                 raise UnmergeableError("a constant expression has an unsupported instruction")
         return stack.pop()
 
-    def _constant(self, part: int, expression: bytes) -> bytes:
-        return bytes([_I32_CONST]) + signed_leb(self._value(part, expression)) + bytes([_END])
+    def _fold_to_i32_const(self, part: int, expression: bytes) -> bytes:
+        return bytes([_I32_CONST]) + signed_leb(self._evaluate_expression(part, expression)) + bytes([_END])
 
     def _export(self, name: str, item: Item) -> bytes:
         kind, index = self.parts[item.part].exports[str(item.name)]
@@ -373,11 +379,11 @@ class _ModuleMerger:
     def _global_value(self, item: Item) -> int:
         """Return the value of a global that one of the input modules exports."""
         place = self._resolve(item.part, GLOBAL, self.parts[item.part].exports[str(item.name)][1])
-        return self._value(place.part, self.parts[place.part].globals[place.number][1])
+        return self._evaluate_expression(place.part, self.parts[place.part].globals[place.number][1])
 
     def _element(self, part: int, offset: bytes, functions: list[int]) -> bytes:
         found = b"".join(leb(self._function(part, index)) for index in functions)
-        return b"\0" + self._constant(part, offset) + leb(len(functions)) + found
+        return b"\0" + self._fold_to_i32_const(part, offset) + leb(len(functions)) + found
 
     def _names(self) -> bytes:
         """Return the function names, for backtraces and profiles."""
@@ -395,7 +401,7 @@ class _ModuleMerger:
     # --- code
     def _find_modified_globals(self, number: int, part: Part) -> None:
         """Record the globals that an input module's code modifies."""
-        run, other = skip_pattern(frozenset((_GLOBAL_SET,))), GrowthFinder()
+        run, other = ordinary_instructions_pattern(frozenset((_GLOBAL_SET,))), GrowthFinder()
         for start, end in part.bodies:
             cursor = _cursor_after_locals(part.data, start, end)
             while cursor.pos < end:
@@ -406,11 +412,11 @@ class _ModuleMerger:
                     cursor.pos += 1
                     self.changed.add(self._global(number, cursor.unsigned()))
                 else:
-                    _skip_unaffected(part.data, cursor, other)
+                    _skip_unaffected_instruction(part.data, cursor, other)
 
-    def _bodies(self, number: int, part: Part) -> Iterator[bytes]:
+    def _renumbered_function_bodies(self, number: int, part: Part) -> Iterator[bytes]:
         """Yield an input module's functions, rewritten with the merged module's indices."""
-        data, run, other = part.data, skip_pattern(_RENUMBERED_OPCODES), GrowthFinder()
+        data, run, other = part.data, ordinary_instructions_pattern(_RENUMBERED_OPCODES), GrowthFinder()
 
         @cache
         def function(index: int) -> bytes:
@@ -423,7 +429,7 @@ class _ModuleMerger:
             kind, begin = self.parts[place.part].globals[place.number]
             if found in self.changed or kind[0] != _I32:
                 return bytes([_GLOBAL_GET]) + leb(found)
-            return bytes([_I32_CONST]) + signed_leb(self._value(place.part, begin))
+            return bytes([_I32_CONST]) + signed_leb(self._evaluate_expression(place.part, begin))
 
         @cache
         def type_index(index: int) -> int:
@@ -453,7 +459,7 @@ class _ModuleMerger:
                     new = bytes([code]) + signed_leb(type_index(cursor.signed(33)))
                 else:
                     cursor.pos = at
-                    _skip_unaffected(data, cursor, other)
+                    _skip_unaffected_instruction(data, cursor, other)
                     continue
                 pieces += [data[copied:at], new]
                 copied = cursor.pos
@@ -466,11 +472,11 @@ def _cursor_after_locals(data: Buffer, start: int, end: int) -> Cursor:
     cursor = Cursor(data, start, end, "a function")
     for _ in range(cursor.unsigned()):
         cursor.unsigned()
-        Part._value_type(cursor)  # noqa: SLF001 - of this file
+        Part._skip_value_type(cursor)  # noqa: SLF001 - of this file
     return cursor
 
 
-def _skip_unaffected(data: Buffer, cursor: Cursor, finder: GrowthFinder) -> None:
+def _skip_unaffected_instruction(data: Buffer, cursor: Cursor, finder: GrowthFinder) -> None:
     """Skip an instruction whose operands are not affected by merging."""
     code, following = data[cursor.pos], data[min(cursor.pos + 1, cursor.end - 1)]
     if code in (0x06, 0x07, 0x08, 0x09, 0x18, 0x19, 0x1F, 0xFB) or (

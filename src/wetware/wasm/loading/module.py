@@ -25,7 +25,7 @@ from wetware.wasm.loading.binary import (
     MalformedModuleError,
     NotWasmError,
     TruncatedModuleError,
-    view_of,
+    byte_view,
 )
 from wetware.wasm.loading.file_types import SNIFF_BYTES, describe_file_type
 from wetware.wasm.loading.instructions import skip_expression
@@ -211,7 +211,7 @@ class ModuleInfo:
 
 def kind_of(source: bytes | bytearray | memoryview | mmap.mmap) -> ModuleKind:
     """Classify a program by its first bytes. Text must start with a parenthesis, after any comments."""
-    head = bytes(view_of(source)[:65536])
+    head = bytes(byte_view(source)[:65536])
     if head[:4] == _MAGIC and len(head) >= 8:
         if head[4:8] == b"\1\0\0\0":
             return ModuleKind.CORE
@@ -230,7 +230,7 @@ def read_module(
         MalformedModuleError: They violate the binary format.
         ModuleTooLargeError: They exceed `max_bytes`, or one of the limits in this file.
     """
-    data = view_of(source)
+    data = byte_view(source)
     if len(data) > max_bytes:
         raise ModuleTooLargeError(
             f"the module has {len(data)} bytes, but the limit is {max_bytes}; strip it, or raise the limit",
@@ -254,7 +254,7 @@ def read_module(
             cursor = Cursor(data, section.content, section.end, f"the {_SECTION_NAMES[section.id]} section")
             reader(cursor, info)
             cursor.expect_end()
-    _check_code(data, info)
+    _check_code_section(data, info)
     return info
 
 
@@ -352,7 +352,7 @@ def _read_imports(cursor: Cursor, info: ModuleInfo) -> None:
         what: FuncType | MemoryType | TableType | str
         match kind:
             case 0:
-                info.imported_functions.append(_type_index(cursor, info))
+                info.imported_functions.append(_read_type_index(cursor, info))
                 what = info.types[info.imported_functions[-1]] or "(no function)"
             case 1:
                 info.tables.append(what := read_table_type(cursor))
@@ -364,7 +364,7 @@ def _read_imports(cursor: Cursor, info: ModuleInfo) -> None:
                 info.globals += 1
             case 4:
                 cursor.byte()
-                what = str(info.types[_type_index(cursor, info)])
+                what = str(info.types[_read_type_index(cursor, info)])
             case _:
                 raise cursor.malformed_error(f"has an import of the unknown kind 0x{kind:02x}")
         info.imports.append(Import(module, name, _EXTERNAL_KINDS[kind], what))
@@ -377,7 +377,7 @@ def _check_count(what: str, used: int, allowed: int) -> None:
         raise _too_many_error(what, used, allowed, f"module-{what}")
 
 
-def _type_index(cursor: Cursor, info: ModuleInfo) -> int:
+def _read_type_index(cursor: Cursor, info: ModuleInfo) -> int:
     index = cursor.unsigned()
     if index >= len(info.types):
         raise cursor.malformed_error(f"refers to type {index}, but only {len(info.types)} are declared")
@@ -386,7 +386,7 @@ def _type_index(cursor: Cursor, info: ModuleInfo) -> int:
 
 def _read_functions(cursor: Cursor, info: ModuleInfo) -> None:
     count = _count(cursor, "functions", MAX_FUNCTIONS, len(info.imported_functions))
-    info.functions = [_type_index(cursor, info) for _ in range(count)]
+    info.functions = [_read_type_index(cursor, info) for _ in range(count)]
 
 
 def _read_tables(cursor: Cursor, info: ModuleInfo) -> None:
@@ -429,7 +429,7 @@ _SECTION_READERS = {
 }
 
 
-def _check_code(data: Buffer, info: ModuleInfo) -> None:
+def _check_code_section(data: Buffer, info: ModuleInfo) -> None:
     """Record the sizes of the skipped sections, and check that every function has a body."""
     if section := info.section(6):
         info.globals += Cursor(data, section.content, section.end, "the global section").unsigned()

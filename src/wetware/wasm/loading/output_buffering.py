@@ -23,7 +23,7 @@ from contextlib import suppress
 from functools import cache
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.loading.binary import Buffer, Cursor, leb, view_of
+from wetware.wasm.loading.binary import Buffer, Cursor, byte_view, leb
 from wetware.wasm.loading.function_bodies import find_matching_bodies
 from wetware.wasm.loading.instructions import CallFinder, UnknownInstructionError
 from wetware.wasm.loading.module import ModuleKind, read_module
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from wetware.wasm.loading.module import ModuleInfo
 
 __all__ = [
-    "ALLOWED_BYTES_OFFSET",
+    "BUFFERED_STREAMS_MASK_OFFSET",
     "BUFFER_BYTES",
     "BUFFER_MEMORY_EXPORT",
     "CONTENT_OFFSET",
@@ -50,7 +50,7 @@ BUFFER_MEMORY_EXPORT: Final = "ww:written"
 
 Its header has the byte count, a bit mask of the streams that may be buffered, and the current stream.
 """
-ALLOWED_BYTES_OFFSET: Final = 4
+BUFFERED_STREAMS_MASK_OFFSET: Final = 4
 STREAM_OFFSET: Final = 8
 CONTENT_OFFSET: Final = 64
 
@@ -59,17 +59,17 @@ _MAX_BUFFERED_WRITE_BYTES: Final = 4096
 BUFFER_BYTES: Final = 16384 - CONTENT_OFFSET
 """The buffer's capacity in bytes. A process may use this much in addition to its own memory."""
 _TYPES, _FUNCTIONS, _MEMORIES, _EXPORTS, _CODE = 1, 3, 5, 7, 10
-_SIGNATURE: Final = "(param i32 i32 i32 i32) (result i32)"
+_FD_WRITE_SIGNATURE: Final = "(param i32 i32 i32 i32) (result i32)"
 
-_WAT_SOURCE: Final = f"""(module (import "" "" (func $write {_SIGNATURE}))
+_WAT_SOURCE: Final = f"""(module (import "" "" (func $write {_FD_WRITE_SIGNATURE}))
   (memory $guest 1) (memory $written 0 1)
-  (func {_SIGNATURE} (local $used i32) (local $length i32) (local $size i64)
+  (func {_FD_WRITE_SIGNATURE} (local $used i32) (local $length i32) (local $size i64)
     (block $directly
       (br_if $directly (i32.ne (local.get 2) (i32.const 1)))
       (br_if $directly (i32.gt_u (local.get 0) (i32.const 2)))
       (br_if $directly (i32.eqz (memory.size $written)))
       (br_if $directly (i32.eqz (i32.and (i32.const 1) (i32.shr_u
-        (i32.load $written offset={ALLOWED_BYTES_OFFSET} (i32.const 0)) (local.get 0)))))
+        (i32.load $written offset={BUFFERED_STREAMS_MASK_OFFSET} (i32.const 0)) (local.get 0)))))
       (local.set $used (i32.load $written (i32.const 0)))
       (br_if $directly (i32.and (i32.ne (local.get $used) (i32.const 0))
         (i32.ne (i32.load $written offset={STREAM_OFFSET} (i32.const 0)) (local.get 0))))
@@ -116,7 +116,7 @@ def add_output_buffering(bytecode: bytes) -> bytes:
     writers = _fd_write_indices(info)
     if not writers:
         return bytecode
-    data = view_of(bytecode)
+    data = byte_view(bytecode)
     found = _calls(data, info, writers)
     if not found:
         return bytecode
@@ -137,7 +137,7 @@ def add_output_buffering(bytecode: bytes) -> bytes:
         count = leb(cursor.unsigned() + 1)
         old: list[Buffer] = [data[cursor.pos : section.end]]
         if section.id == _CODE:
-            old = list(_bodies(data, cursor.pos, section.end, found, b"\x10" + leb(new)))
+            old = list(_rewritten_function_bodies(data, cursor.pos, section.end, found, b"\x10" + leb(new)))
         content = [count, *old, added[section.id]]
         parts += [bytes([section.id]) + leb(sum(map(len, content))), *content]
     return b"".join(parts)
@@ -183,7 +183,9 @@ def _index_encodings(number: bytes) -> tuple[bytes, bytes]:
     return number, bytes([*[byte | 0x80 for byte in number], *[0x80] * (4 - len(number)), 0])
 
 
-def _bodies(data: Buffer, start: int, end: int, found: list[_Body], call: bytes) -> Iterator[Buffer]:
+def _rewritten_function_bodies(
+    data: Buffer, start: int, end: int, found: list[_Body], call: bytes
+) -> Iterator[Buffer]:
     """Yield the code section's functions, with the found calls replaced by `call`."""
     for body, body_end, calls in found:
         yield data[start:body]

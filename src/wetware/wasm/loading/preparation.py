@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.loading.binary import Buffer, Cursor, export_entry, leb, view_of
+from wetware.wasm.loading.binary import Buffer, Cursor, byte_view, export_entry, leb
 from wetware.wasm.loading.module import ModuleKind, read_module
 from wetware.wasm.loading.types import FuncType
 
@@ -67,7 +67,7 @@ def defers_start(info: ModuleInfo) -> bool:
 
 
 def _defer_start_function(bytecode: bytes, export: bytes) -> bytes:
-    data = view_of(bytecode)
+    data = byte_view(bytecode)
     parts: list[Buffer] = [data[:8]]
     for section in read_module(bytecode).sections:
         if section.id == _EXPORTS:

@@ -20,7 +20,7 @@ import re
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import WetwareError
-from wetware.wasm.loading.binary import Buffer, Cursor, leb, signed_leb, view_of
+from wetware.wasm.loading.binary import Buffer, Cursor, byte_view, leb, signed_leb
 from wetware.wasm.loading.function_bodies import find_matching_bodies
 from wetware.wasm.loading.instructions import GrowInstruction, GrowthFinder
 from wetware.wasm.loading.module import MAX_FUNCTIONS, SECTION_ORDER, ModuleInfo, ModuleKind, read_module
@@ -43,7 +43,7 @@ def report_refused_table_growth(bytecode: bytes) -> bytes:
     """Rewrite a module, or a component's core modules, to report when a `table.grow` is denied."""
     if not _TABLE_GROW_PATTERN.search(bytecode):
         return bytecode
-    data = view_of(bytecode)
+    data = byte_view(bytecode)
     try:
         info = read_module(bytecode)
         if info.kind is not ModuleKind.COMPONENT:
@@ -76,7 +76,7 @@ def _rewrite_module(data: Buffer, info: ModuleInfo) -> bytes | None:
     first = len(info.imported_functions) + len(info.functions)
     functions = {table: first + number for number, table in enumerate(tables)}
     added = {
-        _TYPES: [_type(info, table) for table in tables],
+        _TYPES: [_grow_wrapper_type(info, table) for table in tables],
         _FUNCTIONS: [leb(len(info.types) + number) for number in range(len(tables))],
         _MEMORIES: [b"\4\0"],  # 64-bit, without a maximum
         _CODE: [_function(info, table) for table in tables],
@@ -94,12 +94,12 @@ def _rewrite_module(data: Buffer, info: ModuleInfo) -> bytes | None:
         count = leb(cursor.unsigned() + len(added[section.id]))
         old: list[Buffer] = [data[cursor.pos : section.end]]
         if section.id == _CODE:
-            old = list(_bodies(data, cursor.pos, section.end, found, functions))
+            old = list(_rewritten_function_bodies(data, cursor.pos, section.end, found, functions))
         parts += _section(section.id, [count, *old, *added[section.id]])
     return b"".join(parts)
 
 
-def _bodies(
+def _rewritten_function_bodies(
     data: Buffer, start: int, end: int, found: list[_Body], functions: dict[int, int]
 ) -> Iterator[Buffer]:
     """Yield the code section's functions, with each `table.grow` replaced by a call to its wrapper."""
@@ -118,7 +118,7 @@ def _bodies(
     yield data[start:end]
 
 
-def _type(info: ModuleInfo, table: int) -> bytes:
+def _grow_wrapper_type(info: ModuleInfo, table: int) -> bytes:
     """Return the type of the function that wraps `table.grow` for a table. It has the same signature."""
     number = bytes([_I64 if info.tables[table].is_64 else _I32])
     return b"\x60\2" + info.tables[table].element_binary + number + b"\1" + number

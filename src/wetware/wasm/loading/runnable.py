@@ -124,7 +124,8 @@ def _import_problem(wanted: Import, provided: Mapping[tuple[str, str], FuncType]
     if wanted.kind != "function" or given is None:
         thing = "" if wanted.kind == "function" else f"the {wanted.kind} "
         return UnknownImportError(
-            f"the program imports {thing}{wanted}, which this host does not provide; {_advice(wanted)}"
+            f"the program imports {thing}{wanted}, which this host does not provide; "
+            f"{_missing_import_advice(wanted)}"
         )
     if given != wanted.type:
         return ImportTypeError(
@@ -134,7 +135,7 @@ def _import_problem(wanted: Import, provided: Mapping[tuple[str, str], FuncType]
     return None
 
 
-def _advice(wanted: Import) -> str:
+def _missing_import_advice(wanted: Import) -> str:
     if isinstance(wanted.type, MemoryType):
         if wanted.type.shared:
             return "it was built with threads, but a guest has only one: build it without -pthread"

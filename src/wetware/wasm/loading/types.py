@@ -131,13 +131,13 @@ def read_value_type(cursor: Cursor) -> str:
     if name := _VALUE_TYPES.get(code):
         return name
     if code in {0x63, 0x64}:
-        return f"(ref {'null ' if code == 0x63 else ''}{_heap_type(cursor)})"
+        return f"(ref {'null ' if code == 0x63 else ''}{_read_heap_type(cursor)})"
     raise cursor.malformed_error(f"has the unknown value type 0x{code:02x}")
 
 
 def read_function_type(cursor: Cursor) -> FuncType:
     """Read a function type. The caller has already read the byte that identifies the kind of type."""
-    return FuncType(_value_types(cursor), _value_types(cursor))
+    return FuncType(_read_value_types(cursor), _read_value_types(cursor))
 
 
 def read_types(cursor: Cursor, limit: int) -> list[FuncType | None]:
@@ -149,7 +149,7 @@ def read_types(cursor: Cursor, limit: int) -> list[FuncType | None]:
             cursor.byte()
             group = cursor.unsigned()
         for _ in range(group):
-            types.append(_sub_type(cursor))
+            types.append(_read_sub_type(cursor))
             if len(types) > limit:
                 raise cursor.malformed_error(f"has more than {limit} types")
     return types
@@ -199,7 +199,7 @@ def _peek(cursor: Cursor) -> int:
     return byte
 
 
-def _heap_type(cursor: Cursor) -> str:
+def _read_heap_type(cursor: Cursor) -> str:
     code = cursor.signed()
     if code >= 0:
         return str(code)
@@ -208,7 +208,7 @@ def _heap_type(cursor: Cursor) -> str:
     return _HEAP_TYPES[code]
 
 
-def _value_types(cursor: Cursor) -> tuple[str, ...]:
+def _read_value_types(cursor: Cursor) -> tuple[str, ...]:
     count = cursor.unsigned()
     if count > _MAX_PARAMETERS:
         raise cursor.malformed_error(
@@ -217,7 +217,7 @@ def _value_types(cursor: Cursor) -> tuple[str, ...]:
     return tuple([read_value_type(cursor) for _ in range(count)])
 
 
-def _sub_type(cursor: Cursor) -> FuncType | None:
+def _read_sub_type(cursor: Cursor) -> FuncType | None:
     form = cursor.byte()
     if form in {0x50, 0x4F}:
         for _ in range(cursor.unsigned()):
@@ -227,7 +227,7 @@ def _sub_type(cursor: Cursor) -> FuncType | None:
         case 0x60:
             return read_function_type(cursor)
         case 0x5E:
-            _field(cursor)
+            _skip_field_type(cursor)
         case 0x5F:
             count = cursor.unsigned()
             if count > _MAX_FIELDS:
@@ -235,13 +235,13 @@ def _sub_type(cursor: Cursor) -> FuncType | None:
                     f"has a struct of {count} fields, but the limit is {_MAX_FIELDS}"
                 )
             for _ in range(count):
-                _field(cursor)
+                _skip_field_type(cursor)
         case _:
             raise cursor.malformed_error(f"has a type of the unknown form 0x{form:02x}")
     return None
 
 
-def _field(cursor: Cursor) -> None:
+def _skip_field_type(cursor: Cursor) -> None:
     if _peek(cursor) in {0x78, 0x77}:  # packed: i8, i16
         cursor.byte()
     else:

@@ -27,9 +27,9 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import WetwareError
-from wetware.wasm.loading.binary import Buffer, Cursor, leb, view_of
+from wetware.wasm.loading.binary import Buffer, Cursor, byte_view, leb
 from wetware.wasm.loading.function_bodies import find_matching_bodies
-from wetware.wasm.loading.instructions import GrowthFinder, skip_pattern
+from wetware.wasm.loading.instructions import GrowthFinder, ordinary_instructions_pattern
 from wetware.wasm.loading.module import ModuleKind, read_module
 
 if TYPE_CHECKING:
@@ -64,25 +64,25 @@ def unroll(bytecode: bytes) -> bytes:
     code = info.section(_CODE_SECTION)
     if info.kind is not ModuleKind.CORE or code is None or code.end - code.start <= SMALL_MODULE_BYTES:
         return bytecode
-    data = view_of(bytecode)
+    data = byte_view(bytecode)
     reader = GrowthFinder()
     found: list[tuple[int, int, list[_Loop]]] = []
     for start, begin, end in find_matching_bodies(_LOOP_START_PATTERN, data, code):
         with suppress(WetwareError):  # an unknown instruction, or bytes that the engine will reject
-            if loops := list(_loops(data, begin, end, reader)):
+            if loops := list(_find_unrollable_loops(data, begin, end, reader)):
                 found.append((start, end, loops))
     if not found:
         return bytecode
     cursor = Cursor(data, code.content, code.end)
-    content = [leb(cursor.unsigned()), *_bodies(data, cursor.pos, code.end, found)]
+    content = [leb(cursor.unsigned()), *_rewritten_function_bodies(data, cursor.pos, code.end, found)]
     return b"".join(
         [data[: code.start], bytes([_CODE_SECTION]), leb(sum(map(len, content))), *content, data[code.end :]]
     )
 
 
-def _loops(data: Buffer, begin: int, end: int, reader: GrowthFinder) -> Iterator[_Loop]:
+def _find_unrollable_loops(data: Buffer, begin: int, end: int, reader: GrowthFinder) -> Iterator[_Loop]:
     """Yield the loops of a function that can be unrolled, in order."""
-    ordinary = skip_pattern(_STRUCTURE_OPCODES).match
+    ordinary = ordinary_instructions_pattern(_STRUCTURE_OPCODES).match
     cursor = Cursor(data, begin, end, "a function")
     around: list[int] = []  # per open block: its start if it is a candidate loop, otherwise -1
     while cursor.pos < end:
@@ -125,7 +125,7 @@ def _body_for_copying(data: Buffer, begin: int, end: int) -> bytes | None:
 
     Branches out of the loop are adjusted for the two labels that unrolling adds.
     """
-    ordinary = skip_pattern(_STRUCTURE_OPCODES | _BRANCH_OPCODES).match
+    ordinary = ordinary_instructions_pattern(_STRUCTURE_OPCODES | _BRANCH_OPCODES).match
     cursor = Cursor(data, begin, end, "a loop")
     pieces: list[Buffer] = []
     depth = 0
@@ -158,7 +158,7 @@ def _body_for_copying(data: Buffer, begin: int, end: int) -> bytes | None:
     return b"".join(pieces)
 
 
-def _bodies(
+def _rewritten_function_bodies(
     data: Buffer, start: int, end: int, found: list[tuple[int, int, list[_Loop]]]
 ) -> Iterator[Buffer]:
     """Yield the code section's functions, with their loops replaced by the unrolled ones."""

@@ -13,7 +13,7 @@ from __future__ import annotations
 import zipfile
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.python.wheels import PYTHON_VERSION, is_native, normalize_package_name
+from wetware.wasm.python.wheels import PYTHON_VERSION, is_machine_code_file, normalize_package_name
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -57,7 +57,7 @@ def without_native_code(wheel: Path, into: Path) -> Path:
     path = into / f"{name}-{version}-py3-none-any.whl"
     with zipfile.ZipFile(wheel) as old, zipfile.ZipFile(path, "w") as new:
         for inner in sorted(old.namelist()):
-            if not inner.endswith("/") and not is_native(inner):
+            if not inner.endswith("/") and not is_machine_code_file(inner):
                 new.writestr(zipfile.ZipInfo(inner, _ZIP_EPOCH), old.read(inner))
     return path
 

@@ -30,7 +30,7 @@ from wetware.wasm.linking.stack_checks import (
     NO_PARAMETERS_OR_RESULTS,
     OVERFLOW_TRAP_BODY,
     STACK_FLOOR_GLOBAL,
-    floor_check,
+    encode_overflow_check,
 )
 from wetware.wasm.loading.binary import Cursor, export_entry, leb, signed_leb
 from wetware.wasm.loading.merging import STACK_POINTER_GLOBAL
@@ -111,14 +111,14 @@ def make_stack_growable(module: CoreModule) -> None:
         BrokenError: The module is not the CPython that this file describes.
     """
     try:
-        _rewrite(module)
+        _rewrite_interpreter_module(module)
     except (LookupError, ValueError) as error:
         raise BrokenError(
             f"componentize-py has built a Python with an unknown stack layout: {error}"
         ) from None
 
 
-def _rewrite(module: CoreModule) -> None:
+def _rewrite_interpreter_module(module: CoreModule) -> None:
     exported, bodies = module.exported, module.bodies
     evaluate, initialize = exported[_EVAL_FRAME_EXPORT], exported[_INITIALIZE_LIMITS_EXPORT]
     initializer = bodies[initialize - module.first]
@@ -134,12 +134,12 @@ def _rewrite(module: CoreModule) -> None:
     }
     module.add_export(export_entry(STACK_FLOOR_GLOBAL, GLOBAL, indices["floor"]))
     overflow = module.add_function(module.interface.types.index(NO_PARAMETERS_OR_RESULTS), OVERFLOW_TRAP_BODY)
-    bodies[:] = map(_FrameChecks(indices["pointer"], indices["floor"], overflow).checked, bodies)
+    bodies[:] = map(_OverflowCheckInserter(indices["pointer"], indices["floor"], overflow).checked, bodies)
     indices["continue_on_segment"] = module.add_function(
         module.type_of(evaluate), assemble(_CONTINUE_ON_SEGMENT_WAT.format(**indices))
     )
     prologue = assemble(_EVAL_FRAME_PROLOGUE_WAT.format(**indices))[1:-1]
-    bodies[evaluate - module.first] = _prepend(bodies[evaluate - module.first], prologue)
+    bodies[evaluate - module.first] = _prepend_instructions(bodies[evaluate - module.first], prologue)
     module.wrap(initialize, _INITIALIZE_FLOOR_WAT, indices)
 
 
@@ -147,7 +147,7 @@ def _mutable_global(value: int) -> bytes:
     return b"\x7f\1" + _I32_CONST + signed_leb(value) + b"\x0b"
 
 
-class _FrameChecks:
+class _OverflowCheckInserter:
     """Adds a stack overflow check to functions.
 
     The arguments are the indices of the stack pointer and stack floor globals, and of the function that
@@ -156,17 +156,17 @@ class _FrameChecks:
 
     def __init__(self, pointer: int, floor: int, overflow: int) -> None:
         self._read, self._write = _GLOBAL_GET + leb(pointer), _GLOBAL_SET + leb(pointer)
-        self._check = partial(floor_check, pointer, floor, overflow=overflow)
+        self._check = partial(encode_overflow_check, pointer, floor, overflow=overflow)
         # The two prologues that LLVM emits: `i32.const SIZE; i32.sub`, or `local.set` if there is no frame.
         self._prologue = re.compile(re.escape(self._read) + rb"(?:\x41(" + _LEB_PATTERN + rb")\x6b|\x21)")
 
     def checked(self, body: bytes) -> bytes:
         """Return a function body with a stack overflow check added, if the function uses the stack."""
-        prologue = self._prologue.match(body, _first_instruction(body))
+        prologue = self._prologue.match(body, _first_instruction_offset(body))
         if prologue is None:
             return body
         if prologue[1]:
-            return _prepend(body, self._check(Cursor(body, *prologue.span(1)).signed(32)))
+            return _prepend_instructions(body, self._check(Cursor(body, *prologue.span(1)).signed(32)))
         if body.count(self._read) > 1 or self._write not in body:
             return body  # it would not restore the stack pointer from its own copy
         size = _I32_CONST + signed_leb(_MIN_FRAME_BYTES)
@@ -176,7 +176,7 @@ class _FrameChecks:
         return body[: copied.pos] + frame + body[copied.pos :]
 
 
-def _first_instruction(body: bytes) -> int:
+def _first_instruction_offset(body: bytes) -> int:
     cursor = Cursor(body, 0, len(body))
     for _ in range(cursor.unsigned()):  # groups of local variables: a count and a type
         cursor.unsigned()
@@ -184,6 +184,6 @@ def _first_instruction(body: bytes) -> int:
     return cursor.pos
 
 
-def _prepend(body: bytes, instructions: bytes) -> bytes:
-    at = _first_instruction(body)
+def _prepend_instructions(body: bytes, instructions: bytes) -> bytes:
+    at = _first_instruction_offset(body)
     return body[:at] + instructions + body[at:]

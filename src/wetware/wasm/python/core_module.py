@@ -44,7 +44,7 @@ class CoreModule:
         self.interface = SharedLibrary.read("interpreter", self._module, interface=True)
         self.exported = {name: index for name, (_, index) in self.interface.exports.items()}
         self.first = len(self._info.imported_functions)
-        self.bodies = _bodies(self._module)
+        self.bodies = _read_function_bodies(self._module)
 
     def function_indices(self) -> dict[str, int]:
         """Return the indices of all functions by name, including those that are not exported."""
@@ -85,7 +85,7 @@ class CoreModule:
         pieces: list[Buffer] = [module[:8]]
         for each in self._info.sections:
             if each.id == _CODE_SECTION:
-                pieces += section(each.id, _vector([leb(len(body)) + body for body in self.bodies]))
+                pieces += section(each.id, _encode_vector([leb(len(body)) + body for body in self.bodies]))
             elif each.id in self._added:
                 cursor, more = Cursor(module, each.content, each.end), self._added[each.id]
                 count = leb(cursor.unsigned() + len(more))
@@ -98,14 +98,14 @@ class CoreModule:
 
 def assemble(function: str) -> bytes:
     """Convert a function from the text format to a body. Its indices are not validated."""
-    return _bodies(wat_to_wasm(f"(module (func {function}))".encode()))[0]
+    return _read_function_bodies(wat_to_wasm(f"(module (func {function}))".encode()))[0]
 
 
-def _vector(entries: Sequence[bytes]) -> bytes:
+def _encode_vector(entries: Sequence[bytes]) -> bytes:
     return leb(len(entries)) + b"".join(entries)
 
 
-def _bodies(module: bytes) -> list[bytes]:
+def _read_function_bodies(module: bytes) -> list[bytes]:
     code = next(each for each in read_module(module).sections if each.id == _CODE_SECTION)
     cursor = Cursor(module, code.content, code.end)
     return [module[cursor.skip(cursor.unsigned()) : cursor.pos] for _ in range(cursor.unsigned())]

@@ -86,7 +86,7 @@ def resolve(requirements: Iterable[str]) -> list[Path] | None:
     Return None if pip must resolve the requirements instead. That is the case if a package is not installed,
     or if a requirement is more complex than `name` or `name>=version`.
     """
-    installed, dependencies = wheels(), _dependencies()
+    installed, dependencies = wheels(), _installed_wheel_dependencies()
     chosen: dict[str, Path] = {}
     pending = list(requirements)
     while pending:
@@ -94,7 +94,7 @@ def resolve(requirements: Iterable[str]) -> list[Path] | None:
         path = None if simple is None else installed.get(normalize_package_name(simple[1]))
         if simple is None or path is None or path.name not in dependencies:
             return None
-        if simple[2] and not _is_at_least(path.name.split("-")[1], simple[2]):
+        if simple[2] and not _is_version_at_least(path.name.split("-")[1], simple[2]):
             return None
         if path.name not in chosen:
             chosen[path.name] = path
@@ -102,7 +102,7 @@ def resolve(requirements: Iterable[str]) -> list[Path] | None:
     return sorted(chosen.values()) or None
 
 
-def _dependencies() -> dict[str, list[str]]:
+def _installed_wheel_dependencies() -> dict[str, list[str]]:
     """Return the dependencies of the installed wheels, by file name."""
     found: dict[str, list[str]] = {}
     for place in folders(INDEX):
@@ -114,7 +114,7 @@ def _dependencies() -> dict[str, list[str]]:
     return found
 
 
-def _is_at_least(version: str, minimum: str) -> bool:
+def _is_version_at_least(version: str, minimum: str) -> bool:
     """Return True if `version` is known to be at least the release number `minimum`."""
     release = re.match(r"[\d.]*\d", version)
     if release is None:

@@ -98,7 +98,7 @@ def read_dependencies(path: Path) -> DeclaredDependencies:
             requirements = script_requirements(_read_text(path))
         elif (source := path / _REQUIREMENTS_FILE).is_file():
             # pip reads the file itself: the lines are only checked here
-            said = _lines(source, set())
+            said = _read_requirement_lines(source, set())
             for line in said:
                 _check_is_package(line, source, folder)
             return DeclaredDependencies(source if said else None, folder, (), wheels)
@@ -125,7 +125,7 @@ def _read_text(path: Path) -> str:
     return decode_text(path.read_bytes(), "it", python=True)
 
 
-def _lines(path: Path, seen: set[Path]) -> list[str]:
+def _read_requirement_lines(path: Path, seen: set[Path]) -> list[str]:
     """Return the lines of a requirements file and the files that it includes, without comments."""
     if path in seen:
         return []
@@ -135,7 +135,7 @@ def _lines(path: Path, seen: set[Path]) -> list[str]:
         text = re.sub(r"(^|\s)#.*$", "", line).strip()
         included = _INCLUDE_OPTION_PATTERN.match(text)
         if included is not None:
-            found += _lines(path.parent / included[1].strip(), seen)
+            found += _read_requirement_lines(path.parent / included[1].strip(), seen)
         elif text:
             found.append(text)
     return found

@@ -45,7 +45,7 @@ from wetware.wasm.python.wheels import (
     PYTHON_VERSION,
     WASI_PLATFORM_TAGS,
     NativeCodeError,
-    native_tag,
+    native_platform_tag,
     normalize_package_name,
 )
 
@@ -56,7 +56,7 @@ if TYPE_CHECKING:
 
 __all__ = ["MissingPipError", "fetch", "how_to_install"]
 
-_TARGET_ARGUMENTS: Final = [
+_PIP_TARGET_ARGUMENTS: Final = [
     *("--python-version", PYTHON_VERSION, "--implementation", "cp"),
     *(part for abi in (f"cp{PYTHON_VERSION.replace('.', '')}", "abi3", "none") for part in ("--abi", abi)),
     *(part for platform in (*WASI_PLATFORM_TAGS, "any") for part in ("--platform", platform)),
@@ -156,7 +156,7 @@ def _fetch(
                 str(into),
                 "--only-binary",
                 ":all:",
-                *_TARGET_ARGUMENTS,
+                *_PIP_TARGET_ARGUMENTS,
                 *where,
             ]
             code, said = _pip([*command, *_find_links_arguments([pure]), *wanted], needed.folder, output)
@@ -235,7 +235,7 @@ def _repack_as_pure_wheel(
     return False
 
 
-def _command(arguments: Sequence[str]) -> list[str]:
+def _pip_command(arguments: Sequence[str]) -> list[str]:
     # Without -P, modules next to `guest_pip.py` would shadow packages with the same names.
     return [
         *(
@@ -253,7 +253,7 @@ def _command(arguments: Sequence[str]) -> list[str]:
 def _pip(arguments: Sequence[str], folder: Path, output: PipOutput) -> tuple[int, str]:
     """Run pip, and return its exit code and standard error."""
     with process_group(
-        _command([*arguments, "--progress-bar", "off"]),
+        _pip_command([*arguments, "--progress-bar", "off"]),
         cwd=folder,
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,
@@ -290,7 +290,9 @@ def _error_for_pip_failure(
     missing = _NOT_FOUND_PATTERN.search(said)
     if missing is None and passed_over:
         names = ", ".join(passed_over)
-        return NativeCodeError(f"the program needs {names}, which has native code: {_advice(passed_over)}")
+        return NativeCodeError(
+            f"the program needs {names}, which has native code: {_native_only_advice(passed_over)}"
+        )
     if missing is None:
         lines = [line for line in said.splitlines() if line.startswith("ERROR: ")] or said.splitlines()
         text = " ".join(line.removeprefix("ERROR: ").strip() for line in lines)[:_MAX_MESSAGE_LENGTH]
@@ -298,10 +300,10 @@ def _error_for_pip_failure(
     wanted = missing[1]
     name = data_package.name_of(wanted)
     if name in EXTRAS and not links:  # no need to ask the index what it has
-        return NativeCodeError(f"{wanted} has native code: {_advice([name])}")
+        return NativeCodeError(f"{wanted} has native code: {_native_only_advice([name])}")
     native = _native_wheel(name, wanted, links, folder)
     if native is not None:
-        return NativeCodeError(f"{wanted} has native code ({native}): {_advice([name])}")
+        return NativeCodeError(f"{wanted} has native code ({native}): {_native_only_advice([name])}")
     if links:
         places = ", ".join(str(link) for link in links)
         return BundleError(
@@ -315,7 +317,7 @@ def _error_for_pip_failure(
     )
 
 
-def _advice(names: Sequence[str]) -> str:
+def _native_only_advice(names: Sequence[str]) -> str:
     """Return advice about packages that exist only with native machine code."""
     if not set(names) <= EXTRAS.keys():
         return NATIVE_CODE_EXPLANATION
@@ -342,7 +344,7 @@ def _native_wheel(name: str, wanted: str, links: Sequence[Path], folder: Path) -
     for link in links:
         for path in [link] if link.is_file() else sorted(link.glob("*.whl")):
             with contextlib.suppress(BundleError):
-                if normalize_package_name(path.name.split("-")[0]) == name and native_tag(path):
+                if normalize_package_name(path.name.split("-")[0]) == name and native_platform_tag(path):
                     return path.name
     return None
 
@@ -354,7 +356,7 @@ def _find_native_wheel_in_index(wanted: str, folder: Path) -> str | None:
         arguments += ["--only-binary", ":all:", "--target", scratch, "--report", str(report), wanted]
         with contextlib.suppress(OSError, subprocess.SubprocessError, ValueError, LookupError, BundleError):
             with process_group(
-                _command(arguments),
+                _pip_command(arguments),
                 cwd=folder,
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
@@ -363,5 +365,5 @@ def _find_native_wheel_in_index(wanted: str, folder: Path) -> str | None:
                 pip.wait(_PIP_LOOKUP_TIMEOUT_SECONDS)
             url = json.loads(report.read_bytes())["install"][0]["download_info"]["url"]
             path = Path(str(url).rpartition("/")[2])
-            return path.name if native_tag(path) else None
+            return path.name if native_platform_tag(path) else None
     return None

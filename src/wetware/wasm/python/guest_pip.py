@@ -58,14 +58,14 @@ def run() -> None:
         markers: Any = importlib.import_module("pip._vendor.packaging.markers")
         if hasattr(markers, "default_environment"):
             markers.default_environment = GUEST_ENVIRONMENT_MARKERS.copy
-    _refuse_sources(index_only=index_only)
+    _reject_source_archives(index_only=index_only)
     _accept_all_supported_encodings()
     _allow_prereleases()
     _skip_index_for(local)
     runpy.run_module("pip", run_name="__main__", alter_sys=True)
 
 
-def _refuse_sources(*, index_only: bool) -> None:
+def _reject_source_archives(*, index_only: bool) -> None:
     """Make pip reject source archives, because building one would run its code on the host."""
     failed = importlib.import_module("pip._internal.exceptions").InstallationError
     preparer = importlib.import_module("pip._internal.operations.prepare").RequirementPreparer

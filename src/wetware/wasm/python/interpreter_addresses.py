@@ -9,7 +9,7 @@ Invariants:
 
 1. The addresses are read from the interpreter's original image, never from a process's memory. A guest could
    change them there, and make the host write to any address.
-2. Building an interpreter with a different layout fails (`runner.write_parts`).
+2. Building an interpreter with a different layout fails (`runner.write_interpreter_files`).
 
 Source: CPython 3.14, `Include/internal/pycore_debug_offsets.h` (how debuggers find `eval_breaker`), and
 `_signals_runtime_state` in `pycore_runtime_structs.h`, which is not listed there and is found by its content.

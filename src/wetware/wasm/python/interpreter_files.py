@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.errors import BrokenError, LocalError
 from wetware.wasm.component.fusing import fuse
 from wetware.wasm.component.image import split_data_segments
-from wetware.wasm.component.numbered_handles import number_handles
+from wetware.wasm.component.numbered_handles import rewrite_handles_as_numbers
 from wetware.wasm.component.pthreads import GilLayout
 from wetware.wasm.component.quick_calls import rewrite_with_fast_calls
 from wetware.wasm.component.reader import read_component
@@ -47,7 +47,13 @@ from wetware.wasm.python.sqlite_corrections import correct_sqlite_functions, use
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-__all__ = ["SUFFIXES", "InterpreterParts", "read_parts", "write_linked", "write_parts"]
+__all__ = [
+    "SUFFIXES",
+    "InterpreterParts",
+    "read_interpreter_files",
+    "write_interpreter_files",
+    "write_linked_interpreter",
+]
 
 SUFFIXES: Final = (".wasm", ".image", ".symbols", ".json")
 """The suffixes of an interpreter's files."""
@@ -88,7 +94,7 @@ def write_atomically(path: Path, content: bytes | bytearray) -> None:
             raise
 
 
-def write_parts(
+def write_interpreter_files(
     path: Path, built: bytes, optimize: Callable[[bytes], bytes] | None = None
 ) -> CompilationUnits:
     """Write the files of a built interpreter, and return the units to compile.
@@ -112,7 +118,7 @@ def write_parts(
     module = CoreModule(fuse(code, shared, GilLayout(*find_gil(content))))
     correct_sqlite_functions(module)
     make_stack_growable(module)
-    source = number_handles(rewrite_with_fast_calls(module.component()))
+    source = rewrite_handles_as_numbers(rewrite_with_fast_calls(module.component()))
     if optimize is not None:
         source = optimize(source)
     write_atomically(path.with_suffix(".image"), content)
@@ -142,7 +148,7 @@ def _write_metadata(
     return units
 
 
-def write_linked(path: Path, base: Path, libraries: Mapping[str, bytes]) -> CompilationUnits:
+def write_linked_interpreter(path: Path, base: Path, libraries: Mapping[str, bytes]) -> CompilationUnits:
     """Link native modules to the interpreter at `base`, write the files, and return the units to compile.
 
     The modules are keyed by path.
@@ -151,7 +157,7 @@ def write_linked(path: Path, base: Path, libraries: Mapping[str, bytes]) -> Comp
         OSError: The files cannot be read or written.
         UnlinkableError: A module cannot be linked.
     """
-    parts = read_parts(base)
+    parts = read_interpreter_files(base)
     if parts is None:
         raise FileNotFoundError(base)
     source, symbols = base.read_bytes(), json.loads(base.with_suffix(".symbols").read_bytes())
@@ -178,7 +184,7 @@ def _parse_limits(low: object, high: object) -> tuple[int, int | None]:
     return int(str(low)), None if high is None else int(str(high))
 
 
-def read_parts(path: Path) -> InterpreterParts | None:
+def read_interpreter_files(path: Path) -> InterpreterParts | None:
     """Read the parts of an interpreter. Return None if any is missing."""
     try:
         note = json.loads(path.with_suffix(".json").read_bytes())

@@ -74,7 +74,7 @@ class Interpreters:
         if libraries:
             return await linked_interpreter.obtain(*self._checked, libraries)
         if self._standard_interpreter is None:
-            self._standard_interpreter = _start_trusted_task(self._obtain())
+            self._standard_interpreter = _start_trusted_task(self._load_or_build_interpreter())
         try:
             return await asyncio.shield(self._standard_interpreter)
         except asyncio.CancelledError:  # only this caller gave up; the build continues
@@ -83,7 +83,7 @@ class Interpreters:
             self._standard_interpreter = None  # the next caller tries again
             raise
 
-    async def _obtain(self) -> Runner:
+    async def _load_or_build_interpreter(self) -> Runner:
         if (
             self._unchecked is not None
             and (found := await runner.load_if_ready(*self._unchecked)) is not None

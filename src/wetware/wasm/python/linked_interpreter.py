@@ -24,7 +24,7 @@ from wetware.wasm.linking.linked_component import linker_digest
 from wetware.wasm.linking.units import split_into_units
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.python import runner
-from wetware.wasm.python.interpreter_files import read_parts, write_linked
+from wetware.wasm.python.interpreter_files import read_interpreter_files, write_linked_interpreter
 from wetware.wasm.python.wheels import is_library
 
 if TYPE_CHECKING:
@@ -36,13 +36,13 @@ if TYPE_CHECKING:
     from wetware.wasm.loading.compiler import Compiler
     from wetware.wasm.python.runner import Runner
 
-__all__ = ["libraries_in", "obtain", "prune"]
+__all__ = ["find_native_modules", "obtain", "prune"]
 
 MAX_CACHED_INTERPRETERS: Final = 8
 """The maximum number of interpreters on disk. Each takes 60 MB."""
 
 
-def libraries_in(files: Mapping[str, bytes]) -> dict[str, bytes]:
+def find_native_modules(files: Mapping[str, bytes]) -> dict[str, bytes]:
     """Return the native modules among a program's files."""
     return {name: content for name, content in files.items() if is_library(name, content)}
 
@@ -74,11 +74,11 @@ def _name(base: Path, libraries: Mapping[str, bytes]) -> Cid:
 
 async def _link(base: Path, libraries: Mapping[str, bytes], path: Path) -> CompilationUnits:
     """Write the files of an interpreter with native modules, and return the parts to compile."""
-    if read_parts(path) is not None:
+    if read_interpreter_files(path) is not None:
         with contextlib.suppress(OSError, ValueError, LookupError, LocalError):  # a corrupt file
             return await asyncio.to_thread(lambda: split_into_units(path.read_bytes()))
     named = {f"/{name}": libraries[name] for name in sorted(libraries)}
-    return await asyncio.to_thread(write_linked, path, base, named)
+    return await asyncio.to_thread(write_linked_interpreter, path, base, named)
 
 
 def prune(directory: Path, used: Path, suffix: str, max_entries: int) -> None:

@@ -46,8 +46,8 @@ __all__ = [
     "MAX_COMPILE_CPU_SECONDS",
     "ModuleCode",
     "ModuleCompiler",
-    "code_key",
-    "encode_packaged",
+    "code_cache_key",
+    "encode_packaged_bytecode",
 ]
 
 COMPILER_MAIN_SOURCE: Final = b"from wetware.guest.runner.module_compiler import main\nmain()\n"
@@ -90,7 +90,7 @@ class ModuleCompiler(Protocol):
         """End the process."""
 
 
-def code_key(program: Cid, interpreter: Cid) -> str:
+def code_cache_key(program: Cid, interpreter: Cid) -> str:
     """Return the key of a program's entry in the cache of compiled programs."""
     return entry_key(program.digest, engine=str(interpreter), configuration=_CACHE_FORMAT, target="")
 
@@ -171,9 +171,9 @@ class ModuleCode:
         self._request_event.set()
         if self._work is None:
             self._active.add(self)
-            self._work = asyncio.create_task(self._serve())
+            self._work = asyncio.create_task(self._serve_compile_requests())
 
-    async def _serve(self) -> None:
+    async def _serve_compile_requests(self) -> None:
         try:
             if self._cache is not None and not self._opened:
                 self._cache_entry = await asyncio.to_thread(self._cache.load, self._key, _CacheEntry)
@@ -185,7 +185,7 @@ class ModuleCode:
                         await self._compile(path)
                     self._answer(path)
                 if self._compiler is not None and not await self._wait_for_request():
-                    await self._finish()
+                    await self._stop_compiler_and_save()
         finally:
             self._work = None
             # Also after an error or cancellation, or the process would wait forever.
@@ -223,9 +223,9 @@ class ModuleCode:
             code = b""
             self._cpu_left = 0
         self._costs[path] = int((self._compiler.cpu - before) * 1e9)
-        self._keep(path, code)
+        self._record_unsaved_code(path, code)
 
-    def _keep(self, path: str, code: bytes) -> None:
+    def _record_unsaved_code(self, path: str, code: bytes) -> None:
         size = self._unsaved_bytes + len(code) + (0 if self._cache_entry is None else self._cache_entry.size)
         if size > MAX_CODE_BYTES:
             self._cpu_left = 0
@@ -233,7 +233,7 @@ class ModuleCode:
         self._unsaved_code[path] = code
         self._unsaved_bytes += len(code)
 
-    async def _finish(self) -> None:
+    async def _stop_compiler_and_save(self) -> None:
         """End the compiler process, and write its code to the cache."""
         compiler, self._compiler = self._compiler, None
         if compiler is not None:
@@ -243,9 +243,11 @@ class ModuleCode:
             return
         made = dict(self._unsaved_code)
         try:
-            path = await asyncio.to_thread(self._cache.store, self._key, _entry(self._cache_entry, made))
+            path = await asyncio.to_thread(
+                self._cache.store, self._key, _encode_cache_entry(self._cache_entry, made)
+            )
         except RuntimeError:  # the host program is exiting, and cannot start threads
-            self._cache.store(self._key, _entry(self._cache_entry, made))
+            self._cache.store(self._key, _encode_cache_entry(self._cache_entry, made))
             return
         if path is not None and (kept := await asyncio.to_thread(self._cache.load, self._key, _CacheEntry)):
             self._cache_entry = kept
@@ -259,7 +261,7 @@ class ModuleCode:
         if self._work is not None:
             self._work.cancel()
             await asyncio.gather(self._work, return_exceptions=True)
-        await self._finish()
+        await self._stop_compiler_and_save()
         self._active.discard(self)
 
 
@@ -281,7 +283,7 @@ class _CacheEntry:
         return self._content[begin : begin + found[1]]
 
 
-def _entry(kept: _CacheEntry | None, made: Mapping[str, bytes]) -> bytes:
+def _encode_cache_entry(kept: _CacheEntry | None, made: Mapping[str, bytes]) -> bytes:
     """Encode a cache entry with both the existing and the new code."""
     everything = {} if kept is None else {name: kept.get(name) or b"" for name in kept.index}
     everything.update(made)
@@ -293,9 +295,11 @@ def _entry(kept: _CacheEntry | None, made: Mapping[str, bytes]) -> bytes:
     return b"".join([len(head).to_bytes(_INDEX_LENGTH_BYTES, "little"), head, *everything.values()])
 
 
-def encode_packaged(code: Mapping[bytes, bytes]) -> bytes:
+def encode_packaged_bytecode(code: Mapping[bytes, bytes]) -> bytes:
     """Encode a file for the folder `data_package.BYTECODE`. `code` maps each source to its bytecode."""
-    return _entry(None, {_source_key(source.decode("latin-1").encode()): code[source] for source in code})
+    return _encode_cache_entry(
+        None, {_source_key(source.decode("latin-1").encode()): code[source] for source in code}
+    )
 
 
 def _source_key(encoded: bytes) -> str:

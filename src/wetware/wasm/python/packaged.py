@@ -18,7 +18,7 @@ from wetware.wasm.engine import Component, Engine, Module
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.preparation import prepare
 from wetware.wasm.python import runner
-from wetware.wasm.python.interpreter_files import SUFFIXES, write_parts
+from wetware.wasm.python.interpreter_files import SUFFIXES, write_interpreter_files
 from wetware.wasm.python.optimizing import optimize
 
 if TYPE_CHECKING:
@@ -35,7 +35,7 @@ def write(directory: Path) -> list[Path]:
     """
     cid, component = asyncio.run(runner.build())
     path = directory / f"{cid}.wasm"
-    units = write_parts(path, component, optimize)
+    units = write_interpreter_files(path, component, optimize)
     code = compile_into(directory, [units.component], units.modules.values())
     return [*(path.with_suffix(suffix) for suffix in SUFFIXES), *code]
 

@@ -65,7 +65,7 @@ class PipOutput:
         elif (skipped := _SKIPPED_WHEEL_PATTERN.search(line)) is not None:
             self._native.setdefault(normalize_package_name(skipped[1]), []).append(unquote(skipped[2]))
         elif line.startswith("Collecting "):
-            name, wanted = normalize_package_name(_first_word(line)), line.partition(" (from ")[0]
+            name, wanted = normalize_package_name(_package_name_in_line(line)), line.partition(" (from ")[0]
             if "==" in wanted:
                 self._pinned.add(name)
             if name not in self._tried:
@@ -111,7 +111,7 @@ class PipOutput:
         return said
 
 
-def _first_word(line: str) -> str:
+def _package_name_in_line(line: str) -> str:
     return re.split(r"[^A-Za-z0-9._-]", line.split()[1], maxsplit=1)[0]
 
 

@@ -37,17 +37,19 @@ def _convert_dependency(name: str, spec: Any) -> list[str]:
     if place is None and "git" in spec:
         place = f"git+{spec['git']}"
     extras = f"[{','.join(spec['extras'])}]" if spec.get("extras") else ""
-    version = f" @ {place}" if place is not None else _version(name, str(spec.get("version", "*")))
+    version = (
+        f" @ {place}" if place is not None else _convert_version_range(name, str(spec.get("version", "*")))
+    )
     markers = [f"({spec['markers']})"] if spec.get("markers") else []
     if spec.get("python"):
-        limits = _version("python", str(spec["python"])).split(",")
+        limits = _convert_version_range("python", str(spec["python"])).split(",")
         markers += [
             re.sub(r"([<>=!~]+)(.*)", r"python_full_version \1 '\2'", each) for each in limits if each
         ]
     return [f"{name}{extras}{version}" + (f" ; {' and '.join(markers)}" if markers else "")]
 
 
-def _version(name: str, text: str) -> str:
+def _convert_version_range(name: str, text: str) -> str:
     if "|" in text:
         raise ValueError(
             f"{name} = {text!r} has alternatives, but pip supports only one version range: choose one"

@@ -28,7 +28,7 @@ from wetware.wasm.image_memory import MemoryImage
 from wetware.wasm.loading.compiler import from_elsewhere
 from wetware.wasm.python.bundle import BundleError
 from wetware.wasm.python.linked_interpreter import prune
-from wetware.wasm.python.module_code import code_key
+from wetware.wasm.python.module_code import code_cache_key
 from wetware.wasm.python.program import PythonProgram
 
 if TYPE_CHECKING:
@@ -43,7 +43,7 @@ __all__ = [
     "PROCESS_NAME",
     "IsolatedRunner",
     "PreloadedPrograms",
-    "imports_file",
+    "encode_imports_file",
     "read_imports_file",
 ]
 
@@ -66,7 +66,7 @@ class IsolatedRunner(Protocol):
         """Run the program, and return its exit reason and standard error."""
 
 
-def imports_file(names: Iterable[str]) -> bytes:
+def encode_imports_file(names: Iterable[str]) -> bytes:
     """Encode the `IMPORTS_FILE` file. Raises `LocalError` for an invalid module name."""
     if isinstance(names, str):
         raise LocalError(f'imports must be a list, such as ["{names}"]')
@@ -84,7 +84,7 @@ def imports_file(names: Iterable[str]) -> bytes:
 def read_imports_file(content: bytes) -> bytes:
     """Validate and return the `IMPORTS_FILE` file of an untrusted bundle. Raises `BundleError`."""
     try:
-        return imports_file(content.decode().split())
+        return encode_imports_file(content.decode().split())
     except (LocalError, UnicodeDecodeError) as error:
         raise BundleError(f"the archive's {IMPORTS_FILE} file is invalid: {error}") from None
 
@@ -114,8 +114,8 @@ class PreloadedPrograms:
             except UnsafeDirectoryError as error:
                 _log.warning("cannot cache preloaded imports: %s", error)
         with tempfile.TemporaryDirectory(prefix="ww-preload-") as scratch:
-            kept = (directory or Path(scratch)) / f"{code_key(program.cid, program.runner.cid)}.image"
-            problem = "" if kept.exists() else await self._import(program, imports, kept)
+            kept = (directory or Path(scratch)) / f"{code_cache_key(program.cid, program.runner.cid)}.image"
+            problem = "" if kept.exists() else await self._import_and_save_memory(program, imports, kept)
             if not problem:
                 try:
                     program.set_start_image(PROCESS_NAME, MemoryImage(kept))
@@ -130,7 +130,7 @@ class PreloadedPrograms:
         if len(self._programs) > MAX_IMAGES:
             self._programs.popleft().set_start_image(PROCESS_NAME, None)
 
-    async def _import(self, program: PythonProgram, imports: bytes, path: Path) -> str:
+    async def _import_and_save_memory(self, program: PythonProgram, imports: bytes, path: Path) -> str:
         """Import modules, and write the process's memory to a file. Return an error message, or ""."""
         try:
             reason, said = await self._run(

@@ -48,9 +48,9 @@ if TYPE_CHECKING:
     from wetware.wasm.python.runner import Runner
     from wetware.wasm.streams.waker import Waker
 
-__all__ = ["RUN_SNIPPETS", "PythonProgram"]
+__all__ = ["SNIPPET_RUNNER_SOURCE", "PythonProgram"]
 
-RUN_SNIPPETS: Final = b"from wetware.guest.snippets import main\nmain()\n"
+SNIPPET_RUNNER_SOURCE: Final = b"from wetware.guest.snippets import main\nmain()\n"
 """The main module of the program that reads and runs snippets."""
 
 _HINT_AUDIENCE: Final = os.environ.get("WW_HINTS_FOR", "python")
@@ -64,7 +64,7 @@ MAX_COUNTED_NAMES: Final = 100
 MAX_LOADED_SOURCE_BYTES: Final = 128 << 10
 """The maximum size of the sources that are passed to `load`, apart from the main module."""
 
-_IMPORTS: Final = b".imports"
+_IMPORTS_FILE_NAME: Final = b".imports"
 _SOURCE_PLACEHOLDER: Final = b"\0"
 """Stands for a source that the guest must request, by its path with a leading slash (`guest.wit`)."""
 _files = list_of(tuple_of(encoded_text, encoded_text))
@@ -89,9 +89,9 @@ class _StartState:
 
 
 def _is_snippet_runner(main: bytes) -> bool:
-    declared, _, rest = main.rpartition(RUN_SNIPPETS)
+    declared, _, rest = main.rpartition(SNIPPET_RUNNER_SOURCE)
     return (
-        main.endswith(RUN_SNIPPETS)
+        main.endswith(SNIPPET_RUNNER_SOURCE)
         and not rest
         and all(line.startswith(b"#") for line in declared.splitlines() if line)
     )
@@ -106,7 +106,7 @@ def _files_to_load(files: Sequence[tuple[bytes, bytes]]) -> list[tuple[bytes, by
     """
     passed, space = {}, MAX_LOADED_SOURCE_BYTES
     for name, content in sorted(files, key=lambda file: len(file[1])):
-        if name in (MAIN.encode(), _IMPORTS):
+        if name in (MAIN.encode(), _IMPORTS_FILE_NAME):
             passed[name] = content
         elif name.endswith(b".py"):
             space -= len(content)
@@ -114,7 +114,7 @@ def _files_to_load(files: Sequence[tuple[bytes, bytes]]) -> list[tuple[bytes, by
     return [(name, passed.get(name, b"")) for name, _ in files]
 
 
-def _result_of(fiber: Guest) -> tuple[int, bool] | None:
+def _read_exit_status(fiber: Guest) -> tuple[int, bool] | None:
     """Return a process's exit code and whether it ran out of memory, or None if it is idle."""
     result: tuple[int, bool] | None = decode(ctypes.addressof(fiber.keep.result), fiber, fiber.context)
     return result
@@ -192,7 +192,7 @@ class PythonProgram(InstanceProgram):
         Other programs would lose their files when they exit, so they can write only to `/tmp`.
         """
         if self._own_files is None:
-            files = ((name.decode(), packed) for name, packed in self.encoded if name != _IMPORTS)
+            files = ((name.decode(), packed) for name, packed in self.encoded if name != _IMPORTS_FILE_NAME)
             self._own_files = folder_of(files)
         own, name = self._own_files, self.name_of(caller)
         sends_files = _is_snippet_runner(own.content[MAIN].unpacked())
@@ -294,14 +294,14 @@ class PythonProgram(InstanceProgram):
         if phase == 1 and isinstance(fiber.keep, Call) and not fiber.keep.returns:
             self._snapshot_after_load(fiber)
         elif phase:
-            return self.wait_for_request(fiber, instance, error) if _result_of(fiber) is None else None
+            return self.wait_for_request(fiber, instance, error) if _read_exit_status(fiber) is None else None
         return self._begin_run(fiber, instance, error)
 
     def wait_for_request(self, fiber: Guest, instance: int, error: int) -> int:
         """Make a process idle: it waits for its next request, with no call on its stack."""
         fiber.keep.close()
         if fiber.stacks is not None:
-            fiber.stacks.trim_main()
+            fiber.stacks.trim_main_stack()
         if fiber.on_rest is not None and fiber.on_rest.prepared:
             take, fiber.on_rest = fiber.on_rest, None
             take(fiber)
@@ -333,7 +333,7 @@ class PythonProgram(InstanceProgram):
         if loads == LOADS_BEFORE_SNAPSHOT:
             self._loads.clear()
             # The image would refer to resources or threads that later processes lack.
-            if fiber.handles.ever_used or fiber.threads is not None:
+            if fiber.handles.ever_held_resource or fiber.threads is not None:
                 return
             image = self.engine.memories.copy(fiber).image()
             if image.size == self._image.size:  # a larger one might not fit later processes' limits
@@ -378,7 +378,7 @@ class PythonProgram(InstanceProgram):
         return Trapped(reason.message.replace(UNCAUGHT_EXCEPTION, f"uncaught C++ exception {name}", 1))
 
     def outcome(self, fiber: Guest) -> ExitReason:
-        code, starved = _result_of(fiber) or (0, False)
+        code, starved = _read_exit_status(fiber) or (0, False)
         if starved:
             return Limit("memory", None, fiber.limits.memory, str(Exited(code)))
         return Exited(code)

@@ -30,9 +30,9 @@ __all__ = [
     "IdleProcessCapture",
     "ResumedProgram",
     "State",
+    "capture_files_and_clock",
     "capture_when_idle",
     "check_no_threads",
-    "files_of",
 ]
 
 
@@ -61,7 +61,7 @@ class State:
     protocol: int = PROTOCOL_VERSION
 
 
-class _Capture:
+class _IdleProcessCapture:
     """Captures an idle process, and passes the result to a callback."""
 
     def __init__(self, callback: Callable[[IdleProcessCapture | Exception], object]) -> None:
@@ -80,7 +80,7 @@ def capture_when_idle(fiber: Guest, callback: Callable[[IdleProcessCapture | Exc
 
     `prepare-rest` is declared in `guest/runner/guest.wit`. The thread that runs the process calls `callback`.
     """
-    fiber.on_rest = _Capture(callback)
+    fiber.on_rest = _IdleProcessCapture(callback)
 
 
 def check_no_threads(fiber: Guest) -> None:
@@ -91,7 +91,7 @@ def check_no_threads(fiber: Guest) -> None:
         raise LocalError(f"threads are still running ({names}): stop and join them first")
 
 
-def files_of(fiber: Guest) -> tuple[Sequence[SavedFile], int]:
+def capture_files_and_clock(fiber: Guest) -> tuple[Sequence[SavedFile], int]:
     """Return a process's in-memory files, and the current time of its monotonic clock in nanoseconds."""
     tree, program = fiber.handles.tree, fiber.program
     if tree is not None:
@@ -115,7 +115,7 @@ class IdleProcessCapture:
         except LocalError as error:
             raise LocalError(f"the session cannot be saved: {error}") from None
         self._program, self._name = program, program.name_of(fiber)
-        self._files, self._clock = files_of(fiber)
+        self._files, self._clock = capture_files_and_clock(fiber)
         self._cpu_ns = fiber.cpu_now_ns()
         self._memory = program.engine.memories.copy(fiber)
 

@@ -32,13 +32,13 @@ from wetware.base.private_directory import UnsafeDirectoryError, cache_root, pri
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, LimitError, LocalError
 from wetware.wasm import capi
-from wetware.wasm.installation import check_installation
+from wetware.wasm.installation import check_installation_unchanged
 from wetware.wasm.linking.units import split_into_units
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.module import read_module
 from wetware.wasm.loading.preparation import REWRITE_VERSION
 from wetware.wasm.python import data_package
-from wetware.wasm.python.interpreter_files import read_parts, write_parts
+from wetware.wasm.python.interpreter_files import read_interpreter_files, write_interpreter_files
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
@@ -60,8 +60,8 @@ __all__ = [
     "compiled",
     "files",
     "how_to_install_builder",
-    "is_building",
-    "is_cached",
+    "is_interpreter_building",
+    "is_interpreter_cached",
     "load_cached",
     "load_if_ready",
     "make",
@@ -101,7 +101,7 @@ _GUEST_SOURCE_PATHS: Final = (
     *("services/blobs/core/__init__.py", "services/blobs/core/blob_cid.py"),
 )
 _BUILDER_PACKAGE: Final = "componentize-py"
-_BUILDER_SERIES: Final = "0.25"
+_BUILDER_VERSION_SERIES: Final = "0.25"
 _MAX_MESSAGE_LENGTH: Final = 2_000
 _LAYOUT_VERSION: Final = "units-1 immortal-2 network-1 stack-3 threads-2 files-3 sqlite-1"
 """The version of the file layout. It is part of the runner's name, so older files are ignored."""
@@ -155,7 +155,7 @@ class Runner:
                 module.close()
 
 
-def is_cached() -> bool:
+def is_interpreter_cached() -> bool:
     """Return whether the guest interpreter is already built on this machine, or came with the package."""
     name = f"{cid_of(sources())}.wasm"
     return (PACKAGED / name).is_file() or (cache_root() / "runners" / name).is_file()
@@ -169,12 +169,12 @@ def how_to_install_builder() -> str:
         installed = ""
     return (
         ""
-        if installed.startswith(f"{_BUILDER_SERIES}.")
-        else install_command(f"{_BUILDER_PACKAGE}=={_BUILDER_SERIES}.*")
+        if installed.startswith(f"{_BUILDER_VERSION_SERIES}.")
+        else install_command(f"{_BUILDER_PACKAGE}=={_BUILDER_VERSION_SERIES}.*")
     )
 
 
-def is_building() -> bool:
+def is_interpreter_building() -> bool:
     """Return whether the guest interpreter is being built rather than loaded. Building takes a minute."""
     return bool(_building)
 
@@ -211,14 +211,14 @@ async def files(compiler: Compiler, linkage: ComponentLinkage) -> Path:
     """
     cid = await asyncio.to_thread(lambda: cid_of(sources()))
     packaged = PACKAGED / f"{cid}.wasm"
-    if read_parts(packaged) is not None:
+    if read_interpreter_files(packaged) is not None:
         return packaged
     path = cache_path("runners", cid)
     if path is None:
         raise BrokenError(
             "native modules need a cache on disk, but the cache directory cannot be used: see `ww doctor`"
         )
-    if read_parts(path) is None:
+    if read_interpreter_files(path) is None:
         await obtain(compiler, linkage)
     return path
 
@@ -264,7 +264,7 @@ async def make(
                     _log.warning("cannot cache the Python interpreter: %s", error.strerror)
                     path = None
                     units = await write(Path(scratch, "runner.wasm"))
-                parts = read_parts(path or Path(scratch, "runner.wasm"))
+                parts = read_interpreter_files(path or Path(scratch, "runner.wasm"))
             if parts is None:
                 raise BrokenError("the interpreter was removed while it was being built; try again")
             return await compiled(compiler, linkage, cid, parts, units)
@@ -274,7 +274,7 @@ async def make(
 
 async def load_cached(compiler: Compiler, linkage: ComponentLinkage, cid: Cid, path: Path) -> Runner | None:
     """Return the guest interpreter if all its files and native code are cached, or else None."""
-    parts = read_parts(path)
+    parts = read_interpreter_files(path)
     component = None if parts is None else await _cached_component(compiler, parts.code)
     if parts is None or component is None:
         return None
@@ -325,10 +325,10 @@ async def compiled(
 
 async def _write_runner_files(files: Mapping[str, bytes], path: Path) -> CompilationUnits:
     """Build the guest interpreter from these sources and write its files, unless the files exist."""
-    if read_parts(path) is not None:
+    if read_interpreter_files(path) is not None:
         with contextlib.suppress(OSError, ValueError, LookupError, LocalError):  # a corrupt file
             return await asyncio.to_thread(lambda: split_into_units(path.read_bytes()))
-    return await asyncio.to_thread(write_parts, path, await _build(files))
+    return await asyncio.to_thread(write_interpreter_files, path, await _build(files))
 
 
 @contextlib.asynccontextmanager
@@ -358,7 +358,7 @@ async def cached_units(cid: Cid) -> AsyncIterator[CompilationUnits | None]:
 # --- the source ---
 def sources() -> dict[str, bytes]:
     """Return the guest interpreter's source files, keyed by their paths in the builder's directory."""
-    check_installation()
+    check_installation_unchanged()
     found = {"app.py": _RUNNER_DIRECTORY / "app.py", "guest.wit": _RUNNER_DIRECTORY / "guest.wit"}
     for path in (
         _PACKAGE_DIRECTORY / "__init__.py",
@@ -378,7 +378,7 @@ def cid_of(files: Mapping[str, bytes]) -> Cid:
     """Return the CID of the interpreter that the installed builder would produce from these files."""
     hasher = blake3()
     for part in (
-        f"{_BUILDER_PACKAGE} {_BUILDER_SERIES} {REWRITE_VERSION} {_LAYOUT_VERSION}".encode(),
+        f"{_BUILDER_PACKAGE} {_BUILDER_VERSION_SERIES} {REWRITE_VERSION} {_LAYOUT_VERSION}".encode(),
         *(p for n, c in files.items() for p in (n.encode(), c)),
     ):
         hasher.update(len(part).to_bytes(8, "little") + part)
@@ -401,7 +401,7 @@ async def _build(files: Mapping[str, bytes]) -> bytes:
     if command := how_to_install_builder():
         raise MissingBuilderError(
             f"the interpreter for Python programs must be built once by the package "
-            f"{_BUILDER_PACKAGE} {_BUILDER_SERIES}, but that package is not installed: {command}"
+            f"{_BUILDER_PACKAGE} {_BUILDER_VERSION_SERIES}, but that package is not installed: {command}"
         )
     with tempfile.TemporaryDirectory(prefix="ww-runner-") as scratch:
         await asyncio.to_thread(_write_files, Path(scratch), files)
@@ -447,7 +447,7 @@ async def _run_builder(directory: Path, output: Path) -> None:
     finally:
         for process in unwanted:
             await _kill_and_wait(process)
-    watching = asyncio.create_task(_watch_size(child, directory))
+    watching = asyncio.create_task(_enforce_build_disk_limit(child, directory))
     try:
         async with asyncio.timeout(BUILD_TIMEOUT_SECONDS):
             _, said = await child.communicate()
@@ -469,7 +469,7 @@ async def _run_builder(directory: Path, output: Path) -> None:
         raise BrokenError(f"{_BUILDER_PACKAGE} failed with exit code {child.returncode}: {text}")
 
 
-async def _watch_size(child: asyncio.subprocess.Process, directory: Path) -> LimitError:
+async def _enforce_build_disk_limit(child: asyncio.subprocess.Process, directory: Path) -> LimitError:
     """Kill the builder process once it exceeds `MAX_BUILD_DISK_BYTES`, and return a `LimitError`."""
     while (used := await asyncio.to_thread(_directory_size, directory)) <= MAX_BUILD_DISK_BYTES:  # noqa: ASYNC110 - as above
         await asyncio.sleep(_SIZE_POLL_SECONDS)

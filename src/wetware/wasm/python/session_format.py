@@ -47,7 +47,7 @@ __all__ = [
     "content_of",
     "decode",
     "encode",
-    "pages_file",
+    "pages_file_path",
 ]
 
 VERSION: Final = 1
@@ -65,7 +65,7 @@ _WASM_PAGE_BYTES: Final = 1 << 16
 MAX_DESCRIPTION_BYTES: Final = 32 << 20
 MAX_CONTENT_BYTES: Final = 2 * MAX_FILE_BYTES
 """The maximum total size of a session's files, in bytes."""
-MAX_RUNS: Final = 1 << 18
+MAX_PAGE_RANGES: Final = 1 << 18
 MAX_SAVED_FILES: Final = 100_000
 """The maximum number of files in a session."""
 _MAX_NUMBER: Final = 1 << 62
@@ -105,7 +105,7 @@ class Description:
     protocol: int = PROTOCOL_VERSION
 
 
-def pages_file(number: int) -> str:
+def pages_file_path(number: int) -> str:
     """Return the path, within a saved session's blob, of a file that holds memory pages."""
     return f"{PAGES}{number}"
 
@@ -193,7 +193,7 @@ def _checked_text(found: Any) -> str:
 
 
 def _decode_pages(found: Any, memory: int, sizes: Mapping[str, int]) -> list[PlacedPages]:
-    if len(found) > MAX_RUNS:
+    if len(found) > MAX_PAGE_RANGES:
         raise ValueError("too many pages")
     pages, end = [], 0
     for run in found:
@@ -202,7 +202,7 @@ def _decode_pages(found: Any, memory: int, sizes: Mapping[str, int]) -> list[Pla
             begin < end
             or not count
             or (begin + count) * PAGE > memory
-            or (first + count) * PAGE > sizes[pages_file(file)]
+            or (first + count) * PAGE > sizes[pages_file_path(file)]
         ):
             raise ValueError("a range of memory pages is empty, out of order or out of range")
         end = begin + count

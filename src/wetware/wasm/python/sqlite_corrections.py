@@ -52,16 +52,16 @@ _EPOCH_JULIAN_SECONDS: Final = 210_866_760_000
 _LAST_32_BIT_SECONDS: Final = 2_147_385_600
 _YEAR_2000_SECONDS: Final = 946_684_800
 _LEAP_CYCLE_SECONDS: Final = 1461 * 86_400
-_MAX_GUESSES: Final = 3
+_MAX_UTC_OFFSET_GUESSES: Final = 3
 """As in SQLite. The number decides the result for a local time that does not exist."""
 
 
-def _i64_text(text: bytes) -> str:
+def _i64_const_from_text(text: bytes) -> str:
     """Return the WAT `i64.const` instruction whose value consists of up to eight characters."""
     return f"(i64.const {int.from_bytes(text, 'little')})"
 
 
-_LOWER_CASE: Final = _i64_text(b" " * 8)
+_LOWER_CASE_MASK_WAT: Final = _i64_const_from_text(b" " * 8)
 _ARGUMENT_WAT: Final = "(i32.add (local.get $copy) (i32.shl (local.get $at) (i32.const 2)))"
 
 # Sets `$offset` to the zone's offset at the Unix time in `$seconds`. Outside the range of a 32-bit `time_t`,
@@ -86,7 +86,7 @@ _WRITE_MODIFIER_WAT: Final = f"""
     (if (i32.lt_s (local.get $offset) (i32.const 0)) (then
       (i32.store8 (local.get $text) (i32.const {ord("-")}))
       (local.set $offset (i32.sub (i32.const 0) (local.get $offset)))))
-    (i64.store offset=7 (local.get $text) {_i64_text(b" seconds")})
+    (i64.store offset=7 (local.get $text) {_i64_const_from_text(b" seconds")})
     (local.set $left (i32.const 6))
     (loop $digits
       (i32.store8 (i32.add (local.get $text) (local.get $left))
@@ -100,11 +100,14 @@ _RECOGNIZE_MODIFIER_WAT: Final = f"""
     (if (local.tee $text (call {{sqlite3_value_text}} (local.get $value))) (then
       (local.set $left (call {{strlen}} (local.get $text)))
       (if (i32.eq (local.get $left) (i32.const 9)) (then
-        (if (i32.and (i64.eq (i64.or (i64.load (local.get $text)) {_LOWER_CASE}) {_i64_text(b"localtim")})
-              (i64.eq (i64.or (i64.load offset=1 (local.get $text)) {_LOWER_CASE}) {_i64_text(b"ocaltime")}))
+        (if (i32.and (i64.eq (i64.or (i64.load (local.get $text)) {_LOWER_CASE_MASK_WAT})
+                {_i64_const_from_text(b"localtim")})
+              (i64.eq (i64.or (i64.load offset=1 (local.get $text)) {_LOWER_CASE_MASK_WAT})
+                {_i64_const_from_text(b"ocaltime")}))
           (then (local.set $wanted (i32.const {_LOCAL}))))))
       (if (i32.eq (local.get $left) (i32.const 3)) (then
-        (if (i64.eq (i64.or (i64.load32_u (local.get $text)) {_i64_text(b"   ")}) {_i64_text(b"utc")})
+        (if (i64.eq (i64.or (i64.load32_u (local.get $text)) {_i64_const_from_text(b"   ")})
+              {_i64_const_from_text(b"utc")})
           (then (local.set $wanted (i32.const {_UTC}))))))))"""
 
 # Every date function parses its arguments with `isDate`, which returns 1 for NULL. After such a failure, this
@@ -141,7 +144,7 @@ _PARSE_DATE_WAT: Final = f"""
           (local.set $offset (i32.const 0))
           (if (i32.eqz (i32.and (local.get $zone) (local.get $wanted))) (then
             ;; The offset of a local time depends on the result, so it is found by iteration.
-            (local.set $left (select (i32.const {_MAX_GUESSES}) (i32.const 1)
+            (local.set $left (select (i32.const {_MAX_UTC_OFFSET_GUESSES}) (i32.const 1)
               (i32.eq (local.get $wanted) (i32.const {_UTC}))))
             (loop $guess
               (local.set $seconds (i64.sub (local.get $moment) (i64.extend_i32_s (local.get $offset))))

@@ -35,9 +35,9 @@ __all__ = [
     "NativeCodeError",
     "Wheel",
     "is_library",
-    "is_native",
+    "is_machine_code_file",
     "merge",
-    "native_tag",
+    "native_platform_tag",
     "normalize_package_name",
     "read_wheel",
 ]
@@ -94,7 +94,7 @@ def normalize_package_name(name: str) -> str:
     return re.sub(r"[-_.]+", "-", name).lower()
 
 
-def is_native(file: str) -> bool:
+def is_machine_code_file(file: str) -> bool:
     """Return whether a file name in a wheel indicates native machine code."""
     return _NATIVE_SUFFIX.search(file) is not None
 
@@ -113,7 +113,7 @@ def _split_wheel_name(path: Path) -> tuple[str, str, str, str, str]:
     return parts[0], parts[1], parts[-3], parts[-2], parts[-1]
 
 
-def native_tag(path: Path) -> str:
+def native_platform_tag(path: Path) -> str:
     """Return the platform tag in a wheel's file name, or "" for a pure-Python or WASI wheel."""
     _, _, _, abi, platform = _split_wheel_name(path)
     if platform in WASI_PLATFORM_TAGS:
@@ -130,7 +130,7 @@ def read_wheel(path: Path) -> Wheel:
         LimitError: The wheel exceeds the maximum size of a bundle.
     """
     name, version, python, _, _ = _split_wheel_name(path)
-    tag = native_tag(path)
+    tag = native_platform_tag(path)
     if tag:
         raise NativeCodeError(f"{name} {version} has native code (for {tag}): {NATIVE_CODE_EXPLANATION}")
     if not any(each.startswith(("py3", "cp3")) for each in python.split(".")):
@@ -153,7 +153,11 @@ def read_wheel(path: Path) -> Wheel:
             for inner, content in files.items()
             if not _BUILD_AND_TEST_FILES.search(inner)
         }
-    native = (inner for inner in sorted(files) if is_native(inner) and not is_library(inner, files[inner]))
+    native = (
+        inner
+        for inner in sorted(files)
+        if is_machine_code_file(inner) and not is_library(inner, files[inner])
+    )
     machine = next(native, None)
     if machine is not None:
         raise NativeCodeError(f"{name} {version} has native code ({machine}): {NATIVE_CODE_EXPLANATION}")

@@ -4,8 +4,8 @@ Invariants:
 
 1. The guest's ends (`Reader`, `Writer`) are ordinary inputs and outputs: they never block a thread, and None
    means "not now; the fiber will be woken". The host's end (`Channel`) belongs to the event loop.
-2. Each direction buffers `CHANNEL_BUFFER` bytes before applying backpressure. The guest's write then suspends
-   it, or gives EAGAIN if non-blocking. The host's `feed` accepts everything, but returns False.
+2. Each direction buffers `CHANNEL_BUFFER_BYTES` bytes before applying backpressure. The guest's write then
+   suspends it, or gives EAGAIN if non-blocking. The host's `feed` accepts everything, but returns False.
 3. Bytes that the guest writes while the loop is busy are delivered as one chunk, with one wake-up.
 4. Each direction ends once, after all earlier bytes: the guest's when it closes, shuts down or exits, and the
    host's on `end` or `close`.
@@ -22,7 +22,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from wetware.errors import ClosedError, LocalError
-from wetware.wasm.limits import CHANNEL_BUFFER
+from wetware.wasm.limits import CHANNEL_BUFFER_BYTES
 from wetware.wasm.wasi.abi import FILETYPE_SOCKET_STREAM
 
 if TYPE_CHECKING:
@@ -72,7 +72,7 @@ class Reader:
                 chunk = bytes(memoryview(buffer)[:limit])
                 del buffer[:limit]
             callback = None
-            if self._on_space is not None and len(buffer) <= CHANNEL_BUFFER // 2:
+            if self._on_space is not None and len(buffer) <= CHANNEL_BUFFER_BYTES // 2:
                 callback, self._on_space = self._on_space, None
         if callback is not None:
             _call_on_loop(self._loop, callback)
@@ -113,7 +113,7 @@ class Reader:
                 return True
             self._buffer += content
             waiting, self._waiting = self._waiting, None
-            has_space = len(self._buffer) < CHANNEL_BUFFER
+            has_space = len(self._buffer) < CHANNEL_BUFFER_BYTES
         if waiting is not None:
             waiting.wake()
         return has_space
@@ -131,7 +131,7 @@ class Reader:
         Returns False, and schedules nothing, if there is already space.
         """
         with self._lock:
-            if self._guest_closed or len(self._buffer) < CHANNEL_BUFFER:
+            if self._guest_closed or len(self._buffer) < CHANNEL_BUFFER_BYTES:
                 return False
             self._on_space = callback
             return True
@@ -166,7 +166,7 @@ class Writer:
         with self._lock:
             if self._refusing or self._ended:
                 raise _broken_pipe()
-            room = CHANNEL_BUFFER - len(self._buffer)
+            room = CHANNEL_BUFFER_BYTES - len(self._buffer)
             if room <= 0:
                 self._waiting = waker
                 return None
@@ -183,7 +183,7 @@ class Writer:
         If the result is False, the caller can call `write` to find out why.
         """
         with self._lock:
-            if self._refusing or self._ended or len(self._buffer) + len(content) > CHANNEL_BUFFER:
+            if self._refusing or self._ended or len(self._buffer) + len(content) > CHANNEL_BUFFER_BYTES:
                 return False
             self._buffer += content
             callback = self._pending_callback()
@@ -196,7 +196,7 @@ class Writer:
         with self._lock:
             if self._refusing or self._ended:
                 raise _broken_pipe()
-            if len(self._buffer) >= CHANNEL_BUFFER:
+            if len(self._buffer) >= CHANNEL_BUFFER_BYTES:
                 self._waiting = waker
                 return None
             self._buffer += content
@@ -209,7 +209,7 @@ class Writer:
         with self._lock:
             if self._refusing or self._ended:
                 raise _broken_pipe()
-            if len(self._buffer) < CHANNEL_BUFFER:
+            if len(self._buffer) < CHANNEL_BUFFER_BYTES:
                 return True
             self._waiting = waker
             return False
@@ -227,15 +227,15 @@ class Writer:
             self.on_first_write = None  # the callback may keep the guest's capabilities alive
             notify = self._must_notify()
         if notify:
-            _call_on_loop(self._loop, self._deliver)
+            _call_on_loop(self._loop, self._deliver_buffered_bytes)
 
     def _pending_callback(self) -> Callable[[], None] | None:
         """Return the callback that the loop must run for newly written bytes, if any. Requires the lock."""
         claim, self.on_first_write = self.on_first_write, None
-        return self._deliver if self._must_notify() else claim
+        return self._deliver_buffered_bytes if self._must_notify() else claim
 
     def _must_notify(self) -> bool:
-        """Return whether `_deliver` must be scheduled for newly added bytes. Requires the lock."""
+        """Return whether `_deliver_buffered_bytes` must be scheduled for new bytes. Requires the lock."""
         if self._paused or self._notified:
             return False
         self._notified = True
@@ -262,7 +262,7 @@ class Writer:
             self._paused = False
             notify = (self._ended or len(self._buffer) > 0) and self._must_notify()
         if notify:
-            self._loop.call_soon(self._deliver)
+            self._loop.call_soon(self._deliver_buffered_bytes)
 
     def hold(self) -> None:
         """Pause delivery until `release`."""
@@ -278,7 +278,7 @@ class Writer:
         if waiting is not None:
             waiting.wake()
 
-    def _deliver(self) -> None:
+    def _deliver_buffered_bytes(self) -> None:
         with self._lock:
             self._notified = False
             if self._paused:

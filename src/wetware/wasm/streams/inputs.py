@@ -4,7 +4,7 @@ Invariants:
 
 1. Nothing here blocks the calling thread. If no data is available, `read` registers the fiber and returns
    None, and the fiber is woken when data arrives.
-2. A piped stdin is bounded: the writer waits while `INPUT_BUFFER` bytes are buffered.
+2. A piped stdin is bounded: the writer waits while `INPUT_BUFFER_BYTES` bytes are buffered.
 3. The host's own stdin is read only when a guest asks for data.
 """
 
@@ -21,7 +21,7 @@ import threading
 from typing import TYPE_CHECKING, Final, Protocol
 
 from wetware.errors import BrokenError, ClosedError, LocalError
-from wetware.wasm.limits import INPUT_BUFFER
+from wetware.wasm.limits import INPUT_BUFFER_BYTES
 from wetware.wasm.wasi.abi import FILETYPE_CHARACTER_DEVICE, FILETYPE_UNKNOWN
 
 if TYPE_CHECKING:
@@ -109,7 +109,7 @@ class BytesInput:
 class PipeInput:
     """A stdin that the spawner writes to from the event loop.
 
-    At most `INPUT_BUFFER` bytes are buffered.
+    At most `INPUT_BUFFER_BYTES` bytes are buffered.
     """
 
     filetype = FILETYPE_UNKNOWN
@@ -134,7 +134,7 @@ class PipeInput:
                     raise ClosedError("cannot write: this stdin was closed")
                 if self._guest_closed:
                     raise BrokenError("cannot write: the process has closed its stdin or ended")
-                room = INPUT_BUFFER - len(self._buffer)
+                room = INPUT_BUFFER_BYTES - len(self._buffer)
                 self._buffer += view[:room]
                 view = view[max(0, room) :]
                 self._full = bool(view)
@@ -152,7 +152,7 @@ class PipeInput:
                 self._sealed
                 or self._guest_closed
                 or self._full
-                or len(self._buffer) + len(content) > INPUT_BUFFER
+                or len(self._buffer) + len(content) > INPUT_BUFFER_BYTES
             ):
                 return False
             self._buffer += content
@@ -289,9 +289,9 @@ class InheritedInput:
         with self._lock:
             first, self._watching = self._watching is None, waker
         if first:
-            self._loop.call_soon_threadsafe(self._arm)
+            self._loop.call_soon_threadsafe(self._watch_for_input)
 
-    def _arm(self) -> None:
+    def _watch_for_input(self) -> None:
         self._loop.add_reader(self._descriptor, self._readable)
 
     def _readable(self) -> None:

@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from wetware.base.lines import lines
 from wetware.errors import LocalError
-from wetware.wasm.limits import CAPTURE_BUFFER, LINE_BUFFER
+from wetware.wasm.limits import CAPTURE_BUFFER_BYTES, LINE_BUFFER_BYTES
 from wetware.wasm.wasi.abi import FILETYPE_REGULAR, FILETYPE_UNKNOWN
 
 if TYPE_CHECKING:
@@ -89,7 +89,7 @@ class Capture:
     filetype = FILETYPE_UNKNOWN
     __slots__ = ("_buffer", "_capacity", "_ended", "_lock", "_loop", "_readers", "_start", "dropped")
 
-    def __init__(self, capacity: int = CAPTURE_BUFFER) -> None:
+    def __init__(self, capacity: int = CAPTURE_BUFFER_BYTES) -> None:
         self._lock = threading.Lock()
         self._loop = asyncio.get_running_loop()
         self._buffer = bytearray()
@@ -212,7 +212,7 @@ class Capture:
 
     async def __aiter__(self) -> AsyncIterator[bytes]:
         """Yield the lines of the stream, including their line breaks. The last line may have none."""
-        async for line in lines(partial(self.read, LINE_BUFFER)):
+        async for line in lines(partial(self.read, LINE_BUFFER_BYTES)):
             yield line
 
 
@@ -221,7 +221,7 @@ class PipeOutput(Capture):
 
     __slots__ = ("_waiting",)
 
-    def __init__(self, capacity: int = CAPTURE_BUFFER) -> None:
+    def __init__(self, capacity: int = CAPTURE_BUFFER_BYTES) -> None:
         super().__init__(capacity)
         self._waiting: set[Waker] = set()
 

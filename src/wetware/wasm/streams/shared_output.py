@@ -3,7 +3,7 @@
 Invariants, in addition to those of `outputs`:
 
 1. A shared output (a terminal or pipe) receives whole lines. A partial line is held back until its process
-   waits, ends, or exceeds `LINE_BUFFER`. If another process has left a line unfinished, a line break is
+   waits, ends, or exceeds `LINE_BUFFER_BYTES`. If another process has left a line unfinished, a line break is
    written first. So a line never contains bytes from two processes.
 2. The queue of a shared output is bounded, and suspends the writers when it is full.
 3. A failure (a full disk, a closed reader) is raised by the write that caused it if it is known by then.
@@ -22,8 +22,8 @@ from collections import deque
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from wetware.wasm.limits import LINE_BUFFER, OUTPUT_QUEUE
-from wetware.wasm.streams.sinks import sink_of
+from wetware.wasm.limits import LINE_BUFFER_BYTES, OUTPUT_QUEUE_BYTES
+from wetware.wasm.streams.sinks import sink_for_descriptor
 from wetware.wasm.wasi.abi import FILETYPE_CHARACTER_DEVICE, FILETYPE_UNKNOWN
 
 if TYPE_CHECKING:
@@ -50,7 +50,7 @@ class SharedOutput:
     )
 
     def __init__(self, descriptor: int) -> None:
-        self._sink = sink_of(descriptor)
+        self._sink = sink_for_descriptor(descriptor)
         self._descriptor = self._sink.descriptor
         self._lock = threading.Lock()
         self._loop = asyncio.get_running_loop()
@@ -71,7 +71,7 @@ class SharedOutput:
         """
         with self._lock:
             self._raise_if_broken()
-            if self._queued < OUTPUT_QUEUE:
+            if self._queued < OUTPUT_QUEUE_BYTES:
                 return True
             self._waiting.add(waker)
             return False
@@ -139,7 +139,7 @@ class SharedOutput:
                 self._loop.remove_writer(self._descriptor)
                 self._drained.set()
             waiting: set[Waker] = set()
-            if self._queued < OUTPUT_QUEUE // 2:
+            if self._queued < OUTPUT_QUEUE_BYTES // 2:
                 waiting, self._waiting = self._waiting, waiting
         for waker in waiting:
             waker.wake()
@@ -191,9 +191,9 @@ class LineOutput:
             return None
         held = self._partial_line
         end = content.rfind(b"\n") + 1
-        if end or len(held) + len(content) > LINE_BUFFER:
+        if end or len(held) + len(content) > LINE_BUFFER_BYTES:
             end = end or len(content)
-            self._put(held + content[:end] if held else content[:end])
+            self._filter_and_forward(held + content[:end] if held else content[:end])
             self._partial_line = bytearray(content[end:])
         else:
             held += content
@@ -204,7 +204,7 @@ class LineOutput:
         end = content.rfind(b"\n") + 1
         with contextlib.suppress(OSError):  # see `suspend`
             if end:
-                self._put(self._partial_line + content[:end])
+                self._filter_and_forward(self._partial_line + content[:end])
                 self._partial_line = bytearray()
         self._partial_line += content[end:]
 
@@ -213,7 +213,7 @@ class LineOutput:
         self._waiting = None if accepts else waker
         return accepts
 
-    def _put(self, content: bytes | bytearray) -> None:
+    def _filter_and_forward(self, content: bytes | bytearray) -> None:
         content = bytes(content)
         if self._filter is not None:
             content = self._filter(content)
@@ -224,7 +224,7 @@ class LineOutput:
         if self._partial_line:
             held, self._partial_line = self._partial_line, bytearray()
             with contextlib.suppress(OSError):  # recorded in `failed`, and raised by the next write
-                self._put(held)
+                self._filter_and_forward(held)
 
     def close(self) -> None:
         self.suspend()

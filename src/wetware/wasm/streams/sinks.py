@@ -22,7 +22,7 @@ import socket
 import stat
 from typing import Final, Protocol
 
-__all__ = ["Sink", "sink_of"]
+__all__ = ["Sink", "sink_for_descriptor"]
 
 PIPE_BUF_BYTES: Final = 4096
 """POSIX's PIPE_BUF on Linux: a writable pipe accepts this many bytes without blocking."""
@@ -48,7 +48,7 @@ class Sink(Protocol):
         """Close the descriptor that was opened for this sink. The original stays open."""
 
 
-def sink_of(descriptor: int) -> Sink:
+def sink_for_descriptor(descriptor: int) -> Sink:
     """Create the sink that suits a descriptor's type. Raises `OSError` if it is not open."""
     mode = os.fstat(descriptor).st_mode
     if stat.S_ISSOCK(mode):

@@ -104,7 +104,7 @@ def modules(
     if "path_open" in imported:
         stat = "(param i32 i32 i32 i32 i32) (result i32)"
         router.append(f'(import "{abi.MODULE_NAME}" "path_filestat_get" (func $stat {stat}))')
-        bodies.append(_may_open())
+        bodies.append(_file_type_check_wat())
     bodies.append(f"(elem (i32.const 0) {' '.join(f'${name}' for name in names)})")
     return "\n".join(trampolines) + ")", "\n".join([*router, *bodies]) + ")"
 
@@ -143,7 +143,7 @@ def _body(name: str, arguments: str, limit: int) -> str:
     if name == "fd_close":
         return _CLOSE_WAT
     if name == "fd_readdir":
-        return _readdir(ours, theirs, arguments)
+        return _readdir_wat(ours, theirs, arguments)
     if name == "fd_renumber":
         return _RENUMBER_WAT
     is_ours = "(call $is_ours (local.get 0))"
@@ -155,7 +155,7 @@ def _body(name: str, arguments: str, limit: int) -> str:
     return f"{talk} (if (result i32) {is_ours} (then {ours}) (else {theirs}))"
 
 
-def _readdir(ours: str, theirs: str, arguments: str) -> str:
+def _readdir_wat(ours: str, theirs: str, arguments: str) -> str:
     """Return the WAT body of `fd_readdir`, which reads entries from a complete directory listing.
 
     See invariant 6 in the module docstring.
@@ -248,7 +248,7 @@ _RENUMBER_WAT: Final = f"""(local $errno i32) (local $from_ours i32) (local $to_
     (i32.const 0)"""
 
 
-def _may_open() -> str:
+def _file_type_check_wat() -> str:
     """Return the WAT function that checks a file's type before the file is opened.
 
     See invariant 4 in the module docstring.

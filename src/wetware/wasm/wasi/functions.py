@@ -70,7 +70,7 @@ def sched_yield(caller: Caller) -> int | None:
     return abi.SUCCESS
 
 
-def _vectors(caller: Caller, pointer: int, count: int) -> list[tuple[int, int]]:
+def _read_io_vectors(caller: Caller, pointer: int, count: int) -> list[tuple[int, int]]:
     raw = read_memory(caller, pointer, 8 * min(count, MAX_VECTORS))
     return list(struct.iter_unpack("<II", raw))
 
@@ -109,7 +109,7 @@ def fd_write(caller: Caller, fd: int, vectors: int, count: int, written: int) ->
         content = read_memory(caller, pointer, min(length, MAX_TRANSFER_BYTES))
     else:
         parts, left = [], MAX_TRANSFER_BYTES
-        for pointer, length in _vectors(caller, vectors, count):
+        for pointer, length in _read_io_vectors(caller, vectors, count):
             parts.append(read_memory(caller, pointer, min(length, left)))
             left -= len(parts[-1])
             if not left:
@@ -131,7 +131,7 @@ def fd_read(caller: Caller, fd: int, vectors: int, count: int, taken: int) -> in
         source = caller.inputs.get(fd)
     if source is None:
         return abi.EBADF
-    buffers = _vectors(caller, vectors, count)
+    buffers = _read_io_vectors(caller, vectors, count)
     wanted = min(sum(length for _, length in buffers), MAX_TRANSFER_BYTES)
     for pointer, length in buffers:
         if pointer + length > caller.size:

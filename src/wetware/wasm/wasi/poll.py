@@ -33,7 +33,7 @@ _EVENT_LAYOUT: Final = struct.Struct("<QHB5xQH6x")
 _Subscription = tuple[int, int, int]
 
 
-def _parse(caller: Caller, pointer: int, count: int) -> list[_Subscription]:
+def _parse_subscriptions(caller: Caller, pointer: int, count: int) -> list[_Subscription]:
     now = time.monotonic_ns()
     subscriptions = []
     raw = read_memory(caller, pointer, 48 * count)
@@ -55,7 +55,7 @@ def _parse(caller: Caller, pointer: int, count: int) -> list[_Subscription]:
     return subscriptions
 
 
-def _events(caller: Caller, subscriptions: list[_Subscription]) -> list[bytes]:
+def _encode_ready_events(caller: Caller, subscriptions: list[_Subscription]) -> list[bytes]:
     now = time.monotonic_ns()
     events = []
     for userdata, tag, target in subscriptions:
@@ -100,8 +100,8 @@ def poll_oneoff(caller: Caller, pointer: int, events_pointer: int, count: int, d
         caller.run_loop_callbacks()
         if caller.should_move_to_loop():
             return None
-        subscriptions = caller.waiting_for = _parse(caller, pointer, count)
-    events = _events(caller, subscriptions)
+        subscriptions = caller.waiting_for = _parse_subscriptions(caller, pointer, count)
+    events = _encode_ready_events(caller, subscriptions)
     if not events:
         deadlines = [target for _, tag, target in subscriptions if tag == abi.EVENTTYPE_CLOCK]
         if deadlines:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.process.reasons import Exited
 from wetware.wasm.component.hostcall import ComponentFunction
-from wetware.wasm.component.values import list_of, option, owned_resource, text, tuple_of
+from wetware.wasm.component.values import list_of, option, owned_resource_encoder, text, tuple_of
 from wetware.wasm.wasi.abi import FILETYPE_CHARACTER_DEVICE
 from wetware.wasm.wasi.functions import EndOfProcess
 from wetware.wasm.wasi2.io import InputStream, OutputStream
@@ -80,11 +80,15 @@ EXIT: Final = {
     "exit": ComponentFunction(_exit),
     "exit-with-code": ComponentFunction(_exit_with_code),
 }
-STDIN: Final = {"get-stdin": ComponentFunction(_stdin, owned_resource(INPUT_STREAM))}
-STDOUT: Final = {"get-stdout": ComponentFunction(_output(1), owned_resource(OUTPUT_STREAM))}
-STDERR: Final = {"get-stderr": ComponentFunction(_output(2), owned_resource(OUTPUT_STREAM))}
+STDIN: Final = {"get-stdin": ComponentFunction(_stdin, owned_resource_encoder(INPUT_STREAM))}
+STDOUT: Final = {"get-stdout": ComponentFunction(_output(1), owned_resource_encoder(OUTPUT_STREAM))}
+STDERR: Final = {"get-stderr": ComponentFunction(_output(2), owned_resource_encoder(OUTPUT_STREAM))}
 TERMINALS: Final = {
-    "get-terminal-stdin": ComponentFunction(_terminal_input, option(owned_resource(TERMINAL_INPUT))),
-    "get-terminal-stdout": ComponentFunction(_terminal_output(1), option(owned_resource(TERMINAL_OUTPUT))),
-    "get-terminal-stderr": ComponentFunction(_terminal_output(2), option(owned_resource(TERMINAL_OUTPUT))),
+    "get-terminal-stdin": ComponentFunction(_terminal_input, option(owned_resource_encoder(TERMINAL_INPUT))),
+    "get-terminal-stdout": ComponentFunction(
+        _terminal_output(1), option(owned_resource_encoder(TERMINAL_OUTPUT))
+    ),
+    "get-terminal-stderr": ComponentFunction(
+        _terminal_output(2), option(owned_resource_encoder(TERMINAL_OUTPUT))
+    ),
 }

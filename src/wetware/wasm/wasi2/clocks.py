@@ -9,7 +9,7 @@ import time
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.component.hostcall import ComponentFunction, QuickFunction
-from wetware.wasm.component.values import owned_resource, record, u32, u64
+from wetware.wasm.component.values import owned_resource_encoder, record, u32, u64
 from wetware.wasm.wasi2.io import Deadline
 from wetware.wasm.wasi2.resources import POLLABLE
 
@@ -53,8 +53,8 @@ _datetime_shape = record(seconds=u64, nanoseconds=u32)
 MONOTONIC: Final[dict[str, ComponentFunction | QuickFunction]] = {
     "now": QuickFunction(_now, u64),
     "resolution": QuickFunction(_resolution, u64),
-    "subscribe-instant": ComponentFunction(_subscribe_instant, owned_resource(POLLABLE)),
-    "subscribe-duration": ComponentFunction(_subscribe_duration, owned_resource(POLLABLE)),
+    "subscribe-instant": ComponentFunction(_subscribe_instant, owned_resource_encoder(POLLABLE)),
+    "subscribe-duration": ComponentFunction(_subscribe_duration, owned_resource_encoder(POLLABLE)),
 }
 WALL: Final = {
     "now": ComponentFunction(_wall_clock_now, _datetime_shape),

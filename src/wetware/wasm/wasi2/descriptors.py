@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.component.bytes_as_text import byte_count
+from wetware.wasm.component.bytes_as_text import decoded_byte_count
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import entries
 from wetware.wasm.wasi2.file_tree import FileTree
@@ -113,7 +113,7 @@ class Descriptor:
         files = self.files
         if isinstance(files, FileTree) and files.opened(self.number).node.kind == FILETYPE_FIFO:
             return self.hold()  # so that both have the same `blocking`
-        return _Duplicate(self.hold())
+        return _DuplicatedDescriptor(self.hold())
 
     def hold(self) -> Descriptor:
         """Add a reference to the descriptor, for example from a stream."""
@@ -127,7 +127,7 @@ class Descriptor:
             self.files.close(self.number)
 
 
-class _Duplicate(Descriptor):
+class _DuplicatedDescriptor(Descriptor):
     """A descriptor that shares another's open file, but has its own position."""
 
     __slots__ = ("_original",)
@@ -162,7 +162,7 @@ class _FileInput:
     def read_text(self, limit: int) -> bytes:
         """Like `read`, but return the bytes encoded as text."""
         text = self._read_using_function(self._descriptor.files.read_text, limit)
-        self._cursor.offset += byte_count(text)
+        self._cursor.offset += decoded_byte_count(text)
         return text
 
     def _read_using_function(self, read: Callable[[int, int, int], bytes], limit: int) -> bytes:

@@ -85,7 +85,7 @@ def run(caller: Caller, at: Descriptor, request: str) -> str:
         case ["number"]:
             return str(number)
         case ["describe"]:
-            return _describe(at)
+            return _encode_reopen_state(at)
         case ["zone", moment, *zone]:
             seconds = int.from_bytes(_number(moment, (1 << 64) - 1).to_bytes(8), signed=True)
             return "{} {:d} {}".format(*local_time(" ".join(zone), seconds))
@@ -94,7 +94,7 @@ def run(caller: Caller, at: Descriptor, request: str) -> str:
     return _SUCCESS_REPLY
 
 
-def _describe(at: Descriptor) -> str:
+def _encode_reopen_state(at: Descriptor) -> str:
     """Return the state that is needed to reopen an in-memory file after a snapshot, as JSON.
 
     The state consists of the path, the read and write rights, the lock, and the blocking mode.
@@ -115,11 +115,11 @@ def open_special(caller: Caller, at: Descriptor, request: str) -> Descriptor:
         case "write-end" if isinstance(at.files, FileTree):
             return Descriptor(tree, tree.open_pipe(at.number), frozenset({"write"}))
         case "lost":
-            return Descriptor(_LOST_FILES, 0, frozenset({"read", "write"}))
+            return Descriptor(_PLACEHOLDER_FILE_STORE, 0, frozenset({"read", "write"}))
     raise FileError(abi.EINVAL)
 
 
-class _LostFiles:
+class _PlaceholderFileStore:
     """A file store for placeholder descriptors, which only reserve a number.
 
     Every call except `close` fails.
@@ -137,4 +137,4 @@ class _LostFiles:
         raise FileError(ENXIO)
 
 
-_LOST_FILES: Final[Any] = _LostFiles()
+_PLACEHOLDER_FILE_STORE: Final[Any] = _PlaceholderFileStore()

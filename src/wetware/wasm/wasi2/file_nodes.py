@@ -190,7 +190,7 @@ def folder_of(files: Iterable[tuple[str, bytes]]) -> Node:
     return top
 
 
-def _devices() -> Node:
+def _build_dev_folder() -> Node:
     """Build the folder `/dev`."""
     read: dict[str, Callable[[int], bytes]] = {"null": lambda _: b"", "zero": bytes, "urandom": os.urandom}
     devices = {
@@ -218,7 +218,7 @@ class _TimeZones(dict[str, Node]):
     def read(self) -> None:
         """Read the folder if it has not been read yet. A worker must call this before dropping privileges."""
         if not self._is_read:  # a race is harmless: both threads get the same result
-            self.update(_zones().content)
+            self.update(_load_time_zones().content)
             self._is_read = True
 
     def get(self, name: str, default: Any = None) -> Any:
@@ -230,7 +230,7 @@ class _TimeZones(dict[str, Node]):
         return super().items()
 
 
-def _zones() -> Node:
+def _load_time_zones() -> Node:
     """Load the host's time zones. Like `zoneinfo`, fall back to the `tzdata` package."""
     import zoneinfo
     from importlib.util import find_spec
@@ -269,7 +269,7 @@ PROGRAM_SPACE: Final = Space(writable=False)
 """The space of the files that come with programs."""
 SYSTEM_SPACE: Final = Space(writable=False)
 """The space of devices and time zones."""
-DEVICES: Final = _devices()
+DEVICES: Final = _build_dev_folder()
 TIME_ZONES: Final = _TimeZones()
 
 

@@ -113,7 +113,7 @@ class FileTree:
 
     def put(self, path: str, content: bytes) -> None:
         """Write a file and any missing parents, without marking it as changed. Raises `FileError`."""
-        self._put(path, time.time_ns(), content)
+        self._put_entry_at_path(path, time.time_ns(), content)
 
     def changed(self) -> dict[str, bytes]:
         """Return the files that changed since `put` or the last call, by path. Other mounts are excluded."""
@@ -152,7 +152,7 @@ class FileTree:
                     self.link(_ROOT_FD, 0, first, _ROOT_FD, each.path)
                     self._reported_versions[each.path] = 0, 0
                     continue
-            self._put(each.path, each.modified, each.content)
+            self._put_entry_at_path(each.path, each.modified, each.content)
         for each in saved:  # set the times again: adding files changed those of the folders
             node = self._existing_node(_ROOT_FD, each.path, 0)
             if not node.space.writable:  # a forged path must not change what all processes share
@@ -184,7 +184,7 @@ class FileTree:
             return "" if opened.node.names else f"{_UNLINKED_PREFIX}{opened.node.inode}"
         return path
 
-    def _put(self, path: str, modified: int, content: bytes | str | None) -> None:
+    def _put_entry_at_path(self, path: str, modified: int, content: bytes | str | None) -> None:
         *folders, name = [part for part in path.split("/") if part not in ("", ".")]
         above = self._top
         for each in folders:
@@ -207,7 +207,7 @@ class FileTree:
         node.modified = modified
 
     # --- space
-    def _charge(self, space: Space, content: int, entries: int = 0) -> None:
+    def _charge_storage(self, space: Space, content: int, entries: int = 0) -> None:
         """Charge bytes of content and a number of entries to the process. Negative values release them.
 
         Raises `FileError` if the size limit of the `Space` or the process's memory limit would be exceeded.
@@ -222,7 +222,7 @@ class FileTree:
         _check_writable(above)
         if len(name.encode(errors="replace")) > MAX_NAME_BYTES:
             raise FileError(abi.ENAMETOOLONG)
-        self._charge(above.space, 0, 1)
+        self._charge_storage(above.space, 0, 1)
         self._inodes += 1
         node = above.content[name] = Node(above.space, self._inodes, kind, content, time.time_ns())
         if kind != abi.FILETYPE_SYMBOLIC_LINK:
@@ -235,7 +235,7 @@ class FileTree:
         """Unlink a name. A file without other links is freed once it is closed."""
         node = above.content.pop(name)
         node.names -= 1
-        self._charge(above.space, 0, -1)
+        self._charge_storage(above.space, 0, -1)
         self._free_if_unused(node)
         above.touch()
         self._changes += 1
@@ -243,13 +243,13 @@ class FileTree:
     def _free_if_unused(self, node: Node) -> None:
         """Free the content of a file that is unlinked and not open."""
         if not node.names and not node.users and node.kind in (abi.FILETYPE_REGULAR, FILETYPE_FIFO):
-            self._charge(node.space, -len(node.content))
+            self._charge_storage(node.space, -len(node.content))
             node.content = bytearray()
 
     def _resize(self, node: Node, size: int) -> None:
         content: bytearray = node.content
         more = size - len(content)
-        self._charge(node.space, more)
+        self._charge_storage(node.space, more)
         if more > 0:
             content.extend(bytes(more))
         else:
@@ -299,7 +299,7 @@ class FileTree:
                 _check_writable(node)
                 if flags & _TRUNCATE:
                     self._resize(node, 0)
-        return self._register(OpenFile(node, above, reads=read, writes=write, created=created))
+        return self._allocate_descriptor(OpenFile(node, above, reads=read, writes=write, created=created))
 
     def open_pipe(self, read_end: int | None = None) -> int:
         """Create a pipe and return its read end. Given `read_end`, open that pipe's write end instead."""
@@ -307,17 +307,17 @@ class FileTree:
         if read_end is not None:
             if (node := self._open[read_end].node).kind != FILETYPE_FIFO:
                 raise FileError(abi.EINVAL)
-            return self._register(OpenFile(node, [], reads=False, writes=True))
+            return self._allocate_descriptor(OpenFile(node, [], reads=False, writes=True))
         self._inodes += 1
         node = Node(Space(), self._inodes, FILETYPE_FIFO, bytearray(), time.time_ns())
         node.names = 0
-        return self._register(OpenFile(node, []))
+        return self._allocate_descriptor(OpenFile(node, []))
 
     def _check_free_descriptor(self) -> None:
         if len(self._open) > MAX_OPEN_FILES:
             raise FileError(abi.EMFILE)
 
-    def _register(self, opened: OpenFile) -> int:
+    def _allocate_descriptor(self, opened: OpenFile) -> int:
         number = self._next
         self._next += 1
         self._open[number] = opened
@@ -376,7 +376,7 @@ class FileTree:
         kept, end = node.content, offset + len(content)
         if offset > len(kept):
             self._resize(node, offset)
-        self._charge(node.space, max(0, end - len(kept)))
+        self._charge_storage(node.space, max(0, end - len(kept)))
         kept[offset:end] = content
         node.touch()
         self._changes += 1
@@ -521,7 +521,7 @@ class FileTree:
         if node.space is not above[-1].space:
             raise FileError(abi.EXDEV)
         _check_writable(node)
-        self._charge(node.space, 0, 1)
+        self._charge_storage(node.space, 0, 1)
         above[-1].content[name] = node
         node.names += 1
         above[-1].touch()

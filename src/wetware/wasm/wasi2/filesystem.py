@@ -32,7 +32,7 @@ from wetware.wasm.component.values import (
     flags,
     list_of,
     option,
-    owned_resource,
+    owned_resource_encoder,
     parameters,
     record,
     result,
@@ -40,7 +40,7 @@ from wetware.wasm.component.values import (
     tuple_of,
     u32,
     u64,
-    u64_tuple,
+    u64_tuple_encoder,
 )
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2 import file_control
@@ -79,7 +79,7 @@ _ATIM, _ATIM_NOW, _MTIM, _MTIM_NOW = 1, 2, 4, 8
 
 
 # --- the functions; each returns a result with the error code of a failed file store call ---
-def _retry_in_tree(
+def _retry_in_memory_tree(
     attempt: Callable[..., Any], caller: Caller, arguments: tuple[Any, ...], error: FileError
 ) -> Any:
     """Retry a call in the in-memory file tree, after the call found no such file in a granted directory.
@@ -101,7 +101,7 @@ def _function(
             try:
                 return True, attempt(caller, *arguments)
             except FileError as error:
-                return True, _retry_in_tree(attempt, caller, arguments, error)
+                return True, _retry_in_memory_tree(attempt, caller, arguments, error)
         except FileError as error:
             return False, error.code
 
@@ -120,16 +120,16 @@ def _function_returning_u64s(
             try:
                 return 0, *attempt(caller, *arguments)
             except FileError as error:
-                return 0, *_retry_in_tree(attempt, caller, arguments, error)
+                return 0, *_retry_in_memory_tree(attempt, caller, arguments, error)
         except FileError as error:
             return 1, _ERROR_CODES.index(error.code), *rest
 
     return ComponentFunction(
-        checked, u64_tuple(count), takes=parameters("resource", *parameters_), inline=True
+        checked, u64_tuple_encoder(count), takes=parameters("resource", *parameters_), inline=True
     )
 
 
-def _lookup(path_flags: Any) -> int:
+def _lookup_flag_bits(path_flags: Any) -> int:
     return 1 if path_flags and "symlink-follow" in path_flags else 0
 
 
@@ -143,7 +143,7 @@ def _open_at(
     oflags = sum(_OPEN_FLAGS[name] for name in open_flags or ())
     wanted = frozenset(wanted or ())
     number = at.files.open(
-        at.number, _lookup(path_flags), path, oflags, read="read" in wanted, write="write" in wanted
+        at.number, _lookup_flag_bits(path_flags), path, oflags, read="read" in wanted, write="write" in wanted
     )
     descriptor = Descriptor(at.files, number, wanted)
     if caller.handles.tree is not None:  # a Python program
@@ -208,7 +208,7 @@ def _set_size(_caller: Caller, descriptor: Descriptor, size: int) -> None:
     descriptor.files.set_size(descriptor.number, size)
 
 
-def _times(accessed: tuple[str, Any], modified: tuple[str, Any]) -> tuple[int, int, int]:
+def _timestamps_and_flags(accessed: tuple[str, Any], modified: tuple[str, Any]) -> tuple[int, int, int]:
     times, how = [], 0
     for (name, moment), fixed, now in ((accessed, _ATIM, _ATIM_NOW), (modified, _MTIM, _MTIM_NOW)):
         how |= fixed if name == "timestamp" else now if name == "now" else 0
@@ -218,13 +218,15 @@ def _times(accessed: tuple[str, Any], modified: tuple[str, Any]) -> tuple[int, i
 
 
 def _set_times(_caller: Caller, descriptor: Descriptor, accessed: Any, modified: Any) -> None:
-    descriptor.files.set_times(descriptor.number, *_times(accessed, modified))
+    descriptor.files.set_times(descriptor.number, *_timestamps_and_flags(accessed, modified))
 
 
 def _set_times_at(
     _caller: Caller, at: Descriptor, path_flags: Any, path: str, accessed: Any, modified: Any
 ) -> None:
-    at.files.set_times_at(at.number, _lookup(path_flags), path, *_times(accessed, modified))
+    at.files.set_times_at(
+        at.number, _lookup_flag_bits(path_flags), path, *_timestamps_and_flags(accessed, modified)
+    )
 
 
 def _read_directory(_caller: Caller, descriptor: Descriptor) -> Entries:
@@ -240,7 +242,7 @@ def _stat(_caller: Caller, descriptor: Descriptor) -> tuple[Any, ...]:
 
 
 def _stat_at(_caller: Caller, at: Descriptor, path_flags: Any, path: str) -> tuple[Any, ...]:
-    return _stat_fields(at.files.stat_at(at.number, _lookup(path_flags), path))
+    return _stat_fields(at.files.stat_at(at.number, _lookup_flag_bits(path_flags), path))
 
 
 def _stat_fields(found: Stat) -> tuple[Any, ...]:
@@ -279,7 +281,7 @@ def _quick_stat_at(_caller: Caller, at: Descriptor, path_flags: int, path: str) 
     return _stat_as_u64_values(at.files.stat_at(at.number, path_flags & 1, path))
 
 
-def _hash_of(caller: Caller, found: Stat) -> tuple[int, int]:
+def _metadata_hash_value(caller: Caller, found: Stat) -> tuple[int, int]:
     """Return a `metadata-hash-value`.
 
     For Python guests, the upper half contains the file's permission bits, because libc ignores that half.
@@ -293,25 +295,25 @@ def _hash_of(caller: Caller, found: Stat) -> tuple[int, int]:
 
 
 def _quick_hash_at(caller: Caller, at: Descriptor, path_flags: int, path: str) -> tuple[int, int]:
-    return _hash_of(caller, at.files.identity(at.number, path_flags & 1, path))
+    return _metadata_hash_value(caller, at.files.identity(at.number, path_flags & 1, path))
 
 
 def _metadata_hash(caller: Caller, descriptor: Descriptor) -> tuple[int, int]:
-    return _hash_of(caller, descriptor.files.identity(descriptor.number))
+    return _metadata_hash_value(caller, descriptor.files.identity(descriptor.number))
 
 
 def _metadata_hash_at(caller: Caller, at: Descriptor, path_flags: Any, path: str) -> tuple[int, int]:
-    return _hash_of(caller, at.files.identity(at.number, _lookup(path_flags), path))
+    return _metadata_hash_value(caller, at.files.identity(at.number, _lookup_flag_bits(path_flags), path))
 
 
-def _is_same(_caller: Caller, descriptor: Descriptor, other: Descriptor) -> bool:
+def _is_same_file(_caller: Caller, descriptor: Descriptor, other: Descriptor) -> bool:
     try:
         return identity(descriptor.files.stat(descriptor.number)) == identity(other.files.stat(other.number))
     except FileError:
         return False
 
 
-def _change(name: str) -> Callable[..., None]:
+def _path_operation_handler(name: str) -> Callable[..., None]:
     def attempt(_caller: Caller, at: Descriptor, path: str) -> None:
         at.files.change(name, at.number, path)
 
@@ -345,9 +347,9 @@ def _link_at(
     _caller: Caller, at: Descriptor, path_flags: Any, path: str, other: Descriptor, new: str
 ) -> None:
     _check_same_store(at, other)
-    at.files.stat_at(at.number, _lookup(path_flags), path)  # Linux reports a missing source first
+    at.files.stat_at(at.number, _lookup_flag_bits(path_flags), path)  # Linux reports a missing source first
     _check_link_name(other, new)
-    at.files.link(at.number, _lookup(path_flags), path, other.number, new)
+    at.files.link(at.number, _lookup_flag_bits(path_flags), path, other.number, new)
 
 
 def _rename_at(_caller: Caller, at: Descriptor, path: str, other: Descriptor, new: str) -> None:
@@ -376,7 +378,7 @@ def _directories(caller: Caller) -> list[tuple[Descriptor, str]]:
     found = []
     if files is not None and caller.wasi is not None:
         for number, directory in zip(files.roots, caller.wasi.directories, strict=True):
-            descriptor = Descriptor(files, number, _rights(directory.writable))
+            descriptor = Descriptor(files, number, _directory_rights(directory.writable))
             if tree is not None:
                 with contextlib.suppress(FileError):
                     behind = tree.open(tree.roots[0], 1, directory.guest, 0, read=True, write=False)
@@ -386,11 +388,11 @@ def _directories(caller: Caller) -> list[tuple[Descriptor, str]]:
     if tree is not None and "" not in granted:
         for number, (place, writable) in zip(tree.roots, tree.places, strict=True):
             if place.strip("/") not in granted:
-                found.append((Descriptor(tree, number, _rights(writable)), place))
+                found.append((Descriptor(tree, number, _directory_rights(writable)), place))
     return found
 
 
-def _rights(writable: bool) -> frozenset[str]:
+def _directory_rights(writable: bool) -> frozenset[str]:
     return frozenset({"read", "mutate-directory"} if writable else {"read"})
 
 
@@ -406,7 +408,9 @@ _stat_record = record(
 _hash_record = record(lower=u64, upper=u64)
 
 PREOPENS: Final = {
-    "get-directories": ComponentFunction(_directories, list_of(tuple_of(owned_resource(DESCRIPTOR), text)))
+    "get-directories": ComponentFunction(
+        _directories, list_of(tuple_of(owned_resource_encoder(DESCRIPTOR), text))
+    )
 }
 _FAST_FUNCTIONS: Final = {  # the forms that rewritten components call (`component/quick_calls.py`)
     "ww-read": _function(_read_text, tuple_of(encoded_text, boolean), parameters("resource", "u64", "u64")),
@@ -419,9 +423,13 @@ _FAST_FUNCTIONS: Final = {  # the forms that rewritten components call (`compone
 TYPES: Final = {
     **_FAST_FUNCTIONS,
     "filesystem-error-code": ComponentFunction(_error_code, option(enumeration)),
-    "[method]descriptor.read-via-stream": _function(_read_via_stream, owned_resource(INPUT_STREAM)),
-    "[method]descriptor.write-via-stream": _function(_write_via_stream, owned_resource(OUTPUT_STREAM)),
-    "[method]descriptor.append-via-stream": _function(_append_via_stream, owned_resource(OUTPUT_STREAM)),
+    "[method]descriptor.read-via-stream": _function(_read_via_stream, owned_resource_encoder(INPUT_STREAM)),
+    "[method]descriptor.write-via-stream": _function(
+        _write_via_stream, owned_resource_encoder(OUTPUT_STREAM)
+    ),
+    "[method]descriptor.append-via-stream": _function(
+        _append_via_stream, owned_resource_encoder(OUTPUT_STREAM)
+    ),
     "[method]descriptor.advise": _function(_advise),
     "[method]descriptor.sync-data": _function(_sync_data),
     "[method]descriptor.get-flags": _function(_get_flags, flags),
@@ -430,20 +438,22 @@ TYPES: Final = {
     "[method]descriptor.set-times": _function(_set_times),
     "[method]descriptor.read": _function(_read, tuple_of(byte_list, boolean)),
     "[method]descriptor.write": _function(_write, u64),
-    "[method]descriptor.read-directory": _function(_read_directory, owned_resource(DIRECTORY_ENTRY_STREAM)),
+    "[method]descriptor.read-directory": _function(
+        _read_directory, owned_resource_encoder(DIRECTORY_ENTRY_STREAM)
+    ),
     "[method]descriptor.sync": _function(_sync),
-    "[method]descriptor.create-directory-at": _function(_change("path_create_directory")),
+    "[method]descriptor.create-directory-at": _function(_path_operation_handler("path_create_directory")),
     "[method]descriptor.stat": _function(_stat, _stat_record),
     "[method]descriptor.stat-at": _function(_stat_at, _stat_record),
     "[method]descriptor.set-times-at": _function(_set_times_at),
     "[method]descriptor.link-at": _function(_link_at),
-    "[method]descriptor.open-at": _function(_open_at, owned_resource(DESCRIPTOR)),
+    "[method]descriptor.open-at": _function(_open_at, owned_resource_encoder(DESCRIPTOR)),
     "[method]descriptor.readlink-at": _function(_read_link_at, text),
-    "[method]descriptor.remove-directory-at": _function(_change("path_remove_directory")),
+    "[method]descriptor.remove-directory-at": _function(_path_operation_handler("path_remove_directory")),
     "[method]descriptor.rename-at": _function(_rename_at),
     "[method]descriptor.symlink-at": _function(_symlink_at),
     "[method]descriptor.unlink-file-at": _function(_unlink_file_at),
-    "[method]descriptor.is-same-object": ComponentFunction(_is_same, boolean),
+    "[method]descriptor.is-same-object": ComponentFunction(_is_same_file, boolean),
     "[method]descriptor.metadata-hash": _function(_metadata_hash, _hash_record),
     "[method]descriptor.metadata-hash-at": _function(_metadata_hash_at, _hash_record),
     "[method]directory-entry-stream.read-directory-entry": _function(

@@ -122,21 +122,21 @@ def must_sleep(caller: Caller, timeout: int | None) -> bool:
     return True
 
 
-def _wait(caller: Caller, interest: int, timeout: int | None) -> Any:
+def _wait_for_events(caller: Caller, interest: int, timeout: int | None) -> Any:
     ready = ready_events(caller, interest)
     return BLOCKED if not ready and must_sleep(caller, timeout) else ready
 
 
-def _exchange(caller: Caller, content: str, interest: int, timeout: int) -> Any:
+def _send_and_receive(caller: Caller, content: str, interest: int, timeout: int) -> Any:
     if content:
         output = caller.outputs.get(CHANNEL)
         if not (isinstance(output, Writer) and output.write_all_or_nothing(caller, as_bytes(content))):
             return FLAGS[REFUSED]
         caller.run_loop_callbacks()
-    return _finish_exchange(caller, content, interest, timeout)
+    return _finish_send_and_receive(caller, content, interest, timeout)
 
 
-def _finish_exchange(caller: Caller, _content: str, interest: int, timeout: int) -> Any:
+def _finish_send_and_receive(caller: Caller, _content: str, interest: int, timeout: int) -> Any:
     source = caller.inputs.get(CHANNEL) if interest & READABLE else None
     if source is None:
         ready = ready_events(caller, interest)
@@ -199,7 +199,7 @@ def _read_stdin(caller: Caller, limit: int) -> Any:
     return BLOCKED if content is None else content.decode("latin-1")
 
 
-def _request(caller: Caller) -> Any:
+def _read_framed_request(caller: Caller) -> Any:
     source = caller.inputs.get(0)
     if source is not None and source.available(caller) is None:
         return BLOCKED
@@ -226,7 +226,7 @@ def _module_bytecode(caller: Caller, path: str) -> Any:
 
 def _file_usage_flags(caller: Caller) -> int:
     handles = caller.handles
-    if not handles.ever_used:
+    if not handles.ever_held_resource:
         return 0
     kinds = {each.is_root if isinstance(each, Descriptor) else None for each in handles}
     return (
@@ -252,7 +252,7 @@ def _changed_files(caller: Caller) -> str:
     return json.dumps([[path, len(content)] for path, content in changed.items()])
 
 
-def _print_files(caller: Caller, start: int) -> Any:
+def _print_changed_files(caller: Caller, start: int) -> Any:
     output = caller.outputs.get(1)
     if output is None:
         return -EBADF
@@ -317,23 +317,23 @@ HOST: Final[dict[str, ComponentFunction | QuickFunction]] = {
     "reads": ComponentFunction(_read_channel, option(text)),
     "writes": ComponentFunction(_write_channel, s32),
     "ends": ComponentFunction(_close_channel),
-    "wait": ComponentFunction(_wait, u32, cut=lambda *_: 0),
+    "wait": ComponentFunction(_wait_for_events, u32, cut=lambda *_: 0),
     "exchange": ComponentFunction(
-        *(_exchange, text),
-        again=_finish_exchange,
+        *(_send_and_receive, text),
+        again=_finish_send_and_receive,
         takes=parameters("string", "u32", "s64"),
         cut=lambda *_: FLAGS[0],
     ),
     "prints": ComponentFunction(_write_output, s32, takes=parameters("u32", "string"), inline=True),
     "finish-snippet": ComponentFunction(_finish_snippet, u32, takes=parameters("text", "text"), inline=True),
     "inputs": ComponentFunction(_read_stdin, text, takes=parameters("u32")),
-    "request": ComponentFunction(_request, text, takes=parameters(), inline=True),
+    "request": ComponentFunction(_read_framed_request, text, takes=parameters(), inline=True),
     "interrupts": ComponentFunction(_enable_interrupts),
     "code": ComponentFunction(_module_bytecode, text),
     "files": QuickFunction(_file_usage_flags, u32),
     "put-file": ComponentFunction(_put_file, takes=parameters("string", "string")),
     "changed-files": ComponentFunction(_changed_files, text, takes=parameters()),
-    "print-files": ComponentFunction(_print_files, s32, takes=parameters("u32")),
+    "print-files": ComponentFunction(_print_changed_files, s32, takes=parameters("u32")),
     "forget-directories": ComponentFunction(_forget_directories),
     "prepare-rest": ComponentFunction(_prepare_snapshot, text, takes=parameters()),
     "disown": ComponentFunction(_disown),

@@ -53,7 +53,7 @@ _WASI_ERRNO_BY_HOST_ERRNO: Final = {
 
 
 @dataclass(slots=True)
-class _File:
+class _HostFileDescriptor:
     """The host's own descriptor for a file that the engine has also opened.
 
     Attributes:
@@ -88,7 +88,7 @@ def _file_number_of(found: os.stat_result) -> int:
     return file_number(found.st_dev, found.st_ino)
 
 
-def _set_range_lock(file: _File, kind: int, start: int, length: int) -> None:
+def _set_range_lock(file: _HostFileDescriptor, kind: int, start: int, length: int) -> None:
     fcntl.fcntl(file.descriptor, _F_OFD_SETLK, _FLOCK_LAYOUT.pack(kind, os.SEEK_SET, start, length, 0))
 
 
@@ -105,18 +105,20 @@ class HostFiles:
 
     def __init__(self, roots: Mapping[int, Directory]) -> None:
         self._roots = roots
-        self._files: dict[int, _File] = {}
+        self._files: dict[int, _HostFileDescriptor] = {}
         self._verified: set[int] = set()
         # As POSIX requires, all of a process's descriptors for a file share their range locks. SQLite
         # locks through one connection's descriptor, and unlocks through another's.
-        self._range_holders: dict[int, _File] = {}
+        self._range_holders: dict[int, _HostFileDescriptor] = {}
 
-    def _find(self, descriptor: int) -> _File | None:
+    def _find(self, descriptor: int) -> _HostFileDescriptor | None:
         if descriptor in self._roots and descriptor not in self._files:
             grant = self._roots[descriptor]
             with contextlib.suppress(OSError):
                 opened = os.open(grant.host, os.O_RDONLY | os.O_DIRECTORY)
-                self._files[descriptor] = _File(opened, _file_number_of(os.fstat(opened)), grant)
+                self._files[descriptor] = _HostFileDescriptor(
+                    opened, _file_number_of(os.fstat(opened)), grant
+                )
         return self._files.get(descriptor)
 
     def open(self, descriptor: int, directory: int, path: str, *, write: bool) -> None:
@@ -131,7 +133,9 @@ class HostFiles:
             with contextlib.suppress(OSError):
                 # Without O_NONBLOCK, a FIFO that has just replaced the file would block this thread.
                 opened = open_beneath(base.descriptor, path, access | os.O_NONBLOCK | os.O_NOCTTY)
-                self._files[descriptor] = _File(opened, _file_number_of(os.fstat(opened)), base.grant, write)
+                self._files[descriptor] = _HostFileDescriptor(
+                    opened, _file_number_of(os.fstat(opened)), base.grant, write
+                )
                 return
 
     def close(self, descriptor: int, *, keep_locks: bool = False) -> None:
@@ -255,7 +259,7 @@ class HostFiles:
         return int(_FLOCK_LAYOUT.unpack(found)[0])
 
 
-def _move_read_locks(old: _File, new: _File) -> None:
+def _move_read_locks(old: _HostFileDescriptor, new: _HostFileDescriptor) -> None:
     """Move byte-range locks to a descriptor that can also take write locks.
 
     The locks stay held during the move.

@@ -22,14 +22,14 @@ import time
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from wetware.process.reasons import Trapped
-from wetware.wasm.component.bytes_as_text import byte_count, bytes_of, text_of
+from wetware.wasm.component.bytes_as_text import bytes_of, decoded_byte_count, text_of
 from wetware.wasm.component.hostcall import BLOCKED, ComponentFunction
 from wetware.wasm.component.values import (
     boolean,
     byte_list,
     encoded_text,
     list_of,
-    owned_resource,
+    owned_resource_encoder,
     parameters,
     result,
     text,
@@ -158,7 +158,7 @@ def _debug_string(_caller: Caller, error: OSError) -> str:
 
 ERRORS: Final = {"[method]error.to-debug-string": ComponentFunction(_debug_string, text)}
 
-_stream_error = variant(last_operation_failed=owned_resource(ERROR), closed=None)
+_stream_error = variant(last_operation_failed=owned_resource_encoder(ERROR), closed=None)
 _CLOSED_RESULT: Final = (False, ("closed", None))
 
 
@@ -266,14 +266,14 @@ class OutputStream:
         write: Callable[[bytes], int] | None = getattr(self._output, "write_text", None)
         if self._pending or self._failed or write is None:
             return False
-        if byte_count(text) > WRITE_PERMIT_BYTES:
+        if decoded_byte_count(text) > WRITE_PERMIT_BYTES:
             raise trap("the program wrote more bytes than check-write permitted")
         try:
             taken = write(text)
         except OSError:
             self._failed = True
             raise
-        if taken < byte_count(text):
+        if taken < decoded_byte_count(text):
             self._pending = bytes_of(text)[taken:]
         return True
 
@@ -469,7 +469,7 @@ STREAMS: Final = {
     "[method]input-stream.blocking-read": ComponentFunction(_blocking_read, _bytes_or_error),
     "[method]input-stream.skip": ComponentFunction(_skip, _count_or_error),
     "[method]input-stream.blocking-skip": ComponentFunction(_blocking_skip, _count_or_error),
-    "[method]input-stream.subscribe": ComponentFunction(_readable, owned_resource(POLLABLE)),
+    "[method]input-stream.subscribe": ComponentFunction(_readable, owned_resource_encoder(POLLABLE)),
     "[method]output-stream.check-write": ComponentFunction(
         _check_write, _count_or_error, takes=parameters("resource"), inline=True
     ),
@@ -481,7 +481,7 @@ STREAMS: Final = {
     "[method]output-stream.blocking-flush": ComponentFunction(
         _blocking_flush, _done_or_error, takes=parameters("resource"), inline=True
     ),
-    "[method]output-stream.subscribe": ComponentFunction(_writable, owned_resource(POLLABLE)),
+    "[method]output-stream.subscribe": ComponentFunction(_writable, owned_resource_encoder(POLLABLE)),
     "[method]output-stream.write-zeroes": ComponentFunction(_write_zeroes, _done_or_error),
     "[method]output-stream.blocking-write-zeroes-and-flush": ComponentFunction(
         _write_zeroes_and_flush, _done_or_error, again=_blocking_flush

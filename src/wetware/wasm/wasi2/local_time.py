@@ -39,7 +39,7 @@ def local_time(name: str, seconds: int) -> tuple[int, bool, str]:
 
     `name` is a value of the environment variable `TZ`. As on Linux, an unknown name means UTC.
     """
-    zone = _zone(name) if len(name) <= _MAX_NAME_LENGTH else None
+    zone = _load_time_zone(name) if len(name) <= _MAX_NAME_LENGTH else None
     if zone is not None:
         with contextlib.suppress(ValueError, OverflowError):  # a rule with an offset of a day or more
             moment = _EPOCH + timedelta(seconds=min(max(seconds, _EARLIEST_SECONDS), _LATEST_SECONDS))
@@ -50,7 +50,7 @@ def local_time(name: str, seconds: int) -> tuple[int, bool, str]:
 
 
 @lru_cache(maxsize=64)
-def _zone(name: str) -> ZoneInfo | None:
+def _load_time_zone(name: str) -> ZoneInfo | None:
     from zoneinfo import ZoneInfo
 
     content = _zone_file(name.removeprefix(":").removeprefix("/usr/share/zoneinfo/"))

@@ -17,13 +17,13 @@ if TYPE_CHECKING:
 
 __all__ = ["OBJECT_CALLS"]
 
-_REFUSED: Final = "-"
+_CALL_REFUSED_REPLY: Final = "-"
 _NO_REPLY: Final = ""
 
 
 def _call(caller: Caller, number: int, name: str, method: str, arguments: bytes, *wait: int) -> Any:
     if caller.calls is None or not caller.calls.send(caller, number, name, method, arguments):
-        return _REFUSED
+        return _CALL_REFUSED_REPLY
     if wait[1]:  # a guest that does not wait may have more calls to send first
         caller.run_loop_callbacks()
     return _await_reply(caller, number, name, method, arguments, *wait)

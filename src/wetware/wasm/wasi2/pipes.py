@@ -78,7 +78,7 @@ class Pipes:
         return had_activity
 
 
-class _End:
+class _PipeEndStream:
     """The base class of a pipe's input stream and output stream."""
 
     __slots__ = ("descriptor", "interrupted", "opened", "pipes")
@@ -119,7 +119,7 @@ class PipeInput(InputStream):
 
     def __init__(self, descriptor: Descriptor, pipes: Pipes, opened: OpenFile) -> None:
         super().__init__(None)
-        self._end = _End(descriptor, pipes, opened)
+        self._end = _PipeEndStream(descriptor, pipes, opened)
 
     def drop(self) -> None:
         self._end.descriptor.drop()
@@ -153,7 +153,7 @@ class PipeOutput(OutputStream):
 
     def __init__(self, descriptor: Descriptor, pipes: Pipes, opened: OpenFile) -> None:
         super().__init__(None)
-        self._end = _End(descriptor, pipes, opened)
+        self._end = _PipeEndStream(descriptor, pipes, opened)
 
     @property
     def _free_bytes(self) -> int:

@@ -25,7 +25,7 @@ MAX_WRITE_BYTES: Final = 1 << 20
 """The maximum number of bytes that one call writes."""
 
 
-def _serve(caller: Caller, content: str, interest: int, timeout: int) -> Any:
+def _exchange_request_data(caller: Caller, content: str, interest: int, timeout: int) -> Any:
     if content:
         output = caller.outputs.get(REQUESTS)
         if not isinstance(output, Writer):
@@ -38,10 +38,10 @@ def _serve(caller: Caller, content: str, interest: int, timeout: int) -> Any:
         except OSError:  # the node has stopped serving, and will end this process
             pass
         caller.run_loop_callbacks()
-    return _finish_serve(caller, content, interest, timeout)
+    return _finish_request_exchange(caller, content, interest, timeout)
 
 
-def _finish_serve(caller: Caller, _content: str, interest: int, timeout: int) -> Any:
+def _finish_request_exchange(caller: Caller, _content: str, interest: int, timeout: int) -> Any:
     source = caller.inputs.get(REQUESTS)
     if source is None:
         raise trap("this process was not started as a web application")
@@ -60,4 +60,6 @@ def _finish_serve(caller: Caller, _content: str, interest: int, timeout: int) ->
     return FLAGS[ready] + content.decode("latin-1") if content else FLAGS[ready]
 
 
-SERVE: Final = ComponentFunction(_serve, text, again=_finish_serve, takes=parameters("string", "u32", "s64"))
+SERVE: Final = ComponentFunction(
+    _exchange_request_data, text, again=_finish_request_exchange, takes=parameters("string", "u32", "s64")
+)

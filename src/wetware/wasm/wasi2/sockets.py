@@ -23,7 +23,7 @@ from wetware.wasm.component.values import (
     boolean,
     enumeration,
     option,
-    owned_resource,
+    owned_resource_encoder,
     record,
     result,
     tuple_of,
@@ -147,10 +147,10 @@ def _resolve(caller: Caller, _network: Any, name: str) -> Any:
     if caller.network is None:
         return False, "access-denied"
     found = caller.network.lookup(name)
-    return (True, _Addresses(found)) if found else (False, "invalid-argument")
+    return (True, _ResolvedAddressIterator(found)) if found else (False, "invalid-argument")
 
 
-class _Addresses:
+class _ResolvedAddressIterator:
     """An iterator over the addresses of a name."""
 
     __slots__ = ("_left",)
@@ -191,11 +191,11 @@ def _is_plain_unicast(address: IPv4Address | IPv6Address) -> bool:
 
 
 # --- sockets
-def _create(caller: Caller, family: str) -> Any:
+def _create_socket(caller: Caller, family: str) -> Any:
     return (False, "access-denied") if caller.network is None else (True, _Socket(family))
 
 
-def _refuse(_caller: Caller, *_arguments: Any) -> tuple[bool, str]:
+def _deny_access(_caller: Caller, *_arguments: Any) -> tuple[bool, str]:
     return False, "access-denied"
 
 
@@ -303,7 +303,7 @@ def _subscribe(_caller: Caller, waited_for: Any) -> Any:
     return waited_for
 
 
-def _next_address(_caller: Caller, addresses: _Addresses) -> Any:
+def _next_address(_caller: Caller, addresses: _ResolvedAddressIterator) -> Any:
     return True, addresses.next()
 
 
@@ -312,7 +312,7 @@ def _ignore_option(_caller: Caller, _socket: _Socket, value: int) -> Any:
     return (True, None) if value else (False, "invalid-argument")
 
 
-def _backlog(caller: Caller, socket: _Socket, value: int) -> Any:
+def _set_listen_backlog(caller: Caller, socket: _Socket, value: int) -> Any:
     if socket.state in (_State.CONNECTING, _State.CONNECTED):
         return False, "invalid-state"
     return _ignore_option(caller, socket, value)
@@ -335,19 +335,23 @@ _socket_address = variant(
 )
 _address_or_error = result(_socket_address, enumeration)
 
-INSTANCE_NETWORK: Final = {"instance-network": ComponentFunction(_network, owned_resource(NETWORK))}
+INSTANCE_NETWORK: Final = {"instance-network": ComponentFunction(_network, owned_resource_encoder(NETWORK))}
 CREATE_TCP: Final = {
-    "create-tcp-socket": ComponentFunction(_create, result(owned_resource(TCP_SOCKET), enumeration))
+    "create-tcp-socket": ComponentFunction(
+        _create_socket, result(owned_resource_encoder(TCP_SOCKET), enumeration)
+    )
 }
-CREATE_UDP: Final = {"create-udp-socket": ComponentFunction(_refuse, _done)}
+CREATE_UDP: Final = {"create-udp-socket": ComponentFunction(_deny_access, _done)}
 LOOKUP: Final = {
     "resolve-addresses": ComponentFunction(
-        _resolve, result(owned_resource(RESOLVE_ADDRESS_STREAM), enumeration)
+        _resolve, result(owned_resource_encoder(RESOLVE_ADDRESS_STREAM), enumeration)
     ),
     "[method]resolve-address-stream.resolve-next-address": ComponentFunction(
         _next_address, result(option(variant(ipv4=_ipv4, ipv6=_ipv6)), enumeration)
     ),
-    "[method]resolve-address-stream.subscribe": ComponentFunction(_subscribe, owned_resource(POLLABLE)),
+    "[method]resolve-address-stream.subscribe": ComponentFunction(
+        _subscribe, owned_resource_encoder(POLLABLE)
+    ),
 }
 TCP: Final = {
     f"[method]tcp-socket.{name}": function
@@ -357,18 +361,21 @@ TCP: Final = {
         "start-connect": ComponentFunction(_start_connect, _done),
         "finish-connect": ComponentFunction(
             _finish_connect,
-            result(tuple_of(owned_resource(INPUT_STREAM), owned_resource(OUTPUT_STREAM)), enumeration),
+            result(
+                tuple_of(owned_resource_encoder(INPUT_STREAM), owned_resource_encoder(OUTPUT_STREAM)),
+                enumeration,
+            ),
         ),
         "start-listen": ComponentFunction(_start_listen, _done),
         "finish-listen": ComponentFunction(_finish_listen, _done),
         "accept": ComponentFunction(_accept, _done),
-        "set-listen-backlog-size": ComponentFunction(_backlog, _done),
+        "set-listen-backlog-size": ComponentFunction(_set_listen_backlog, _done),
         "is-listening": ComponentFunction(lambda _caller, _socket: False, boolean),
         "local-address": ComponentFunction(_local_address, _address_or_error),
         "remote-address": ComponentFunction(_remote_address, _address_or_error),
         "address-family": ComponentFunction(_family, enumeration),
         "shutdown": ComponentFunction(_shutdown, _done),
-        "subscribe": ComponentFunction(_subscribe, owned_resource(POLLABLE)),
+        "subscribe": ComponentFunction(_subscribe, owned_resource_encoder(POLLABLE)),
         "keep-alive-enabled": ComponentFunction(_get_keep_alive, _bool_or_error),
         "set-keep-alive-enabled": ComponentFunction(_set_keep_alive, _done),
         "keep-alive-idle-time": ComponentFunction(_constant_getter(7200 * NANOSECONDS_PER_SECOND), _size),

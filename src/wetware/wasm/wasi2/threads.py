@@ -44,7 +44,7 @@ def _park(caller: Caller, address: int, deadline: int, is_wall_clock: bool) -> A
         offset = time.monotonic_ns() - time.time_ns() if is_wall_clock else caller.clock_base
         caller.waiting_for = [(0, 0, min(deadline + offset, FAR_FUTURE_NS))]
     threads.park(address)
-    _set_deadline(caller, threads.current)
+    _set_park_deadline(caller, threads.current)
     if caller.interrupt_if_requested():  # nothing else would wake the fiber: the request has already arrived
         caller.wake_at(time.monotonic_ns() + INTERRUPT_RETRY_NS)
     return BLOCKED
@@ -55,7 +55,7 @@ def _finish_park(caller: Caller, *_arguments: int) -> Any:
     thread = threads.current
     if thread.parked_at is None:
         return True
-    timed_out = _set_deadline(caller, thread)
+    timed_out = _set_park_deadline(caller, thread)
     # CPython runs its signal handlers after a spurious wakeup.
     if timed_out or caller.interrupt_if_requested():
         threads.stop_parking(thread)
@@ -63,7 +63,7 @@ def _finish_park(caller: Caller, *_arguments: int) -> Any:
     return BLOCKED
 
 
-def _set_deadline(caller: Caller, thread: Thread) -> bool:
+def _set_park_deadline(caller: Caller, thread: Thread) -> bool:
     """Set the deadline at which a parked thread times out. Return True if that time has already passed."""
     thread.deadline = caller.waiting_for[0][2] if caller.waiting_for else None
     return thread.deadline is not None and thread.deadline <= time.monotonic_ns()
@@ -74,7 +74,7 @@ def _unpark(caller: Caller, address: int, count: int) -> None:
         caller.threads.unpark(address, count)
 
 
-def _yield_turn(caller: Caller) -> None:
+def _yield_to_other_threads(caller: Caller) -> None:
     if caller.threads is not None:
         caller.threads.yield_turn()
 
@@ -106,7 +106,7 @@ THREADS: Final[dict[str, ComponentFunction | QuickFunction]] = {
     "spawn": ComponentFunction(_spawn, boolean, again=_finish_spawn, takes=parameters(*["u32"] * 5)),
     "park": ComponentFunction(_park, boolean, again=_finish_park, takes=parameters("u32", "s64", "bool")),
     "unpark": ComponentFunction(_unpark, takes=parameters("u32", "u32"), inline=True),
-    "yield-turn": ComponentFunction(_yield_turn, takes=parameters()),
+    "yield-turn": ComponentFunction(_yield_to_other_threads, takes=parameters()),
     "drop-handle": ComponentFunction(_drop_handle, takes=parameters("u32"), inline=True),
     "wake-loop": ComponentFunction(_wake_loop, takes=parameters("u32"), inline=True),
     "run-alone": ComponentFunction(_set_exclusive_thread, takes=parameters("bool"), inline=True),

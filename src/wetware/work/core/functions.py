@@ -240,7 +240,10 @@ class Function(Task):
 
         A stored answer may refer to any of these questions.
         """
-        return {**self.closed, **{number: _digest(to, what) for number, (to, what, _) in self.asks.items()}}
+        return {
+            **self.closed,
+            **{number: _question_digest(to, what) for number, (to, what, _) in self.asks.items()},
+        }
 
     def changed_questions(self, report: Report) -> list[str]:
         """Return the numbers of the waits whose question or addressee differs from an earlier attempt."""
@@ -248,7 +251,7 @@ class Function(Task):
         return [
             number
             for number, (to, what) in report.asks.items()
-            if number in published and published[number] != _digest(to, what)
+            if number in published and published[number] != _question_digest(to, what)
         ]
 
     def suspended(self, report: Report, now: float, last_wait: int) -> Function:
@@ -376,11 +379,11 @@ class Wait:
     def id(self) -> str:
         """A short identifier that is unique among all questions."""
         # A repeated turn may ask something else at the same address, which must not have the same id.
-        question = f"{self.place.queue}{FUNCTION_PREFIX}{self.address}/{_digest(self.to, self.what)}"
+        question = f"{self.place.queue}{FUNCTION_PREFIX}{self.address}/{_question_digest(self.to, self.what)}"
         return blake2b(question.encode(), digest_size=5).hexdigest()
 
 
-def _digest(person: object, question: object) -> str:
+def _question_digest(person: object, question: object) -> str:
     """Return a hash of a question and its recipient, or "" if there is no recipient.
 
     An `expect` call has no recipient. It is answered by address, so its text does not matter.

@@ -78,7 +78,7 @@ class Record:
 
     def content(self) -> bytes:
         """Encode the record."""
-        defaults = _defaults(type(self))  # type: ignore[arg-type]  # a class is hashable
+        defaults = _field_defaults(type(self))  # type: ignore[arg-type]  # a class is hashable
         changed = {name: value for name in defaults if (value := getattr(self, name)) != defaults[name]}
         return plain_data.encode({"form": RECORD_FORMAT, **changed}, large_numbers=True)
 
@@ -110,7 +110,7 @@ class Record:
 
 
 @cache
-def _defaults(kind: type) -> dict[str, Any]:
+def _field_defaults(kind: type) -> dict[str, Any]:
     return {
         each.name: each.default_factory() if callable(each.default_factory) else each.default
         for each in fields(kind)
@@ -120,7 +120,7 @@ def _defaults(kind: type) -> dict[str, Any]:
 @cache
 def _types(kind: type) -> dict[str, tuple[type, ...]]:
     """Return the permitted types of each field."""
-    usual = {name: type(default) for name, default in _defaults(kind).items()}
+    usual = {name: type(default) for name, default in _field_defaults(kind).items()}
     return {
         each.name: each.metadata.get("types") or _ACCEPTED_TYPES.get(usual[each.name], (usual[each.name],))
         for each in fields(kind)

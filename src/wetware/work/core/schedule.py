@@ -5,7 +5,7 @@
     schedule.put(place, task, version)         # for each change in the store, in version order
     schedule.lost(number)                      # a lease has expired
     for choice in schedule.next(now, room, pick): ...
-    schedule.undo_choice(choice)                # the claim failed
+    schedule.release_chosen_task(choice)                # the claim failed
 
 Every node has one scheduler for each kind of task, and all of them see the same records. A node claims a task
 with a compare-and-swap on its record, so if several nodes choose the same task, one of them gets it.
@@ -17,7 +17,7 @@ Invariants:
    goes first.
 4. Tasks of equal priority start in the order in which they were added. If other nodes may claim at the same
    time, a node chooses at random among the first few; otherwise all would contend for the same tasks.
-5. A chosen task is not chosen again until its record changes or `undo_choice` is called.
+5. A chosen task is not chosen again until its record changes or `release_chosen_task` is called.
 6. In a queue with a limit, each claim also does a compare-and-swap on the queue's `QueueClaim` record. So two
    nodes cannot both take the last free slot.
 7. With `spread_delay`, a node that already runs tasks of a queue lets other nodes claim first. The further it
@@ -193,7 +193,7 @@ class Schedule:
         elif target not in self._paused:
             self._paused.add(target)
             if target in self._tasks:
-                self._forget_ready(target)
+                self._remove_from_ready_tasks(target)
 
     def resume(self, target: RecordKey, now: float) -> None:
         """Undo `pause`."""
@@ -230,7 +230,7 @@ class Schedule:
             self._held[known.holder].discard(place)
             if not self._held[known.holder]:
                 del self._held[known.holder]
-        self._forget_ready(place)
+        self._remove_from_ready_tasks(place)
         del self._tasks[place]
         self._sizes[place.queue] -= 1
         if not self._sizes[place.queue]:
@@ -244,7 +244,7 @@ class Schedule:
             levels[known.priority] = SortedSet()
         levels[known.priority].add((known.order, place))
 
-    def _forget_ready(self, place: RecordKey) -> None:
+    def _remove_from_ready_tasks(self, place: RecordKey) -> None:
         known = self._tasks[place]
         levels, priority = self._ready.get(place.queue, {}), known.priority
         if (known.order, place) in levels.get(priority, ()):
@@ -284,7 +284,7 @@ class Schedule:
             _, place = ready[pick(min(len(ready), CANDIDATE_TASKS_PER_NODE * rivals)) if rivals else 0]
             known = self._tasks[place]
             by_account[place.account] += 1
-            self._forget_ready(place)
+            self._remove_from_ready_tasks(place)
             self._chosen_tasks.add(place)
             last = known.begun >= bounds.tries
             counts[queue] += 1
@@ -376,7 +376,7 @@ class Schedule:
             turn = self._turn_records[queue] = turn._replace(until=latest)
         return max(now, turn.until) + count / rate
 
-    def undo_choice(self, choice: ClaimCandidate, *, changed: bool = False) -> None:
+    def release_chosen_task(self, choice: ClaimCandidate, *, changed: bool = False) -> None:
         """Make a task available again after this node failed to claim it.
 
         If `changed` is true, the task is not chosen again until its updated record has arrived.

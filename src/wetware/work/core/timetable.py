@@ -27,7 +27,13 @@ from wetware.work.core.records import Job, Task
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-__all__ = ["MIN_INTERVAL_SECONDS", "SCHEDULE_PREFIX", "Timetable", "standard_cron", "start_timetable"]
+__all__ = [
+    "MIN_INTERVAL_SECONDS",
+    "SCHEDULE_PREFIX",
+    "Timetable",
+    "normalize_cron_expression",
+    "start_timetable",
+]
 
 SCHEDULE_PREFIX: Final = "every/"
 MIN_INTERVAL_SECONDS: Final = 1.0
@@ -42,7 +48,7 @@ _CRON_ALIASES: Final = {
 }
 
 
-def standard_cron(line: str) -> str:
+def normalize_cron_expression(line: str) -> str:
     """Rewrite a cron expression in a form that older nodes accept.
 
     They reject aliases such as `@daily`, and weekday ranges that end in `sun`.

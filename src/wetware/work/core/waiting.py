@@ -16,9 +16,16 @@ from typing import Final
 from wetware.errors import BrokenError, ClosedError, LimitError, RemoteError
 from wetware.work.core.records import Record, RecordKey
 
-__all__ = ["WAITING_PREFIX", "RefusedError", "StartError", "WaitingReason", "classify", "waiting_key"]
+__all__ = [
+    "WAITING_REASON_PREFIX",
+    "RefusedError",
+    "StartError",
+    "WaitingReason",
+    "classify",
+    "waiting_reason_key",
+]
 
-WAITING_PREFIX: Final = "waiting/"
+WAITING_REASON_PREFIX: Final = "waiting/"
 
 
 class RefusedError(RemoteError):
@@ -82,10 +89,10 @@ class WaitingReason(Record):
         return f"{self} (since {since:%Y-%m-%d %H:%M:%S} UTC)"
 
 
-def waiting_key(target: RecordKey, node: str) -> str:
+def waiting_reason_key(target: RecordKey, node: str) -> str:
     """Return the key under which a node stores its reason for not starting a task.
 
     The key contains a hash, so it stays short even if the task's key is long.
     """
     digest = blake2b(f"{target.kind}{target.key}".encode(errors="replace"), digest_size=8).hexdigest()
-    return f"{target.queue}{WAITING_PREFIX}{node}/{digest}"
+    return f"{target.queue}{WAITING_REASON_PREFIX}{node}/{digest}"

@@ -46,7 +46,7 @@ from wetware.work.core.replicas import (
     Version,
 )
 from wetware.work.core.timetable import SCHEDULE_PREFIX, Timetable
-from wetware.work.core.waiting import WAITING_PREFIX, WaitingReason
+from wetware.work.core.waiting import WAITING_REASON_PREFIX, WaitingReason
 from wetware.work.job_records import read_result
 
 if TYPE_CHECKING:
@@ -138,7 +138,7 @@ class Table:
         """Return a slice of the keys in a state, most recently changed first."""
         return [key for _, key in self._order.get(state, [])[start:stop]]
 
-    def longest_waiting(self, now: float) -> tuple[float, str] | None:
+    def longest_waiting_entry(self, now: float) -> tuple[float, str] | None:
         """Return the due time and key of the longest-waiting entry, or None if no entry is due."""
         return self._waiting[0] if self._waiting and self._waiting[0][0] <= now else None
 
@@ -230,7 +230,7 @@ class WorkIndex:
         accounts = self.accounts.values() if account is None else [self.accounts.get(account, {})]
         return [group for groups in accounts for group in groups.values()]
 
-    def ready_replicas(self, group: Group) -> int:
+    def count_ready_replicas(self, group: Group) -> int:
         """Return the number of a service's replicas that are ready on a live node."""
         return sum(replica.ready and replica.holder in self.holders for replica in group.replicas.values())
 
@@ -249,7 +249,7 @@ class WorkIndex:
         if (group := groups.get(place.name)) is None:
             group = groups[place.name] = Group(place.account, place.name)
         if place.kind in (JOB_PREFIX, DONE_PREFIX, FUNCTION_PREFIX, RESULT_PREFIX):
-            self._apply_task(group, place, value, version, now)
+            self._apply_task_record(group, place, value, version, now)
         elif place.kind == ATTEMPT_HISTORY_PREFIX:
             _set_or_remove(group.attempts, place.key, value)
         elif place.kind in (
@@ -260,7 +260,7 @@ class WorkIndex:
             VERSION_PREFIX,
             REPLICA_PREFIX,
             SCHEDULE_PREFIX,
-            WAITING_PREFIX,
+            WAITING_REASON_PREFIX,
         ):
             (group.records.discard if value is None else group.records.add)((place.kind, place.key))
             with contextlib.suppress(*_READ_ERRORS):
@@ -270,7 +270,7 @@ class WorkIndex:
             if not groups:
                 del self.accounts[place.account]
 
-    def _apply_task(
+    def _apply_task_record(
         self, group: Group, place: RecordKey, value: bytes | None, version: int, now: float
     ) -> None:
         table = group.jobs if place.kind in (JOB_PREFIX, DONE_PREFIX) else group.functions
@@ -323,7 +323,7 @@ class WorkIndex:
         elif place.kind == VERSION_PREFIX:
             where = None if value is None else [str(each) for each in Version.read(value).where]
             _set_or_remove(group.placement, place.number, where)
-        elif place.kind == WAITING_PREFIX:
+        elif place.kind == WAITING_REASON_PREFIX:
             _set_or_remove(group.reasons, place.key, None if value is None else WaitingReason.read(value))
         elif place.kind == REPLICA_PREFIX:
             old, new = group.replicas.get(place.number), None if value is None else Replica.read(value)
@@ -342,7 +342,7 @@ class WorkIndex:
                 return
             after = group.schedules[place.key] = Timetable.read(value)
             if before is not None and self.counters is not None:
-                self.counters.missed_runs += _missed_runs(before, after)
+                self.counters.missed_runs += _count_missed_runs(before, after)
 
     def finish_loading(self, counters: Counters) -> None:
         """Start counting events. Call this once all existing records have been applied."""
@@ -389,7 +389,7 @@ def _function_entry(group: Group, place: RecordKey, function: Function, version:
     return Entry("waiting", version, time=now)
 
 
-def _missed_runs(before: Timetable, after: Timetable) -> int:
+def _count_missed_runs(before: Timetable, after: Timetable) -> int:
     """Return how many scheduled run times were skipped between two versions of a schedule's record."""
     if (before.every, before.cron, before.zone) != (after.every, after.cron, after.zone):
         return 0

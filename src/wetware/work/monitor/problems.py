@@ -88,7 +88,7 @@ def _plural(count: int, noun: str) -> str:
 def _service_problems(index: WorkIndex, group: Group, now: float) -> Iterator[Problem]:
     service, target = group.service, ("service", group.account, group.name)
     assert service is not None
-    ready = index.ready_replicas(group)
+    ready = index.count_ready_replicas(group)
     crashing = [
         replica
         for slot, replica in group.replicas.items()
@@ -120,7 +120,7 @@ def _queue_problems(group: Group, now: float) -> Iterator[Problem]:
         title = f"{_plural(failed, 'job')} failed in {group.name}"
         yield Problem("failed_jobs", title, f"{key}: {jobs.entries[key].detail}", (*prefix, key))
     # If jobs are running, a refusal by one node only means that the others do the work.
-    if (oldest := jobs.longest_waiting(now)) is not None and not jobs.count("running"):
+    if (oldest := jobs.longest_waiting_entry(now)) is not None and not jobs.count("running"):
         since, key = oldest
         reason = jobs.entries[key].detail or waiting_reason(group, JOB_PREFIX, key)
         if not reason and now > max(since, group.last_activity) + STALLED_AFTER_SECONDS:

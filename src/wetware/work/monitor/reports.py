@@ -49,31 +49,31 @@ class Query(NamedTuple):
     offset: int = 0
 
 
-def _counts(tables: Iterable[Table], states: Sequence[str]) -> dict[str, int]:
+def _count_tasks_by_state(tables: Iterable[Table], states: Sequence[str]) -> dict[str, int]:
     filled = [table for table in tables if table.entries]
     return {state: sum(table.count(state) for table in filled) for state in states}
 
 
-def _totals(index: WorkIndex, account: str | None) -> Row:
+def _work_totals_row(index: WorkIndex, account: str | None) -> Row:
     groups = index.groups(account)
     services = [(group, group.service) for group in groups if group.service is not None]
     return {
         "queues": sum(group.is_queue for group in groups),
-        "jobs": _counts((group.jobs for group in groups), JOB_STATES),
-        "functions": _counts((group.functions for group in groups), FUNCTION_STATES),
+        "jobs": _count_tasks_by_state((group.jobs for group in groups), JOB_STATES),
+        "functions": _count_tasks_by_state((group.functions for group in groups), FUNCTION_STATES),
         "services": len(services),
         "desired": sum(service.copies for _, service in services),
         # During an update with `max_surge`, a spare replica must not hide a missing one of another service.
-        "ready": sum(min(index.ready_replicas(group), service.copies) for group, service in services),
+        "ready": sum(min(index.count_ready_replicas(group), service.copies) for group, service in services),
         "schedules": sum(len(group.schedules) for group in groups),
     }
 
 
 def work_metrics(index: WorkIndex, now: float) -> list[Metric]:
     """Return the metrics of all accounts' work."""
-    totals, groups, counters = _totals(index, None), index.groups(None), index.counters
+    totals, groups, counters = _work_totals_row(index, None), index.groups(None), index.counters
     assert counters is not None, "the index is loaded"
-    due = [oldest[0] for group in groups if (oldest := group.jobs.longest_waiting(now))]
+    due = [oldest[0] for group in groups if (oldest := group.jobs.longest_waiting_entry(now))]
     asked = [wait.since for group in groups for wait in group.approvals()]
     found = Counter(problem.kind for problem in find_problems(index, None, now))
     metrics = [
@@ -120,7 +120,7 @@ def overview(index: WorkIndex, account: str | None, now: float) -> Row:
         counts[problem.kind] += 1
         if counts[problem.kind] <= MAX_PROBLEMS_PER_KIND:
             rows.append(_problem_row(index, problem))
-    return {"totals": _totals(index, account), "rows": rows, "counts": counts}
+    return {"totals": _work_totals_row(index, account), "rows": rows, "counts": counts}
 
 
 def listing(index: WorkIndex, query: Query, now: float) -> Row:
@@ -176,7 +176,11 @@ def _task_page(
             keys, count = table.keys(query.state, start, stop), table.count(query.state)
         rows += [_task_row(index, group, table, key) for key in keys]
         total += count
-    return {"rows": rows, "total": total, "counts": _counts((table for _, table in tables), states)}
+    return {
+        "rows": rows,
+        "total": total,
+        "counts": _count_tasks_by_state((table for _, table in tables), states),
+    }
 
 
 def _task_row(index: WorkIndex, group: Group, table: Table, key: str) -> Row:
@@ -201,11 +205,11 @@ def _task_row(index: WorkIndex, group: Group, table: Table, key: str) -> Row:
 
 
 def _queue_row(group: Group, now: float) -> Row:
-    oldest = group.jobs.longest_waiting(now)
+    oldest = group.jobs.longest_waiting_entry(now)
     return {
         "account": group.account,
         "name": group.name,
-        "counts": _counts([group.jobs], JOB_STATES),
+        "counts": _count_tasks_by_state([group.jobs], JOB_STATES),
         "oldest": 0.0 if oldest is None else oldest[0],
     }
 
@@ -217,7 +221,7 @@ def _service_row(index: WorkIndex, group: Group) -> Row:
     return {
         "account": group.account,
         "name": group.name,
-        "ready": index.ready_replicas(group),
+        "ready": index.count_ready_replicas(group),
         "desired": service.copies,
         "version": service.version,
         "detail": next(iter(exits), service.trouble)[:MAX_TEXT_LENGTH],

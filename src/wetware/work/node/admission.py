@@ -15,7 +15,7 @@ from wetware.serving.settings import Serve
 from wetware.spawn.spec import SERVE_GRANT
 from wetware.wasm.limits import DEFAULT_LIMITS, Limits
 from wetware.work.core.waiting import RefusedError
-from wetware.work.node.grants import capability_for
+from wetware.work.node.grants import capability_for_grant
 from wetware.work.node.names import AccountSession
 from wetware.work.node.secret_store import SECRETS_GRANT
 
@@ -128,7 +128,7 @@ class Admission:
                 if isinstance(directory, str):
                     session.volume(directory)
             for held in (spec.get("grants") or {}).values():
-                capability_for(session, held)
+                capability_for_grant(session, held)
             asked = Limits.of(spec.get("limits"))
         except WetwareError as error:
             raise RefusedError(str(error)) from None

@@ -14,10 +14,10 @@ if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
 
 __all__ = [
+    "current_attempt_node",
+    "describe_run_failure",
     "drop_last_attempt",
     "end_attempt",
-    "error_text",
-    "last_node",
     "mark_lost_attempts",
     "read_stored_attempts",
     "start_attempt",
@@ -61,11 +61,11 @@ def drop_last_attempt(runs: AttemptHistory) -> AttemptHistory:
     return replace(runs, attempts=runs.attempts[:-1])
 
 
-def last_node(runs: AttemptHistory) -> str:
+def current_attempt_node(runs: AttemptHistory) -> str:
     """Return the node that is running the last attempt; empty if it is unknown or the attempt has ended."""
     return str(runs.attempts[-1][1]) if runs.attempts and not runs.attempts[-1][3] else ""
 
 
-def error_text(reason: ExitReason, stderr: str) -> str:
+def describe_run_failure(reason: ExitReason, stderr: str) -> str:
     """Return why a run failed, with the last line of its traceback."""
     return ": ".join([str(reason), *stderr[-MAX_ERROR_LENGTH:].strip().splitlines()[-1:]])

@@ -6,9 +6,9 @@ import os
 import time
 from typing import Final
 
-__all__ = ["SAMPLE_SECONDS", "CpuLoad"]
+__all__ = ["CPU_SAMPLE_SECONDS", "CpuLoad"]
 
-SAMPLE_SECONDS: Final = 0.25
+CPU_SAMPLE_SECONDS: Final = 0.25
 BUSY_CPU_FRACTION: Final = 0.75
 """The share of all CPUs above which the node counts as busy."""
 
@@ -26,7 +26,7 @@ class CpuLoad:
     def is_idle(self) -> bool:
         """Return whether the latest sample showed spare CPU capacity."""
         now = time.monotonic()
-        if now - self._sampled_at >= SAMPLE_SECONDS:
+        if now - self._sampled_at >= CPU_SAMPLE_SECONDS:
             used = time.process_time()
             self._idle = used - self._cpu_seconds_at_sample < BUSY_CPU_FRACTION * (now - self._sampled_at) * (
                 os.cpu_count() or 1

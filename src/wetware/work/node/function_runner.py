@@ -22,7 +22,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, ClassVar, Final
 
 from wetware.errors import NodeLostError, WetwareError
-from wetware.kv.core.transaction import MAX_KEYS
+from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
 from wetware.process.reasons import Limit, Trapped
 from wetware.sandbox import tracing
 from wetware.services.blobs.core.blob_cid import BlobCid
@@ -126,7 +126,7 @@ class FunctionRunner(TaskRunner[Function]):
 
     def on_synced(self) -> None:
         for place in self._states.keys() - self._function_records.keys():  # ended while changes were missed
-            self._state_changed(place, "")
+            self._record_saved_state(place, "")
 
     def on_record(self, place: RecordKey, value: bytes | None, version: int) -> None:
         name, _, rest = place.key.partition("/")
@@ -136,7 +136,7 @@ class FunctionRunner(TaskRunner[Function]):
             if value is not None:
                 self._finish_times[place] = FunctionOutcome.read(value).at
         elif place.kind == STATE_PREFIX:
-            self._state_changed(function, "" if value is None else State.read(value).cid)
+            self._record_saved_state(function, "" if value is None else State.read(value).cid)
         elif value is None:
             self._messages.get(function, set()).discard(f"{place.kind}{rest}")
         else:
@@ -165,7 +165,7 @@ class FunctionRunner(TaskRunner[Function]):
         answers, early = self.answers(place, task)
         return any(task.is_answered(number, answers, early) for number in task.asks)
 
-    def _state_changed(self, place: RecordKey, cid: str) -> None:
+    def _record_saved_state(self, place: RecordKey, cid: str) -> None:
         """Record a function's new saved state, and release this node's copy of the previous state."""
         previous = self._states.pop(place, "")
         if cid:
@@ -255,7 +255,9 @@ class FunctionRunner(TaskRunner[Function]):
     async def _delete_expired_results(self) -> None:
         """Delete a batch of expired results."""
         long_ago = time.time() - RESULT_RETENTION_SECONDS
-        old = [place for place, at in self._finish_times.items() if at < long_ago][: MAX_KEYS // 3]
+        old = [place for place, at in self._finish_times.items() if at < long_ago][
+            : MAX_TRANSACTION_KEYS // 3
+        ]
         if old:
             await self.worker.write(
                 {},

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.base import plain_data
 from wetware.base.backoff import exponential_delay
 from wetware.errors import ClosedError, LimitError, NodeLostError, WetwareError
-from wetware.kv.core.transaction import MAX_KEYS, MAX_TRANSACTION
+from wetware.kv.core.transaction import MAX_TRANSACTION, MAX_TRANSACTION_KEYS
 from wetware.process.reasons import Killed, NodeLost, Shutdown, Trapped
 from wetware.sandbox.interpreter import NEW_SESSION_ARGUMENTS, Interpreter
 from wetware.sandbox.result import Result
@@ -47,10 +47,10 @@ from wetware.work.core.records import LEASE_HOLDER_PREFIX, AttemptHistory, Recor
 from wetware.work.core.waiting import StartError, classify
 from wetware.work.node.account_node import AccountNode
 from wetware.work.node.attempts import (
+    current_attempt_node,
+    describe_run_failure,
     drop_last_attempt,
     end_attempt,
-    error_text,
-    last_node,
     mark_lost_attempts,
     read_stored_attempts,
 )
@@ -171,7 +171,7 @@ class FunctionTurn:
                 return
             self._runner.started(self._place)
             try:
-                await self._drive(python)
+                await self._run_until_suspended(python)
             except TimeoutError:  # it has outlived the grace period of its cancellation
                 await self.end(Killed())
             except ClosedError as error:  # its process has ended between two snippets
@@ -197,7 +197,7 @@ class FunctionTurn:
         spawner = AccountNode(node, self._runner.sessions, self._place.account)
         return Session(spawner, PRACTICALLY_INFINITE_SECONDS, spec, self._state.cid or None)
 
-    async def _probe_start(self) -> None:
+    async def _check_can_start(self) -> None:
         """Check that a postponed function could start on this node, without resuming it.
 
         Resuming could run the function's code even though this node has not claimed the function.
@@ -207,7 +207,7 @@ class FunctionTurn:
             await AccountNode(node, self._runner.sessions, self._place.account).find(self._state.cid)
         await probe_capacity(node, spec)
 
-    def _with_warnings(self, report: Report) -> Report:
+    def _add_addressee_warnings(self, report: Report) -> Report:
         """Add a warning to the report for each addressee who is not allowed to answer the function."""
         admission, account = self._worker.admission, self._place.account
         if admission is None:
@@ -224,7 +224,7 @@ class FunctionTurn:
                 _log.warning("%s: %s", self._place, warning)
         return replace(report, warnings=warnings)
 
-    async def _drive(self, python: Session) -> None:
+    async def _run_until_suspended(self, python: Session) -> None:
         """Run the function until it is suspended or has ended."""
         result = await (self._resume(python, None) if self._state.cid else self._begin(python))
         while True:
@@ -238,7 +238,7 @@ class FunctionTurn:
                 cancelled = self._cancel_deadline < math.inf and "CancelledError" in last.stderr
                 await self.end(Killed() if cancelled else last.reason, last)
                 return
-            report = self._with_warnings(Report.parse(sent))
+            report = self._add_addressee_warnings(Report.parse(sent))
             task = self._task.with_report(report, time.time())
             self._last_wait = max(self._last_wait, task.last_wait)
             if len(task.content()) > MAX_TRANSACTION // 2:
@@ -246,7 +246,7 @@ class FunctionTurn:
                     f"the function's open questions exceed {MAX_TRANSACTION // 2} bytes: shorten them"
                 )
             # A yes to "pay 150?" must not approve the "pay 99999?" that a repeated turn asks in its place.
-            if (changed := self._task.changed_questions(report)) and not await self._commit(
+            if (changed := self._task.changed_questions(report)) and not await self._write_function_record(
                 replace(task, fence=self._fence),
                 [self._answer_key(number, early=False) for number in changed],
             ):
@@ -261,7 +261,7 @@ class FunctionTurn:
             # the next turn.
             elif not self._runner.has_answer(self._place, task):
                 if not report.rests:
-                    if not await self._store_report(report):
+                    if not await self._store_unsuspendable_reason(report):
                         return
                 elif report.until == math.inf and not report.asks:
                     await self.end(
@@ -339,7 +339,7 @@ class FunctionTurn:
                 lines = [place] if (place := python.sleep_location()) else self._task.lines
                 asks = {number: (wait[0], wait[1]) for number, wait in self._task.asks.items()}
                 stays = ["a call that has not returned"]
-                await self._store_report(
+                await self._store_unsuspendable_reason(
                     Report(asks, self._task.approvals, lines, stays, warnings=self._task.warnings)
                 )
             self._add_usage(running.result())
@@ -367,13 +367,13 @@ class FunctionTurn:
         """
         for attempt in itertools.count():
             try:
-                await self._save(python, report)
+                await self._save_session_and_waits(python, report)
             except (NodeLostError, ClosedError):
                 raise
             except (WetwareError, OSError) as error:
                 if not attempt:
                     _log.warning("%s keeps its process, since it cannot be saved: %s", self._place, error)
-                    if not await self._store_report(
+                    if not await self._store_unsuspendable_reason(
                         replace(report, stays=[f"space for its state ({error})"])
                     ):
                         return True
@@ -391,7 +391,7 @@ class FunctionTurn:
                 await asyncio.sleep(REPORT_INTERVAL_SECONDS / 4)
         raise AssertionError("unreachable")
 
-    async def _save(self, python: Session, report: Report) -> None:
+    async def _save_session_and_waits(self, python: Session, report: Report) -> None:
         """Save the interpreter session, and record which timers and answers the function is waiting for."""
         cid = str(
             await python.save_provisionally(self._runner.sessions, self._place.account, self._state.cid)
@@ -408,7 +408,7 @@ class FunctionTurn:
             for number in numbers
             if wait_number(number) <= self._last_wait and number not in task.asks
         ]
-        put, batch = {str(self._place): task.content(), state_key: state}, MAX_KEYS // 2
+        put, batch = {str(self._place): task.content(), state_key: state}, MAX_TRANSACTION_KEYS // 2
         put[self._attempts_key] = end_attempt(self._runs, "", time.time()).content()
         try:
             saved = bool(
@@ -425,7 +425,7 @@ class FunctionTurn:
         for first in range(batch, len(used), batch):
             await self._worker.write({}, {}, used[first : first + batch])
 
-    async def _store_report(self, report: Report) -> bool:
+    async def _store_unsuspendable_reason(self, report: Report) -> bool:
         """Store the reason why the function cannot be suspended, unless that reason is already stored.
 
         Returns whether this node still holds the claim on the function.
@@ -435,9 +435,9 @@ class FunctionTurn:
         task = replace(self._task.with_report(report, time.time()), fence=self._fence)
         if replace(self._task, fence=self._fence) == task:
             return True
-        return await self._commit(task, [])
+        return await self._write_function_record(task, [])
 
-    async def _commit(self, task: Function, stale_answers: list[str]) -> bool:
+    async def _write_function_record(self, task: Function, stale_answers: list[str]) -> bool:
         """Write the record of a running function. Return whether this node still holds the claim on it."""
         key = str(self._place)
         write = self._worker.write_when_possible if stale_answers else self._worker.write
@@ -461,7 +461,7 @@ class FunctionTurn:
         if classify(error) is StartError.INVALID and not self._task.turn:
             await self.end(Trapped(str(error)))
             return
-        self._runner.postpone(self._place, error, self._probe_start)
+        self._runner.postpone(self._place, error, self._check_can_start)
         task = replace(self._task, begun=self._task.begun - 1, holder=0, fence=0)
         put = {str(self._place): task.content(), self._attempts_key: drop_last_attempt(self._runs).content()}
         await self._worker.write_when_possible({str(self._place): self._version}, put)
@@ -472,7 +472,7 @@ class FunctionTurn:
         `holder` is the lease of the last node that ran the function.
         """
         await self._read()
-        await self.end(NodeLost(last_node(self._runs) or f"that held lease {holder}"), free=holder)
+        await self.end(NodeLost(current_attempt_node(self._runs) or f"that held lease {holder}"), free=holder)
 
     async def end(self, reason: ExitReason, result: Result | None = None, *, free: int = 0) -> None:
         """Replace the function's records with its result."""
@@ -497,7 +497,7 @@ class FunctionTurn:
         expect = {str(place): self._version, **({f"{LEASE_HOLDER_PREFIX}{free}": 0} if free else {})}
         gone = [place.sibling(kind) for kind in (FUNCTION_PREFIX, DEFINITION_PREFIX, STATE_PREFIX)]
         gone.append(f"{place.queue}{CANCEL_PREFIX}{place.key}/{self._task.start_id}")
-        error = "" if whole.ok else error_text(reason, "" if result is None else result.stderr)
+        error = "" if whole.ok else describe_run_failure(reason, "" if result is None else result.stderr)
         if self._traced is not None:
             self._traced.ended(reason, ok=whole.ok)
         runs = mark_lost_attempts(self._runs) if free else end_attempt(self._runs, error, time.time())

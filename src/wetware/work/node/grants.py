@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from wetware.kv.client import Store
     from wetware.services.blobs.client import Blobs
 
-__all__ = ["capability_for"]
+__all__ = ["capability_for_grant"]
 
 T = TypeVar("T")
 
@@ -46,7 +46,7 @@ class _SessionAccess:
         return ""  # a guest has no log to which a warning could go
 
 
-def capability_for(node: RemoteNode, grant: Any) -> Server:
+def capability_for_grant(node: RemoteNode, grant: Any) -> Server:
     """Return the capability for a stored grant. Raises `LocalError` if the node does not grant it."""
     match grant:
         case {"kind": "queue", "name": str(name)}:

@@ -45,10 +45,10 @@ from wetware.work.core.records import ITEM_PREFIX as ITEM_BLOB
 from wetware.work.core.schedule import QueueLimits
 from wetware.work.core.waiting import StartError, classify
 from wetware.work.node.attempts import (
+    current_attempt_node,
+    describe_run_failure,
     drop_last_attempt,
     end_attempt,
-    error_text,
-    last_node,
     mark_lost_attempts,
     read_stored_attempts,
     start_attempt,
@@ -190,7 +190,7 @@ class JobRunner(TaskRunner[Job]):
         use = self._queue_program(place.queue)
         runs = self._runs.pop(place, None) or await self._stored_attempts(place, task)
         if use is None:  # it was removed meanwhile
-            await self._release_unstarted(place, version, task, runs)
+            await self._release_unstarted_job(place, version, task, runs)
             return
         if (full := self.worker.quota.exceeded_results_limit(place.account)) is not None:
             await self._fail(place, version, task, end_attempt(runs, str(full), time.time()), full)
@@ -211,19 +211,21 @@ class JobRunner(TaskRunner[Job]):
                 # A missing blob concerns this job alone; a lack of capacity concerns the next one, too.
                 target = place if task.large or task.files else place._replace(key="")
                 self.postpone(target, error, partial(self._probe_start, place, task))
-                await self._release_unstarted(place, version, task, runs)
+                await self._release_unstarted_job(place, version, task, runs)
             return
         if isinstance(result.reason, Shutdown | NodeLost):
             return
         self.retry_postponed(freed=True)
         self.started(place)
-        runs = end_attempt(runs, "" if result.ok else error_text(result.reason, result.stderr), time.time())
+        runs = end_attempt(
+            runs, "" if result.ok else describe_run_failure(result.reason, result.stderr), time.time()
+        )
         if not result.ok and task.begun < use.tries:
             due = time.time() + exponential_delay(task.begun - 1, FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS)
             await self._write(place, version, replace(task, holder=0, due=due), runs)
             return
         packed = await pack_result(
-            result, _item_of(task), begun=task.begun, blobs=lambda: blobs_of(node.session), name=place.key
+            result, _job_input(task), begun=task.begun, blobs=lambda: blobs_of(node.session), name=place.key
         )
         unwritten = len(self.running) + len(self.claiming) - len(self._writing_results)
         await self._batches.join(unwritten, backlog=self.schedule.has_ready)
@@ -261,7 +263,7 @@ class JobRunner(TaskRunner[Job]):
             await self._fail(choice.place, choice.version, Job(), AttemptHistory(), Trapped(task.problem))
             return
         runs = await self._stored_attempts(choice.place, task)
-        reason: ExitReason = NodeLost(last_node(runs) or f"that held lease {choice.holder}")
+        reason: ExitReason = NodeLost(current_attempt_node(runs) or f"that held lease {choice.holder}")
         if not choice.holder:
             reason = Trapped(f"max_attempts was lowered, and the job has used {task.begun} attempts")
         await self._fail(choice.place, choice.version, task, runs, reason, free=choice.holder)
@@ -278,7 +280,7 @@ class JobRunner(TaskRunner[Job]):
     ) -> None:
         """Mark a job as failed, with a result that has no output and no value."""
         packed = PackedResult(
-            pack(reason, _item_of(task), begun=task.begun), [task.large] if task.large else []
+            pack(reason, _job_input(task), begun=task.begun), [task.large] if task.large else []
         )
         await self._end(place, version, task, packed, runs, free=free)
 
@@ -309,7 +311,7 @@ class JobRunner(TaskRunner[Job]):
                 await self.worker.write(expect, put, delete, blobs)
             except WetwareError as error:  # the store is full, or a blob cannot be replicated
                 reason = Trapped(f"the job has ended, but its result could not be stored: {error}")
-                fallback = {**put, done: pack(reason, _item_of(task), begun=task.begun)}
+                fallback = {**put, done: pack(reason, _job_input(task), begun=task.begun)}
                 await self._store_result_or_fallback(expect, put, fallback, delete, blobs)
         finally:
             self._writing_results.discard(place)
@@ -332,7 +334,7 @@ class JobRunner(TaskRunner[Job]):
         except WetwareError:
             await self.worker.write_when_possible(expect, fallback, delete)
 
-    async def _release_unstarted(
+    async def _release_unstarted_job(
         self, place: RecordKey, version: int, task: Job, runs: AttemptHistory
     ) -> None:
         """Give up the claim on a job that has not started. The claim does not count as an attempt."""
@@ -345,7 +347,7 @@ class JobRunner(TaskRunner[Job]):
         await self.worker.write_when_possible({str(place): version}, put)
 
 
-def _item_of(task: Job) -> Any:
+def _job_input(task: Job) -> Any:
     return BlobCid.parse(task.large) if task.large else task.item
 
 

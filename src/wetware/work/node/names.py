@@ -116,9 +116,9 @@ async def resolve_spec(
         for variable, name in (found.pop("capabilities", None) or {}).items()
     }
     if grants := found.pop("grants", None):
-        from wetware.work.node.grants import capability_for  # it imports this module
+        from wetware.work.node.grants import capability_for_grant  # it imports this module
 
-        held |= {variable: capability_for(node, grant) for variable, grant in grants.items()}
+        held |= {variable: capability_for_grant(node, grant) for variable, grant in grants.items()}
     if found.pop("network", False):
         held |= node.network
     if hosts := found.pop("secret_headers", None):
@@ -130,7 +130,7 @@ async def resolve_spec(
     if variables := found.pop("secrets", None):
         found["env"] = {**(found.get("env") or {}), **await _secret_values(node, variables)}
     if dirs := found.get("dirs"):
-        found["dirs"] = {path: await _volume(node, given) for path, given in dirs.items()}
+        found["dirs"] = {path: await _resolve_volume(node, given) for path, given in dirs.items()}
     return found
 
 
@@ -144,7 +144,7 @@ async def _secret_values(node: AccountSession, names: Mapping[str, str]) -> dict
     return {key: await node.secret(name) for key, name in names.items()}
 
 
-async def _volume(node: RemoteNode, given: Any) -> Any:
+async def _resolve_volume(node: RemoteNode, given: Any) -> Any:
     if not isinstance(given, dict):
         return node.volume(str(given))
     return await blobs_of(node.session).directory(BlobCid.parse(given["blob"]))

@@ -173,11 +173,11 @@ class SecretStore:
         key, purpose = os.urandom(KEY_BYTES), _encryption_context(f"{account}/{name}")
         encrypted = KeyRing([ClusterKey(key)]).seal(purpose, content, os.urandom(NONCE_BYTES))
         blob = await self._blobs_of(account).put(encrypted, pin=False)
-        return self._seal(Envelope(str(blob), key), purpose)
+        return self._seal_envelope_key(Envelope(str(blob), key), purpose)
 
     async def _decrypt(self, account: str, name: str, sealed: Envelope) -> bytes:
         purpose, blobs = _encryption_context(f"{account}/{name}"), self._blobs_of(account)
-        envelope = self._unseal(sealed, purpose)
+        envelope = self._unseal_envelope_key(sealed, purpose)
         await blobs.fetch(envelope.blob)
         return KeyRing([ClusterKey(envelope.key)]).open(purpose, await blobs.read(envelope.blob))
 
@@ -222,7 +222,7 @@ class SecretStore:
         self._ring = KeyRing([*ring.keys, *(key for key in earlier if key not in ring.keys)])
         self._rotated.set()
 
-    async def follow_rotations(self, has_store: Callable[[], bool]) -> None:
+    async def reencrypt_on_key_rotation(self, has_store: Callable[[], bool]) -> None:
         """Re-encrypt the secrets whenever `use_ring` sets new cluster keys. Runs until cancelled.
 
         Nothing is read until `has_store` returns True, because a read would create a store.
@@ -232,14 +232,14 @@ class SecretStore:
             if has_store():
                 self._rotated.clear()
                 try:
-                    await self._seal_all()
+                    await self._reencrypt_outdated_secrets()
                     continue
                 except WetwareError as error:
                     _log.debug("cannot re-encrypt the secrets yet: %s", error)
                     self._rotated.set()
             await asyncio.sleep(RETRY_DELAY_SECONDS)
 
-    async def _seal_all(self) -> None:
+    async def _reencrypt_outdated_secrets(self) -> None:
         """Re-encrypt all secrets that do not use the current cluster key. Raises if a retry is needed."""
         records, failure = Store(self._service.internal_handle(RECORD_PREFIX)), None
         async for item in records.items():
@@ -268,13 +268,13 @@ class SecretStore:
         else:
             self._rotated.set()  # the node that was faster may have used the old key
 
-    def _seal(self, envelope: Envelope, purpose: str) -> Envelope:
+    def _seal_envelope_key(self, envelope: Envelope, purpose: str) -> Envelope:
         if self._ring is None:
             return envelope
         key = self._ring.seal(purpose, envelope.key, os.urandom(NONCE_BYTES))
         return replace(envelope, key=key, sealer=self._ring.keys[0].id)
 
-    def _unseal(self, envelope: Envelope, purpose: str) -> Envelope:
+    def _unseal_envelope_key(self, envelope: Envelope, purpose: str) -> Envelope:
         if not envelope.sealer:
             return envelope
         if self._ring is None:

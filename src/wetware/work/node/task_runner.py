@@ -110,7 +110,7 @@ class TaskRunner(ABC, Generic[T]):
         """The number of tasks that can start now."""
         return self._slots - len(self.running) - len(self.claiming)
 
-    def spare_slots(self) -> Callable[[str], int]:
+    def extra_task_allowance(self) -> Callable[[str], int]:
         """Return a function that says how many tasks an account may start although no slot is free.
 
         Without extra tasks, one account's sleeping tasks could block all other accounts. Each account can
@@ -292,7 +292,7 @@ class TaskRunner(ABC, Generic[T]):
         # The response to a claim can be lost, so tasks start from the stored record instead.
         run = task.fence or version
         if task.holder and task.holder == self.worker.mine and (place, run) not in self.running:
-            self._launch(place, task, version, run)
+            self._launch_task(place, task, version, run)
 
     # --- running
     async def prepare_claim(self, place: RecordKey, task: T) -> Claim:
@@ -310,7 +310,7 @@ class TaskRunner(ABC, Generic[T]):
         """Return a copy of a task's record that is marked as claimed by this node, with one more attempt."""
         return replace(task, begun=task.begun + 1, holder=self.worker.mine, fence=0, due=0.0)
 
-    def _launch(self, place: RecordKey, task: T, version: int, run: int) -> None:
+    def _launch_task(self, place: RecordKey, task: T, version: int, run: int) -> None:
         execution = asyncio.create_task(self.run_task(place, task, version), name=f"{place.kind}{place.key}")
         self.running[place, run] = execution
 

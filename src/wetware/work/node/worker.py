@@ -26,14 +26,14 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.backoff import exponential_delay
 from wetware.errors import BrokenError, ClosedError, LimitError, WetwareError
-from wetware.kv.core.transaction import MAX_KEYS, MAX_TRANSACTION, CompactedError, Transaction
+from wetware.kv.core.transaction import MAX_TRANSACTION, MAX_TRANSACTION_KEYS, CompactedError, Transaction
 from wetware.kv.server import RESERVED_PREFIX
-from wetware.work.answers import remove_all
+from wetware.work.answers import delete_keys_with_prefix
 from wetware.work.core.quota import WorkQuota
 from wetware.work.core.records import LEASE_HOLDER_PREFIX, QUEUE_CLAIM_KEY, WORK_PREFIX, QueueClaim, RecordKey
-from wetware.work.core.waiting import waiting_key
+from wetware.work.core.waiting import waiting_reason_key
 from wetware.work.node.clock_watch import ClockWatch
-from wetware.work.node.cpu_load import SAMPLE_SECONDS
+from wetware.work.node.cpu_load import CPU_SAMPLE_SECONDS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Mapping, Sequence
@@ -55,7 +55,7 @@ RETRY_DELAY_SECONDS: Final = 0.5
 LEASE_CHECK_INTERVAL_SECONDS: Final = 1.0
 """How often the node checks that it still has its lease."""
 MAX_FULL_STORE_DELAY_SECONDS: Final = 30.0
-MAX_TASKS_PER_CLAIM: Final = MAX_KEYS // 8
+MAX_TASKS_PER_CLAIM: Final = MAX_TRANSACTION_KEYS // 8
 """The maximum number of tasks in one claim, which uses up to seven keys for each, and one for the lease."""
 
 _log = logging.getLogger("wetware.jobs")
@@ -145,7 +145,7 @@ class Worker:
 
     def set_waiting_reason(self, target: RecordKey, waiting: WaitingReason | None) -> None:
         """Record why this node is not starting a task or a whole queue. None clears the reason."""
-        key = waiting_key(target, self.name)
+        key = waiting_reason_key(target, self.name)
         if waiting is None:
             self._waiting_records.pop(key, None)
         else:
@@ -153,7 +153,7 @@ class Worker:
         self._unwritten_keys.add(key)
         self._waiting_records_changed.set()
 
-    async def _write_waiting_records(self) -> None:
+    async def _write_waiting_reasons(self) -> None:
         """Write the reasons why this node is not starting tasks.
 
         The records expire with this node's lease.
@@ -184,7 +184,7 @@ class Worker:
             async with asyncio.TaskGroup() as tasks:
                 tasks.create_task(self._follow())
                 tasks.create_task(self._monitor_lease())
-                tasks.create_task(self._write_waiting_records())
+                tasks.create_task(self._write_waiting_reasons())
                 for runner in self._runners:
                     tasks.create_task(self._claim_loop(runner))
         except BaseExceptionGroup as group:
@@ -285,27 +285,27 @@ class Worker:
             runner.schedule.me = self.mine
             if not stopped and (
                 choices := runner.schedule.next(
-                    time.time(), slots, self._random.randrange, runner.spare_slots()
+                    time.time(), slots, self._random.randrange, runner.extra_task_allowance()
                 )
             ):
                 for choice in choices[MAX_TASKS_PER_CLAIM:]:
-                    runner.schedule.undo_choice(choice)
-                await self._claim_or_undo(runner, choices[:MAX_TASKS_PER_CLAIM])
+                    runner.schedule.release_chosen_task(choice)
+                await self._claim_or_release_tasks(runner, choices[:MAX_TASKS_PER_CLAIM])
                 continue
             due = None if stopped else runner.schedule.next_deadline
             wait = None if due is None else due - time.time()
             if not stopped and slots <= 0 and runner.schedule.has_ready:  # the CPU may become idle
-                wait = SAMPLE_SECONDS
+                wait = CPU_SAMPLE_SECONDS
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(wait):
                     await runner.wakeup.wait()
 
-    async def _claim_or_undo(self, runner: TaskRunner[Any], choices: list[ClaimCandidate]) -> None:
+    async def _claim_or_release_tasks(self, runner: TaskRunner[Any], choices: list[ClaimCandidate]) -> None:
         queues = {choice.place._replace(key="") for choice in choices}
         refused = {queue.queue for queue in queues if not runner.admits(queue)}
         for choice in choices:
             if choice.place.queue in refused:
-                runner.schedule.undo_choice(choice)
+                runner.schedule.release_chosen_task(choice)
         if not (choices := [choice for choice in choices if choice.place.queue not in refused]):
             return
         runner.claiming.update(choice.place for choice in choices)
@@ -313,7 +313,7 @@ class Worker:
         try:
             if not self.mine:
                 await self._take_lease()
-            claimed = await self._claim(runner, choices)
+            claimed = await self._claim_tasks(runner, choices)
         except (BrokenError, ClosedError):
             await asyncio.sleep(RETRY_DELAY_SECONDS)
         except LimitError as error:  # the store is full: giving up the lease would end the running tasks
@@ -324,9 +324,9 @@ class Worker:
             for choice in choices:
                 if choice in free:
                     runner.claiming.discard(choice.place)
-                runner.schedule.undo_choice(choice, changed=choice not in free)
+                runner.schedule.release_chosen_task(choice, changed=choice not in free)
 
-    async def _claim(self, runner: TaskRunner[Any], choices: list[ClaimCandidate]) -> int:
+    async def _claim_tasks(self, runner: TaskRunner[Any], choices: list[ClaimCandidate]) -> int:
         """Claim the chosen tasks that are still unclaimed, and return how many were claimed.
 
         The tasks start when the watch delivers the changed records.
@@ -462,6 +462,6 @@ class Worker:
         """Delete all records with this prefix, retrying until the store responds."""
         while True:
             try:
-                return await remove_all(self._store, prefix)
+                return await delete_keys_with_prefix(self._store, prefix)
             except (BrokenError, ClosedError):
                 await asyncio.sleep(RETRY_DELAY_SECONDS)

@@ -26,13 +26,13 @@ from wetware.capnp.rpc.core.wire import (
     CANCELED,
     RECEIVER_ANSWER,
     RECEIVER_HOSTED,
-    SENT_ELSEWHERE,
-    TAKE_FROM_OTHER,
+    RESULTS_SENT_ELSEWHERE,
+    TAKE_FROM_OTHER_QUESTION,
     YOURSELF,
     Descriptor,
     Target,
 )
-from wetware.capnp.rpc.exceptions import FailedError, ProtocolError, encode_for_peer
+from wetware.capnp.rpc.exceptions import FailedError, ProtocolError, encode_error_for_peer
 from wetware.errors import WetwareError
 
 if TYPE_CHECKING:
@@ -112,7 +112,7 @@ class AnswerEntry:
             question.tail = True
             self.tail = question
             self.returned = True
-            connection.wire.return_other(self.id, TAKE_FROM_OTHER, question.id)
+            connection.wire.return_other(self.id, TAKE_FROM_OTHER_QUESTION, question.id)
         return question
 
     def on_done(self, answer: hooks.Answer) -> None:
@@ -128,14 +128,14 @@ class AnswerEntry:
         self.returned = True
         wire = connection.wire
         if self.results_kept_here:
-            wire.return_other(self.id, SENT_ELSEWHERE, 0)
+            wire.return_other(self.id, RESULTS_SENT_ELSEWHERE, 0)
             return
         assert self.answer is not None
         answer = self.answer
         content = answer.content
         if answer.failure is not None or content is None:
             error = answer.failure or FailedError("the call has no results")
-            wire.exception(self.id, *encode_for_peer(error), release_params=False, no_finish=False)
+            wire.exception(self.id, *encode_error_for_peer(error), release_params=False, no_finish=False)
             return
         descriptors: Sequence[Descriptor] = ()
         try:
@@ -154,11 +154,11 @@ class AnswerEntry:
                     wire.exception(self.id, _OVERLOADED_KIND, refusal, release_params=False, no_finish=False)
                     return
             if caps:
-                descriptors = connection.exports.describe_all(caps)
+                descriptors = connection.exports.describe_capabilities(caps)
             wire.results(self.id, content, descriptors, no_finish=not descriptors)
         except WetwareError as failure:
             connection.exports.release_descriptors(descriptors)
-            wire.exception(self.id, *encode_for_peer(failure), release_params=False, no_finish=False)
+            wire.exception(self.id, *encode_error_for_peer(failure), release_params=False, no_finish=False)
             return
         if descriptors:
             self.content = content
@@ -295,7 +295,9 @@ class Answers:
                 entry.answer.cancel()
             return
         entry.returned = True
-        connection.wire.return_other(number, SENT_ELSEWHERE if entry.results_kept_here else CANCELED, 0)
+        connection.wire.return_other(
+            number, RESULTS_SENT_ELSEWHERE if entry.results_kept_here else CANCELED, 0
+        )
         if not entry.taken and entry.answer is not None:
             entry.answer.cancel(after_delivery=after_delivery)
 

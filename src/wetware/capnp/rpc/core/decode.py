@@ -86,7 +86,7 @@ def _struct(m: RpcMessage, s: Segment, p: int) -> StructLocation:
     return s, o, q, e
 
 
-def _list(m: RpcMessage, s: Segment, p: int, limit: int) -> tuple[Segment, int, int, int, int]:
+def _follow_list_pointer(m: RpcMessage, s: Segment, p: int, limit: int) -> tuple[Segment, int, int, int, int]:
     """Follow a list pointer; return segment, start, count, and each element's data and pointer bytes."""
     lo, hi = _pointer(s, p)
     if lo == 0 and hi == 0:
@@ -107,7 +107,7 @@ def _list(m: RpcMessage, s: Segment, p: int, limit: int) -> tuple[Segment, int, 
     return s, o + 8, count, data << 3, pointers << 3
 
 
-def _handoff_id(m: RpcMessage, s: Segment, p: int, e: int) -> bytes:
+def _read_handoff_id(m: RpcMessage, s: Segment, p: int, e: int) -> bytes:
     """Read a handoff identifier from the pointer at byte `p` of a struct that ends at byte `e`.
 
     Return empty bytes unless the identifier is a short `Data` value. Each network defines its own format, so
@@ -211,7 +211,7 @@ class Decoder:
             interface,
             method,
             m,
-            self._table(m, s, m.pointer + 8) if table else (),
+            self._read_capability_table(m, s, m.pointer + 8) if table else (),
             NO_PIPELINING if flags & 2 else 0,
             CALLER,
             size,
@@ -222,13 +222,13 @@ class Decoder:
         if size < 64:
             return False
         number, bits, kind, payload, table = _UNPACK_RESULTS(s, 24)
-        if kind != RESULTS or payload != layout.RETURN_PAYLOAD:
+        if kind != RESULTS or payload != layout.POINTER_TO_RETURN_PAYLOAD:
             return False
         descriptors: tuple[Descriptor, ...] = ()
         if table:
             if self._questions.drop_unreferenced(number, release_params=not bits & 1):
                 return True
-            descriptors = self._table(m, s, 56)
+            descriptors = self._read_capability_table(m, s, 56)
         m.pointer = 48
         self._questions.on_results(
             number, m, descriptors, release_params=not bits & 1, no_finish=bits & 2 != 0
@@ -257,7 +257,7 @@ class Decoder:
         number = _UNPACK_TWO_U32(s, o)[0] if q > o else 0
         if q >= e:
             return number, ()
-        s, at, count, data, pointers = _list(m, s, q, self._connection.limits.path)
+        s, at, count, data, pointers = _follow_list_pointer(m, s, q, self._connection.limits.path)
         path = []
         for _ in range(count):
             kind, index = _UNPACK_TWO_U16(s, at) if data else (0, 0)
@@ -287,7 +287,7 @@ class Decoder:
             return kind, number, path
         if kind == THIRD_PARTY_HOSTED:
             s, o, q, e = _struct(m, s, q) if q < e else _NULL_STRUCT
-            return kind, _UNPACK_TWO_U32(s, o)[0] if q > o else 0, tuple(_handoff_id(m, s, q, e))
+            return kind, _UNPACK_TWO_U32(s, o)[0] if q > o else 0, tuple(_read_handoff_id(m, s, q, e))
         if kind > THIRD_PARTY_HOSTED:
             raise ProtocolError(f"unknown capability descriptor type {kind}")
         if kind == SENDER_HOSTED and flags & layout.TRANSFERABLE_FLAG:
@@ -305,9 +305,9 @@ class Decoder:
         q += 8
         if q >= e or s[q : q + 8] == b"\0\0\0\0\0\0\0\0":
             return ()
-        return self._table(m, s, q)
+        return self._read_capability_table(m, s, q)
 
-    def _table(self, m: RpcMessage, s: Segment, p: int) -> tuple[Descriptor, ...]:
+    def _read_capability_table(self, m: RpcMessage, s: Segment, p: int) -> tuple[Descriptor, ...]:
         """Read the capability table that the pointer at byte `p` points to."""
         lo, hi = _pointer(s, p)
         at = p + 8 + (lo >> 2 << 3)
@@ -315,7 +315,7 @@ class Decoder:
             tag, kind, flags, number, path = _UNPACK_ONE_CAPABILITY(s, at)
             if tag == layout.ONE_CAPABILITY_TAG and not (path or flags) and kind <= RECEIVER_HOSTED:
                 return ((kind, number, None),)
-        s, at, count, data, pointers = _list(m, s, p, self._connection.limits.caps_in_message)
+        s, at, count, data, pointers = _follow_list_pointer(m, s, p, self._connection.limits.caps_in_message)
         out = []
         for _ in range(count):
             q = at + data
@@ -413,7 +413,7 @@ class Decoder:
         if kind <= 1:
             self._connection.on_disembargo(self._target(m, s, q), number, reply=kind == 1)
         elif kind == layout.DISEMBARGO_ACCEPT and handoff is not None:
-            handoff.on_disembargo_accept(self._target(m, s, q), _handoff_id(m, s, q + 8, e))
+            handoff.on_disembargo_accept(self._target(m, s, q), _read_handoff_id(m, s, q + 8, e))
         else:
             self._encoder.unimplemented(m)
 
@@ -425,7 +425,7 @@ class Decoder:
         s, o, q, e = _struct(m, s, p)
         if q <= o or q >= e:
             raise DecodeError("Provide message has no question id or target")
-        handoff.on_provide(_UNPACK_TWO_U32(s, o)[0], self._target(m, s, q), _handoff_id(m, s, q + 8, e))
+        handoff.on_provide(_UNPACK_TWO_U32(s, o)[0], self._target(m, s, q), _read_handoff_id(m, s, q + 8, e))
 
     def _accept(self, m: RpcMessage, s: Segment, p: int) -> None:
         handoff = self._connection.handoff
@@ -435,7 +435,9 @@ class Decoder:
         s, o, q, e = _struct(m, s, p)
         if q <= o:
             raise DecodeError("Accept message has no question id")
-        handoff.on_accept(_UNPACK_TWO_U32(s, o)[0], _handoff_id(m, s, q, e), _handoff_id(m, s, q + 8, e))
+        handoff.on_accept(
+            _UNPACK_TWO_U32(s, o)[0], _read_handoff_id(m, s, q, e), _read_handoff_id(m, s, q + 8, e)
+        )
 
     def _abort(self, m: RpcMessage, s: Segment, p: int) -> None:
         self._connection.on_abort(self._exception(m, s, p)[1])

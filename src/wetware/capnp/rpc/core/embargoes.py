@@ -84,16 +84,16 @@ class Embargoes:
             cap = entry.answer.pipe(path)
         if descriptor is None:
             raise ProtocolError("the disembargo target does not resolve back to its sender")
-        self._reflect((cap, descriptor, number))
+        self._reflect_disembargo((cap, descriptor, number))
 
-    def _reflect(self, what: tuple[Cap, Descriptor, int]) -> None:
+    def _reflect_disembargo(self, what: tuple[Cap, Descriptor, int]) -> None:
         connection = self._connection
         if connection.error is not None:
             return
         cap, (kind, where, path), number = what
         end = cap.resolved()
         if isinstance(end, PromiseCap):
-            end.watch(self._reflect, what)
+            end.watch(self._reflect_disembargo, what)
             return
         address: Target = (where, None) if kind == RECEIVER_HOSTED else (where, path or ())
         third = end.connection
@@ -105,11 +105,11 @@ class Embargoes:
             and end.transferable
         ):
             # Any round trip will do. Without it, the peer's next call could overtake ours (rule 4).
-            third.questions.send_bootstrap().listen(lambda _: self._reply(address, number))
+            third.questions.send_bootstrap().listen(lambda _: self._send_disembargo_reply(address, number))
         else:
-            self._reply(address, number)
+            self._send_disembargo_reply(address, number)
 
-    def _reply(self, address: Target, number: int) -> None:
+    def _send_disembargo_reply(self, address: Target, number: int) -> None:
         if self._connection.error is None:
             self._connection.wire.disembargo(address, number, reply=True)
 

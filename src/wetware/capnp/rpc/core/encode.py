@@ -136,11 +136,11 @@ class Encoder:
     def prepare(content: Content) -> Content:
         """Return the content as a single segment. Received content is copied."""
         if content.__class__ is MessageBuilder:
-            return content if content.more is None else _copy(content.as_reader())
+            return content if content.more is None else _copy_to_single_segment(content.as_reader())
         if isinstance(content, RpcMessage):
             return content.copied()
         if isinstance(content, MessageReader):
-            return _copy(content)
+            return _copy_to_single_segment(content)
         return content
 
     def _body(self, content: Content) -> tuple[int, Chunk]:
@@ -303,7 +303,7 @@ class Encoder:
             _KEEP_PARAMS_FLAG | _NO_FINISH_FLAG if no_finish else _KEEP_PARAMS_FLAG,
             0,
             0,
-            layout.RETURN_PAYLOAD,
+            layout.POINTER_TO_RETURN_PAYLOAD,
             root,
             table_pointer,
         )
@@ -317,9 +317,9 @@ class Encoder:
         self, answer: int, kind: int, reason: str, *, release_params: bool, no_finish: bool
     ) -> None:
         """Send a `Return` with an exception."""
-        error = _exception(kind, reason)
+        error = _encode_exception(kind, reason)
         flags = (0 if release_params else _KEEP_PARAMS_FLAG) | (_NO_FINISH_FLAG if no_finish else 0)
-        head = layout.RETURN_EXCEPTION.pack(
+        head = layout.EXCEPTION_RETURN_FORMAT.pack(
             6 + (len(error) >> 3), layout.RETURN_HEAD, answer, flags, 1, 0, layout.POINTER_TO_EXCEPTION
         )
         self._queue_urgent(head + error)
@@ -353,7 +353,7 @@ class Encoder:
         """Send a `Resolve` message that resolves a promise to a capability."""
         entry = _capabilities((descriptor,))[8:]  # without the list's tag
         # Resolve: 3 data, 4 its pointer; 5, 6 CapDescriptor
-        head = layout.RESOLVE_HEAD.pack(
+        head = layout.RESOLVE_HEAD_FORMAT.pack(
             0,
             5 + (len(entry) >> 3),
             layout.ROOT_POINTER,
@@ -368,8 +368,8 @@ class Encoder:
 
     def resolve_broken(self, promise: int, kind: int, reason: str) -> None:
         """Send a `Resolve` message that rejects a promise with an exception."""
-        error = _exception(kind, reason)
-        head = layout.RESOLVE_HEAD.pack(
+        error = _encode_exception(kind, reason)
+        head = layout.RESOLVE_HEAD_FORMAT.pack(
             0,
             5 + (len(error) >> 3),
             layout.ROOT_POINTER,
@@ -386,7 +386,7 @@ class Encoder:
         """Send a `Disembargo`."""
         # Disembargo: 3 data, 4 its target; 5, 6 MessageTarget
         rest = _target(target)
-        head = layout.DISEMBARGO_HEAD.pack(
+        head = layout.DISEMBARGO_HEAD_FORMAT.pack(
             0,
             5 + (len(rest) >> 3),
             layout.ROOT_POINTER,
@@ -401,19 +401,23 @@ class Encoder:
 
     def provide(self, question: int, target: Target, recipient: bytes) -> None:
         """Send a `Provide`."""
-        self._handoff(layout.PROVIDE, question, layout.struct(4, 6, 1, 1), _target(target), recipient)
+        self._send_handoff_message(
+            layout.PROVIDE, question, layout.struct(4, 6, 1, 1), _target(target), recipient
+        )
 
     def accept(self, question: int, provision: bytes, embargo: bytes) -> None:
         """Send an `Accept`."""
         pointer = layout.byte_list(4, 6, len(provision))
-        self._handoff(layout.ACCEPT, question, pointer, _pad_to_word(provision), embargo)
+        self._send_handoff_message(layout.ACCEPT, question, pointer, _pad_to_word(provision), embargo)
 
     def disembargo_accept(self, target: Target, embargo: bytes) -> None:
         """Send the `Disembargo` that releases an embargoed `Accept`."""
         context = layout.DISEMBARGO_ACCEPT << 32
-        self._handoff(layout.DISEMBARGO, context, layout.struct(4, 6, 1, 1), _target(target), embargo)
+        self._send_handoff_message(
+            layout.DISEMBARGO, context, layout.struct(4, 6, 1, 1), _target(target), embargo
+        )
 
-    def _handoff(self, kind: int, word: int, pointer: int, first: bytes, second: bytes) -> None:
+    def _send_handoff_message(self, kind: int, word: int, pointer: int, first: bytes, second: bytes) -> None:
         """Send a three-party handoff (level 3) message.
 
         The message's struct has three parts: the data word `word`, the pointer `pointer`, which refers to the
@@ -423,7 +427,7 @@ class Encoder:
         to_second = layout.byte_list(5, 6 + (len(first) >> 3), len(second)) if second else 0
         size = 6 + (len(rest) >> 3)
         self._queue_urgent(
-            layout.HANDOFF_HEAD.pack(
+            layout.HANDOFF_HEAD_FORMAT.pack(
                 size, layout.ROOT_POINTER, kind, layout.POINTER_TO_HANDOFF, word, pointer, to_second
             )
             + rest
@@ -431,9 +435,9 @@ class Encoder:
 
     def abort(self, kind: int, reason: str) -> None:
         """Send an `Abort`."""
-        error = _exception(kind, reason)
+        error = _encode_exception(kind, reason)
         self._queue_urgent(
-            layout.ABORT_HEAD.pack(
+            layout.ABORT_HEAD_FORMAT.pack(
                 0, 3 + (len(error) >> 3), layout.ROOT_POINTER, layout.ABORT, layout.struct(2, 3, 1, 2)
             )
             + error
@@ -451,15 +455,15 @@ class Encoder:
         else:
             # the echo carries no capabilities
             message.caps = [None] * _MAX_ECHOED_CAPABILITIES
-            segment = memoryview(_copy(message).segment)[8:]
+            segment = memoryview(_copy_to_single_segment(message).segment)[8:]
         # pointers are relative, so the message stays valid behind a new header
-        head = layout.UNIMPLEMENTED_HEAD.pack(
+        head = layout.UNIMPLEMENTED_HEAD_FORMAT.pack(
             0, 2 + (len(segment) >> 3), layout.ROOT_POINTER, layout.UNIMPLEMENTED, _unpack_q(segment, 0)[0]
         )
         self._queue_urgent(head + segment[8:])
 
 
-def _copy(message: MessageReader) -> MessageBuilder:
+def _copy_to_single_segment(message: MessageReader) -> MessageBuilder:
     """Copy a message into one segment, with its own capability table."""
     copy = MessageBuilder()
     copy.get_root().set(message.get_root())
@@ -514,7 +518,7 @@ def _encode_path(path: Sequence[int]) -> bytes:
     return _U64.pack(len(path) << 2 | 1 << 32) + b"".join([_U64.pack(1 | step << 16) for step in path])
 
 
-def _exception(kind: int, reason: str) -> bytes:
+def _encode_exception(kind: int, reason: str) -> bytes:
     """Encode an `Exception`: its data word, two pointers, and text."""
     text = reason[:MAX_REASON_LENGTH].encode("utf-8", "backslashreplace")
     return (

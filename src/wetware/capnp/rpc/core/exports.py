@@ -30,7 +30,7 @@ from wetware.capnp.rpc.core.wire import (
     TRANSFERABLE,
     Descriptor,
 )
-from wetware.capnp.rpc.exceptions import ProtocolError, encode_for_peer
+from wetware.capnp.rpc.exceptions import ProtocolError, encode_error_for_peer
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
@@ -154,7 +154,7 @@ class Exports:
         if self.entries.get(entry.id) is entry:
             self._by_cap.setdefault(id(cap), entry)
 
-    def describe_all(self, hooks: Sequence[Hook | None]) -> Sequence[Descriptor]:
+    def describe_capabilities(self, hooks: Sequence[Hook | None]) -> Sequence[Descriptor]:
         """Return the `CapDescriptor`s for a payload."""
         if len(hooks) == 1:
             return (self.describe(hooks[0]),)
@@ -172,14 +172,14 @@ class Exports:
         entry = self.entries.get(number)
         if entry is None or count > entry.count:
             raise ProtocolError(f"export {number} was released more often than it was sent")
-        self._decrement(entry, count)
+        self._decrement_refcount(entry, count)
 
-    def _decrement(self, entry: Export, count: int) -> None:
+    def _decrement_refcount(self, entry: Export, count: int) -> None:
         entry.count -= count
         if entry.count == 0:
             del self.entries[entry.id]
             self._ids.free(entry.id)
-            self._forget(entry)
+            self._clean_up_export(entry)
 
     def release_descriptors(self, descriptors: Sequence[Descriptor]) -> None:
         """Decrement the reference counts of the capabilities in an outgoing payload."""
@@ -188,7 +188,7 @@ class Exports:
             if kind in _SENDER_KINDS:
                 entry = entries.get(number)
                 if entry is not None:
-                    self._decrement(entry, 1)
+                    self._decrement_refcount(entry, 1)
 
     def caller_hosted_descriptor(self, number: int) -> Descriptor | None:
         """Return the descriptor that was sent to the peer when the exported promise `number` resolved.
@@ -204,9 +204,9 @@ class Exports:
         """Drop all entries, because the connection has ended."""
         entries, self.entries = self.entries, {}
         for entry in entries.values():
-            self._forget(entry)
+            self._clean_up_export(entry)
 
-    def _forget(self, entry: Export) -> None:
+    def _clean_up_export(self, entry: Export) -> None:
         cap = entry.cap
         key = id(cap)
         if self._by_cap.get(key) is entry:
@@ -225,17 +225,17 @@ class Exports:
         connection = self._connection
         new = entry.cap.resolved()
         if new.is_promise and new.connection is not connection and id(new) not in self._by_cap:
-            self._forget(entry)
+            self._clean_up_export(entry)
             entry.cap = new
             self._by_cap[id(new)] = entry
             new.watch(self._on_resolved, entry)
             if connection.handoff is not None:
                 connection.handoff.track_promise(entry)
             return
-        self._forget(entry)
+        self._clean_up_export(entry)
         if isinstance(new, BrokenCap):
             entry.resolution = _NULL_DESCRIPTOR
-            connection.wire.resolve_broken(entry.id, *encode_for_peer(new.error))
+            connection.wire.resolve_broken(entry.id, *encode_error_for_peer(new.error))
         else:
             entry.resolution = self.describe(new)
             connection.wire.resolve(entry.id, entry.resolution)

@@ -303,17 +303,17 @@ class _IncomingHandoff:
         """Connect to the host, and accept the capability that is being handed off."""
         network = self._giver.network
         if host == network.identity:  # the capability has come back to its host over another connection
-            self._accept(None)
+            self._send_accept(None)
         else:
-            network.connect(host, self._connected)
+            network.connect(host, self._on_host_connected)
 
-    def _connected(self, host: Connection | None) -> None:
+    def _on_host_connected(self, host: Connection | None) -> None:
         if host is None or host.error is not None or len(host.questions.entries) >= host.limits.questions:
             self._end()
         else:
-            self._accept(host)
+            self._send_accept(host)
 
-    def _accept(self, host: Connection | None) -> None:
+    def _send_accept(self, host: Connection | None) -> None:
         """Send the `Accept` to the host, and the `Disembargo` to the giver.
 
         If `host` is None, this vat is the host, and handles the `Accept` itself.

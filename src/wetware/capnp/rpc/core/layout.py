@@ -61,11 +61,11 @@ SINGLE_FIELD_TRANSFORM: Final = pack_words(composite_pointer(12, 13, 1), 1 << 2 
 # Return: 3, 4 data, 5 its pointer; 6, 7 Payload; 8… content
 POINTER_TO_RETURN: Final = struct(2, 3, 2, 1)
 RETURN_HEAD: Final = pack_words(ROOT_POINTER, RETURN, POINTER_TO_RETURN)
-RETURN_PAYLOAD: Final = struct(5, 6, 0, 2)
+POINTER_TO_RETURN_PAYLOAD: Final = struct(5, 6, 0, 2)
 RESULTS_FORMAT: Final = Struct("<4xI24sIHHQQQQ")
 OTHER_RETURN_FORMAT: Final = Struct("<4xI24sIHHQQ")
 # Return with an exception, Resolve with one, Abort: the exception is 1 data word, 2 pointers, then its text
-RETURN_EXCEPTION: Final = Struct("<4xI24sIHHQQ")
+EXCEPTION_RETURN_FORMAT: Final = Struct("<4xI24sIHHQQ")
 POINTER_TO_EXCEPTION: Final = struct(5, 6, 1, 2)
 EXCEPTION_FORMAT: Final = Struct("<QQQ")
 # a list of one capability: its tag; kind, number; no path
@@ -75,7 +75,7 @@ ONE_CAPABILITY_TAG: Final = pack_words(1 << 2 | 1 << 32 | 1 << 48)
 TRANSFERABLE_FLAG: Final = 0x8000
 # Provide, Accept, Disembargo of an Accept: 3 data, 4 and 5 pointers; 6… what they point to
 POINTER_TO_HANDOFF: Final = struct(2, 3, 1, 2)
-HANDOFF_HEAD: Final = Struct("<4xIQQQQQQ")
+HANDOFF_HEAD_FORMAT: Final = Struct("<4xIQQQQQQ")
 DISEMBARGO_ACCEPT: Final = 2
 # Finish, Release: 3 data
 FINISH_HEAD: Final = pack_words(ROOT_POINTER, FINISH, struct(2, 3, 1, 0))
@@ -84,8 +84,8 @@ SHORT_MESSAGE_FORMAT: Final = Struct("<4xI24sII")
 POINTER_TO_BOOTSTRAP: Final = struct(2, 3, 1, 1)
 BOOTSTRAP_MESSAGE_FORMAT: Final = Struct("<IIQQQQQ")
 POINTER_TO_RESOLVE: Final = struct(2, 3, 1, 1)
-RESOLVE_HEAD: Final = Struct("<IIQQQIHHQ")
-DISEMBARGO_HEAD: Final = Struct("<IIQQQIHHQ")
-ABORT_HEAD: Final = Struct("<IIQQQ")
-UNIMPLEMENTED_HEAD: Final = Struct("<IIQQQ")
-PING_MESSAGE: Final = UNIMPLEMENTED_HEAD.pack(0, 3, ROOT_POINTER, 7, 0)
+RESOLVE_HEAD_FORMAT: Final = Struct("<IIQQQIHHQ")
+DISEMBARGO_HEAD_FORMAT: Final = Struct("<IIQQQIHHQ")
+ABORT_HEAD_FORMAT: Final = Struct("<IIQQQ")
+UNIMPLEMENTED_HEAD_FORMAT: Final = Struct("<IIQQQ")
+PING_MESSAGE: Final = UNIMPLEMENTED_HEAD_FORMAT.pack(0, 3, ROOT_POINTER, 7, 0)

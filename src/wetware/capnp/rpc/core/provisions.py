@@ -41,7 +41,7 @@ MAX_OPEN_PROVISIONS: Final = 1024
 """The number of provisions of one giver that can wait to be accepted."""
 MAX_WAITING_ACCEPTS: Final = 2048
 """The number of `Accept` messages of one recipient that can wait for their provision or `Disembargo`."""
-MAX_CLOSED_KEYS: Final = 4096
+MAX_CLOSED_PROVISIONS: Final = 4096
 """The number of closed provisions that are remembered, so that a late `Accept` fails without a timeout."""
 PROVISION_TIMEOUT_SECONDS: Final = 20.0
 
@@ -110,7 +110,7 @@ class Provisions:
         if delegated is None:
             self.close(key)
             return
-        self._entry(key).cap = delegated
+        self._get_or_create_provision(key).cap = delegated
         self._by_giver[key.giver] += 1
         self._complete(key)
 
@@ -123,7 +123,7 @@ class Provisions:
             or self._by_recipient[key.recipient] >= MAX_WAITING_ACCEPTS
         ):
             return failed_answer(accept_refused_error())
-        entry = self._entry(key)
+        entry = self._get_or_create_provision(key)
         answer = entry.answer = QueuedAnswer(agenda)
         entry.embargo = embargo
         self._by_recipient[key.recipient] += 1
@@ -141,19 +141,19 @@ class Provisions:
     def close(self, key: ProvisionKey) -> None:
         """Withdraw the offer of a capability, and fail any `Accept` that is waiting for it. Idempotent."""
         self._closed[key] = None
-        if len(self._closed) > MAX_CLOSED_KEYS:
+        if len(self._closed) > MAX_CLOSED_PROVISIONS:
             del self._closed[next(iter(self._closed))]
         entry = self._open.pop(key, None)
         if entry is None:
             return
         entry.timer.cancel()
         if entry.cap is not None:
-            _decrement(self._by_giver, key.giver)
+            _decrement_vat_count(self._by_giver, key.giver)
         if entry.answer is not None:
-            _decrement(self._by_recipient, key.recipient)
+            _decrement_vat_count(self._by_recipient, key.recipient)
             entry.answer.settle(None, accept_refused_error())
 
-    def _entry(self, key: ProvisionKey) -> _Provision:
+    def _get_or_create_provision(self, key: ProvisionKey) -> _Provision:
         entry = self._open.get(key)
         if entry is None:
             timer = self.network.call_later(PROVISION_TIMEOUT_SECONDS, lambda: self.close(key))
@@ -166,7 +166,7 @@ class Provisions:
             entry.answer.settle(SettledContent(entry.cap), None)
 
 
-def _decrement(counts: Counter[bytes], vat: bytes) -> None:
+def _decrement_vat_count(counts: Counter[bytes], vat: bytes) -> None:
     counts[vat] -= 1
     if not counts[vat]:
         del counts[vat]

@@ -109,7 +109,7 @@ class Question(Answer):
         self._pipes = None  # an earlier callback refers to this question
         return False
 
-    def _promises(self) -> list[PipelinedCap]:
+    def _take_pipelined_promises(self) -> list[PipelinedCap]:
         """Remove and return the pipelined promises that must be resolved.
 
         These are the promises that are still referenced, or through which calls were sent.
@@ -147,11 +147,11 @@ class Question(Answer):
 
     def _resolve_pipelined_caps(self) -> None:
         if self._inner is not None:
-            self._embargo_content()
+            self._embargo_result_capabilities()
             return
         if self._pipes is None:
             return
-        for cap in self._promises():
+        for cap in self._take_pipelined_promises():
             target = capability_at(self, cap.path)
             index = None
             if not isinstance(target, BrokenCap) and self.content is not None:
@@ -166,7 +166,7 @@ class Question(Answer):
                 # readers of the results must get the embargoed capability too
                 self.content.caps[index] = self._resolve(cap, target)
 
-    def _embargo_content(self) -> None:
+    def _embargo_result_capabilities(self) -> None:
         """Replace the capabilities in the results with promises that delay new calls, to keep calls in order.
 
         Otherwise a new call on a result capability could overtake earlier calls that the peer is still
@@ -189,7 +189,7 @@ class Question(Answer):
             self.settle(None, cycle_error())
             return
         self._inner = inner
-        for cap in self._promises():
+        for cap in self._take_pipelined_promises():
             self._resolve(cap, inner.pipeline(cap.path))
         self.follow(inner)
 

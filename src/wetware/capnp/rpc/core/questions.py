@@ -23,8 +23,8 @@ from wetware.capnp.rpc.core.tables import IdAllocator
 from wetware.capnp.rpc.core.wire import (
     CALLER,
     CANCELED,
-    SENT_ELSEWHERE,
-    TAKE_FROM_OTHER,
+    RESULTS_SENT_ELSEWHERE,
+    TAKE_FROM_OTHER_QUESTION,
     Descriptor,
     Target,
 )
@@ -83,7 +83,7 @@ class Questions:
             content = wire.prepare(content)
             caps = content.caps
             if caps:
-                descriptors = connection.exports.describe_all(caps)
+                descriptors = connection.exports.describe_capabilities(caps)
             question = Question(connection, number, descriptors)
             wire.call(number, target, interface_id, method_id, content, descriptors, hints, send_to)
         except WetwareError as error:
@@ -230,11 +230,11 @@ class Questions:
     ) -> None:
         """Handle a `Return` that carries neither results nor an exception."""
         question = self._mark_returned(number, release_params=release_params)
-        if question.tail and kind == SENT_ELSEWHERE:
+        if question.tail and kind == RESULTS_SENT_ELSEWHERE:
             if question.finished or no_finish:
                 self._end(question)
             return
-        if kind == TAKE_FROM_OTHER:
+        if kind == TAKE_FROM_OTHER_QUESTION:
             if not question.finished:
                 question.adopt_outcome(self._connection.answers.take(other))
         elif kind == CANCELED:

@@ -15,8 +15,8 @@ from wetware.capnp.rpc.core.limits import Limits
 from wetware.capnp.rpc.core.payload import RpcMessage
 from wetware.capnp.rpc.core.wire import (
     CANCELED,
-    SENT_ELSEWHERE,
-    TAKE_FROM_OTHER,
+    RESULTS_SENT_ELSEWHERE,
+    TAKE_FROM_OTHER_QUESTION,
     YOURSELF,
     Descriptor,
     Target,
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
 __all__ = ["describe"]
 
-_RETURN_KIND_LABELS: Final = {CANCELED: "cancelled", SENT_ELSEWHERE: "results kept"}
+_RETURN_KIND_LABELS: Final = {CANCELED: "cancelled", RESULTS_SENT_ELSEWHERE: "results kept"}
 
 
 def describe(message: RpcMessage | bytes, names: Callable[[int, int], str] | None = None) -> str:
@@ -48,7 +48,7 @@ def describe(message: RpcMessage | bytes, names: Callable[[int, int], str] | Non
             message = RpcMessage(read_message(message).segments, None, DEFAULT_LIMITS)
         # a separate reader, so that tracing does not use up the message's traversal limit
         copy = RpcMessage(message.segments, None, DEFAULT_LIMITS)
-        formatter = _Formatter(names)
+        formatter = _MessageFormatter(names)
         Decoder(formatter, formatter).handle(copy)
     except WetwareError as error:
         return f"malformed: {error}"
@@ -77,11 +77,11 @@ def _descriptor(descriptor: Descriptor) -> str:
     )[kind]
 
 
-def _caps(descriptors: Sequence[Descriptor]) -> str:
+def _format_capabilities(descriptors: Sequence[Descriptor]) -> str:
     return f" [{', '.join(map(_descriptor, descriptors))}]" if descriptors else ""
 
 
-class _Formatter:
+class _MessageFormatter:
     """A stand-in for a connection, which formats each decoded message as text instead of handling it."""
 
     def __init__(self, names: Callable[[int, int], str] | None) -> None:
@@ -105,7 +105,9 @@ class _Formatter:
     ) -> None:
         name = self._names(interface_id, method_id) if self._names else f"{interface_id:x}.{method_id}"
         keep = ", keep the results" if send_to == YOURSELF else ""
-        self.line = f"call #{number} {_target(target)} {name}{_caps(descriptors)} ({size} bytes){keep}"
+        self.line = (
+            f"call #{number} {_target(target)} {name}{_format_capabilities(descriptors)} ({size} bytes){keep}"
+        )
 
     def on_bootstrap(self, number: int) -> None:
         self.line = f"bootstrap #{number}"
@@ -115,7 +117,7 @@ class _Formatter:
         if after_delivery:
             self.line += ", cancel after delivery"
 
-    def _return(self, number: int, what: str, *, release_params: bool, no_finish: bool) -> None:
+    def _format_return(self, number: int, what: str, *, release_params: bool, no_finish: bool) -> None:
         self.line = f"return #{number} {what}"
         if release_params:
             self.line += ", params released"
@@ -134,22 +136,22 @@ class _Formatter:
         release_params: bool,
         no_finish: bool,
     ) -> None:
-        what = f"results{_caps(descriptors)} ({content.size} bytes)"
-        self._return(number, what, release_params=release_params, no_finish=no_finish)
+        what = f"results{_format_capabilities(descriptors)} ({content.size} bytes)"
+        self._format_return(number, what, release_params=release_params, no_finish=no_finish)
 
     def on_exception(self, number: int, error: CallError, *, release_params: bool, no_finish: bool) -> None:
         what = f"{error.kind}: {error.reason}"
-        self._return(number, what, release_params=release_params, no_finish=no_finish)
+        self._format_return(number, what, release_params=release_params, no_finish=no_finish)
 
     def on_other_return(
         self, number: int, kind: int, other: int, *, release_params: bool, no_finish: bool
     ) -> None:
         what = (
             f"take from #{other}"
-            if kind == TAKE_FROM_OTHER
+            if kind == TAKE_FROM_OTHER_QUESTION
             else _RETURN_KIND_LABELS.get(kind, f"kind {kind}")
         )
-        self._return(number, what, release_params=release_params, no_finish=no_finish)
+        self._format_return(number, what, release_params=release_params, no_finish=no_finish)
 
     def on_release(self, export: int, count: int) -> None:
         self.line = f"release cap {export}, {count} times"

@@ -127,7 +127,7 @@ class Progress:
 
     # --- changes of state ---------------------------------------------------------------------------------
 
-    def _enter(self, state: FlowState) -> None:
+    def _enter_state(self, state: FlowState) -> None:
         self.state = state
         self.flow_paused = False
         self.pending_snapshot = 0
@@ -139,18 +139,18 @@ class Progress:
         Probing starts after the snapshot if one was sent, and otherwise after `match`.
         """
         behind = self.pending_snapshot if self.state is FlowState.SNAPSHOT else 0
-        self._enter(FlowState.PROBE)
+        self._enter_state(FlowState.PROBE)
         self.next = max(self.match, behind) + 1
         self.sent_commit = min(self.sent_commit, self.next - 1)
 
     def become_replicate(self) -> None:
         """Start streaming entries to the follower, beginning at `match + 1`."""
-        self._enter(FlowState.REPLICATE)
+        self._enter_state(FlowState.REPLICATE)
         self.next = self.match + 1
 
     def become_snapshot(self, index: int) -> None:
         """Wait for the snapshot at `index` to arrive."""
-        self._enter(FlowState.SNAPSHOT)
+        self._enter_state(FlowState.SNAPSHOT)
         self.pending_snapshot = index
         self.next = index + 1
         self.sent_commit = index

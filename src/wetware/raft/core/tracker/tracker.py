@@ -15,7 +15,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from wetware.raft.core.confchange import EMPTY_MEMBERSHIP, Membership
-from wetware.raft.core.quorum import Vote, joint_index, joint_vote
+from wetware.raft.core.quorum import Vote, joint_quorum_index, joint_vote
 from wetware.raft.core.tracker.inflights import Inflights
 from wetware.raft.core.tracker.progress import Progress
 
@@ -76,7 +76,7 @@ class Tracker:
         """Return the membership in the form in which it is stored and sent."""
         return self.membership.conf_state()
 
-    def is_singleton(self, node_id: int) -> bool:
+    def is_only_voter(self, node_id: int) -> bool:
         """Return whether this node is the only voter."""
         membership = self.membership
         return not membership.joint and membership.voters == {node_id}
@@ -85,7 +85,7 @@ class Tracker:
         """Return the highest index that a quorum holds."""
         progress = self.progress
         membership = self.membership
-        return joint_index(membership.voters, membership.outgoing, lambda voter: progress[voter].match)
+        return joint_quorum_index(membership.voters, membership.outgoing, lambda voter: progress[voter].match)
 
     def record_vote(self, node_id: int, *, granted: bool) -> None:
         """Record a vote, unless that node has already voted."""
@@ -96,11 +96,11 @@ class Tracker:
         return joint_vote(self.membership.voters, self.membership.outgoing, self.votes)
 
     def quorum_active(self) -> bool:
-        """Return whether a quorum was heard from since the last `clear_active`."""
+        """Return whether a quorum was heard from since the last `mark_followers_inactive`."""
         active = {node_id: progress.active for node_id, progress in self.progress.items()}
         return joint_vote(self.membership.voters, self.membership.outgoing, active) is Vote.WON
 
-    def clear_active(self, self_id: int) -> None:
+    def mark_followers_inactive(self, self_id: int) -> None:
         """Mark all followers as inactive, to start a new quorum check. This node always stays active."""
         for node_id, progress in self.progress.items():
             progress.active = node_id == self_id

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any
 from wetware.base.native import mypyc_attr
 from wetware.errors import InternalError
 from wetware.raft.core import ConfChange, Entry, EntryType, Message
-from wetware.raft.core.messages import ENTRY_OVERHEAD
+from wetware.raft.core.messages import ENTRY_OVERHEAD_BYTES
 from wetware.raft.node.core.membership import is_member
 from wetware.raft.node.core.replica import Replica
 from wetware.raft.node.core.snapshots import RestoreSnapshot, TakeSnapshot
@@ -117,10 +117,10 @@ class ApplyMixin:
                 else:
                     self.log.start_snapshot(self.applied, self.conf_state, pieces)
             else:
-                yield from self._apply(job.entries)
+                yield from self._apply_entries(job.entries)
                 self._deliver(job.responses)
 
-    def _apply(self, entries: Sequence[Entry]) -> Generator[Awaitable[Any], Any, None]:
+    def _apply_entries(self, entries: Sequence[Entry]) -> Generator[Awaitable[Any], Any, None]:
         for entry in entries:
             if entry.type is not EntryType.NORMAL and self.core.has_ready():
                 self.take_ready()  # it may contain a snapshot that supersedes this change (invariant 2)
@@ -138,7 +138,7 @@ class ApplyMixin:
                 self._outcomes += self.proposals.applied(answer)
             else:
                 self.applied = entry.index
-            self.log.record_applied_bytes(len(entry.data) + ENTRY_OVERHEAD)
+            self.log.record_applied_bytes(len(entry.data) + ENTRY_OVERHEAD_BYTES)
 
     def _apply_conf_change(self, entry: Entry) -> None:
         self.applied = entry.index

@@ -40,10 +40,10 @@ __all__ = [
     "SnapshotHead",
     "decode_batch",
     "decode_item",
-    "decode_snapshot_head",
+    "decode_snapshot_header",
     "encode_batch",
     "encode_item",
-    "encode_snapshot_head",
+    "encode_snapshot_header",
     "message_size",
 ]
 
@@ -221,7 +221,7 @@ class SnapshotHead(NamedTuple):
         return message
 
 
-def encode_snapshot_head(message: Message) -> bytes:
+def encode_snapshot_header(message: Message) -> bytes:
     """Encode the header of a `SNAP` message."""
     snapshot = message.snapshot
     assert snapshot is not None, "a message of this type has one"
@@ -237,8 +237,8 @@ def encode_snapshot_head(message: Message) -> bytes:
     return _MAGIC + head + encode_conf_state(snapshot.conf_state)
 
 
-def decode_snapshot_head(data: bytes | memoryview, self_id: int, peer: int | None = None) -> SnapshotHead:
-    """Decode a header written by `encode_snapshot_head`. The arguments are as for `decode_batch`.
+def decode_snapshot_header(data: bytes | memoryview, self_id: int, peer: int | None = None) -> SnapshotHead:
+    """Decode a header written by `encode_snapshot_header`. The arguments are as for `decode_batch`.
 
     Raises:
         ProtocolError: the header is malformed, or is one that no peer may send.

@@ -2,8 +2,8 @@
 
 Invariants:
 
-1. Followers that lost their connection to the leader campaign within `MAX_DELAY_TICKS`, each after a random
-   delay, so that two rarely campaign at the same time.
+1. Followers that lost their connection to the leader campaign within `MAX_CAMPAIGN_DELAY_TICKS`, each after a
+   random delay, so that two rarely campaign at the same time.
 2. A voter gives way only to a candidate that can win its vote: one whose log is at least as up to date as its
    own. It campaigns itself when the candidate's log is older: the candidate cannot win, and has shown that
    there is no leader. After thrifty replication (`thrifty`) such candidates are common.
@@ -25,9 +25,9 @@ if TYPE_CHECKING:
 
     from wetware.raft.core import Message, RawNode
 
-__all__ = ["MAX_DELAY_TICKS", "EarlyElection"]
+__all__ = ["MAX_CAMPAIGN_DELAY_TICKS", "EarlyElection"]
 
-MAX_DELAY_TICKS: Final = 6
+MAX_CAMPAIGN_DELAY_TICKS: Final = 6
 """Ticks within which the followers of a lost leader campaign."""
 
 
@@ -56,7 +56,7 @@ class EarlyElection:
             self._lost = leader
             core.forget_leader()
             if core.lead == NO_NODE:
-                self._ticks = 1 + self._randbelow(MAX_DELAY_TICKS)
+                self._ticks = 1 + self._randbelow(MAX_CAMPAIGN_DELAY_TICKS)
 
     def tick(self) -> None:
         """Advance by one tick."""
@@ -79,7 +79,7 @@ class EarlyElection:
             return
         if core.is_up_to_date(message.index, message.log_term):
             if self._ticks:
-                self._ticks = MAX_DELAY_TICKS
+                self._ticks = MAX_CAMPAIGN_DELAY_TICKS
         elif self._is_next_after(message.from_, voters):
             self._campaign()
         else:

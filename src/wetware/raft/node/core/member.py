@@ -169,7 +169,7 @@ class Member(ApplyMixin):
 
     # --- requests
 
-    def _check_member(self) -> None:
+    def _check_not_removed(self) -> None:
         if self.removed:
             raise RemovedError("this member was removed from its group; ask another member")
 
@@ -180,14 +180,14 @@ class Member(ApplyMixin):
             OverloadedError: too many commands are pending, or the item is too large.
             RemovedError: this node is no longer a member.
         """
-        self._check_member()
+        self._check_not_removed()
         self.proposals.put(token, self._command(item), deadline)
 
     def put_session(
         self, token: Any, session: int, sequence: int, done: int, item: Item, deadline: float
     ) -> None:
         """Propose an item like `put`, but as part of a client's session."""
-        self._check_member()
+        self._check_not_removed()
         self.proposals.put_session(token, session, sequence, done, self._command(item), deadline)
 
     def _command(self, item: Item) -> bytes:
@@ -211,7 +211,7 @@ class Member(ApplyMixin):
             OverloadedError: too many reads are pending.
             RemovedError: this node is no longer a member.
         """
-        self._check_member()
+        self._check_not_removed()
         self.reads.enqueue(token, deadline)
 
     def change(self, token: Any, node_id: int, goal: Goal, deadline: float) -> None:
@@ -293,13 +293,13 @@ class Member(ApplyMixin):
         core = self.core
         if self.outbound.lossy:
             self._report_lost_messages()
-        if self.reads.has_unsent:
+        if self.reads.has_unsent_reads:
             self._request_read_index(now)
         self.changes.advance(self.applied)
         if self._thrifty is not None:
             self._thrifty.choose(now, self.conf_state, self.commit_notifications.requesters)
         while True:
-            if self.proposals.has_staged:
+            if self.proposals.has_staged_commands:
                 self._propose(now)
             self.commit_notifications.send(now)
             if not core.has_ready():
@@ -307,7 +307,7 @@ class Member(ApplyMixin):
             self.take_ready()
         if self.log.is_snapshot_due(self.conf_state):
             self._applies.append(TakeSnapshot())
-        if self.reads.has_confirmed:
+        if self.reads.has_confirmed_reads:
             self._finish(self.reads.ready(self.applied))
 
     @property
@@ -323,14 +323,14 @@ class Member(ApplyMixin):
                 self.core.report_unreachable(peer)
 
     def _propose(self, now: float) -> None:
-        while self.proposals.has_staged and self.core.lead != NO_NODE and not self.removed:
+        while self.proposals.has_staged_commands and self.core.lead != NO_NODE and not self.removed:
             taken = self.proposals.take(self.options.max_batch_bytes, now)
             if not taken:
                 return
             try:
                 self.core.propose(*[data for _, data in taken])
             except DroppedError:
-                self.proposals.requeue_dropped(taken)
+                self.proposals.requeue_dropped_commands(taken)
                 return
 
     def _request_read_index(self, now: float) -> None:
@@ -380,9 +380,9 @@ class Member(ApplyMixin):
             self.proposals.leader_changed()
             self.reads.leader_changed()
         if core.role is Role.LEADER and role is not Role.LEADER:
-            self.changes.became_leader()
+            self.changes.on_became_leader()
         if role is Role.LEADER and core.role is not Role.LEADER:
-            self.changes.stepped_down()
+            self.changes.on_stepped_down()
 
     @property
     def has_outcomes(self) -> bool:

@@ -54,7 +54,7 @@ def is_member(state: ConfState, node_id: int) -> bool:
 
 
 @dataclass(slots=True)
-class _Request:
+class _MembershipRequest:
     goal: Goal
     tokens: list[tuple[Any, float]] = field(default_factory=list)
     is_new_member: bool = False
@@ -70,7 +70,7 @@ class MembershipQueue:
 
     def __init__(self, *, catch_up_gap: int) -> None:
         self._catch_up_gap = catch_up_gap
-        self._requests: dict[int, _Request] = {}
+        self._requests: dict[int, _MembershipRequest] = {}
 
     def __len__(self) -> int:
         return len(self._requests)
@@ -92,10 +92,10 @@ class MembershipQueue:
             is_new_member = known.is_new_member and not known.undo
             reason = ConfChangeError(f"a later request makes node {node_id} {goal.value} instead")
             overridden = [(old, reason) for old, _ in known.tokens]
-        self._requests[node_id] = _Request(goal, [(token, deadline)], is_new_member)
+        self._requests[node_id] = _MembershipRequest(goal, [(token, deadline)], is_new_member)
         return overridden
 
-    def take_fulfilled(self, state: ConfState) -> list[Any]:
+    def take_fulfilled_requests(self, state: ConfState) -> list[Any]:
         """Remove and return the tokens of the requests that this membership fulfils."""
         done: list[Any] = []
         if state.voters_outgoing:
@@ -147,19 +147,19 @@ class MembershipQueue:
                 late.append((one[0], _timeout_error(node_id, request)))
             if not request.tokens and not request.undo:
                 if request.is_new_member and request.goal is not Goal.GONE:
-                    self._requests[node_id] = _Request(Goal.GONE, undo=True)
+                    self._requests[node_id] = _MembershipRequest(Goal.GONE, undo=True)
                 else:
                     del self._requests[node_id]
         return late
 
-    def lost_leadership(self) -> list[Any]:
+    def take_all_requests(self) -> list[Any]:
         """Remove all requests and return their tokens. The callers must retry with the new leader."""
         tokens = [token for request in self._requests.values() for token, _ in request.tokens]
         self._requests.clear()
         return tokens
 
 
-def _timeout_error(node_id: int, request: _Request) -> MembershipTimeoutError:
+def _timeout_error(node_id: int, request: _MembershipRequest) -> MembershipTimeoutError:
     what = f"node {node_id} is not {request.goal.value} yet"
     if request.is_new_member and request.goal is not Goal.GONE:
         what += "; it is being removed again: check that it is running and reachable"
@@ -185,7 +185,7 @@ class UnacknowledgedChanges:
         self._new += tokens
 
     @property
-    def needs_entry(self) -> bool:
+    def needs_followup_entry(self) -> bool:
         """Whether the leader must propose a further entry before the latest changes can be acknowledged."""
         return bool(self._new)
 

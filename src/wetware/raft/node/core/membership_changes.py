@@ -77,7 +77,7 @@ class MembershipChanges:
         state = self._core.conf_state
         for overridden, reason in self._queue.request_change(token, node_id, goal, deadline, state):
             self._finish(overridden, reason)
-        self._unacknowledged.add(self._queue.take_fulfilled(state))
+        self._unacknowledged.add(self._queue.take_fulfilled_requests(state))
 
     def record_contact(self, node_id: int) -> None:
         """Record a message from a member."""
@@ -119,34 +119,34 @@ class MembershipChanges:
 
     def _acknowledge(self, applied: int) -> None:
         if not self._is_leader():
-            self._finish_all(self._unacknowledged.take_all())
+            self._finish_requests(self._unacknowledged.take_all())
             return
-        self._finish_all(self._unacknowledged.take_acknowledged(applied))
-        if self._unacknowledged.needs_entry:
+        self._finish_requests(self._unacknowledged.take_acknowledged(applied))
+        if self._unacknowledged.needs_followup_entry:
             with contextlib.suppress(DroppedError):
                 proposed = self._core.propose(b"")
                 assert proposed is not None, "a leader knows where it puts an entry"
                 self._unacknowledged.set_entry_index(proposed.index)
 
-    def _finish_all(self, tokens: list[Any], result: WetwareError | object = None) -> None:
+    def _finish_requests(self, tokens: list[Any], result: WetwareError | object = None) -> None:
         for token in tokens:
             self._finish(token, result)
 
     def on_membership_applied(self, state: ConfState) -> None:
         """Record that a new membership has taken effect on this member."""
-        self._unacknowledged.add(self._queue.take_fulfilled(state))
+        self._unacknowledged.add(self._queue.take_fulfilled_requests(state))
 
-    def became_leader(self) -> None:
+    def on_became_leader(self) -> None:
         """Record that this member has become the leader."""
         self._dead.reset()
 
-    def stepped_down(self) -> None:
+    def on_stepped_down(self) -> None:
         """Finish all requests, because this member is no longer the leader."""
-        self._unacknowledged.add(self._queue.take_fulfilled(self._core.conf_state))
-        self._finish_all(self._unacknowledged.take_all())
-        self._finish_all(self._queue.lost_leadership(), LOST_LEADERSHIP)
+        self._unacknowledged.add(self._queue.take_fulfilled_requests(self._core.conf_state))
+        self._finish_requests(self._unacknowledged.take_all())
+        self._finish_requests(self._queue.take_all_requests(), LOST_LEADERSHIP)
 
     def fail(self, error: WetwareError) -> None:
         """Finish all requests with an error, since this member has failed."""
-        self._finish_all(self._unacknowledged.take_all())
-        self._finish_all(self._queue.lost_leadership(), error)
+        self._finish_requests(self._unacknowledged.take_all())
+        self._finish_requests(self._queue.take_all_requests(), error)

@@ -57,7 +57,7 @@ class Outbox:
         size = message_size(message)
         self._queue.append((message, size))
         self._bytes += size
-        if self._fits():
+        if self._is_within_limits():
             return True
         newest = self._queue.pop()
         self._drop(appends=True)
@@ -81,7 +81,7 @@ class Outbox:
                 count -= 1
         self._queue = kept
 
-    def _fits(self) -> bool:
+    def _is_within_limits(self) -> bool:
         return len(self._queue) <= self._max_messages and self._bytes <= self._max_bytes
 
     def take(self, max_bytes: int) -> list[Message]:

@@ -132,7 +132,7 @@ class Proposals:
             known.tokens.append((token, deadline))
             return
         self._check_capacity(len(data))
-        self._stage(key, _PendingCommand(data, [(token, deadline)]))
+        self._stage_command(key, _PendingCommand(data, [(token, deadline)]))
 
     def _check_capacity(self, size: int) -> None:
         if len(self) >= self._max_waiting or (self._bytes and self._bytes + size > self._max_bytes):
@@ -146,21 +146,21 @@ class Proposals:
             )
         self._bytes += size
 
-    def _stage(self, key: Key, pending: _PendingCommand) -> None:
+    def _stage_command(self, key: Key, pending: _PendingCommand) -> None:
         pending.staged = True
         self._pending[key] = self._staged[key] = pending
 
     # --- proposing
 
     @property
-    def has_staged(self) -> bool:
+    def has_staged_commands(self) -> bool:
         """Whether `take` might return any commands."""
         return bool(self._staged or self._own_waiting)
 
     def take(self, max_bytes: int, now: float) -> list[tuple[Key, bytes]]:
         """Return the next commands to propose, with their keys, up to `max_bytes` in total.
 
-        The returned commands count as proposed, unless the caller passes them to `requeue_dropped`.
+        The returned commands count as proposed, unless the caller passes them to `requeue_dropped_commands`.
         """
         self._assign_sequence_numbers(now)
         taken: list[tuple[Key, bytes]] = []
@@ -191,16 +191,16 @@ class Proposals:
         if own is None:
             if not self._nonce:
                 self._nonce = self._randbytes(16)
-                self._stage(self._nonce, _PendingCommand(open_session(self._nonce), retry_at=now))
+                self._stage_command(self._nonce, _PendingCommand(open_session(self._nonce), retry_at=now))
             return
         while self._own_waiting and self._own_numbers < self._max_own_in_flight:
             pending = next(iter(self._own_waiting))
             del self._own_waiting[pending]
             pending.session, pending.number = own, own.next()
             self._own_numbers += 1
-            self._stage((own.session, pending.number), pending)
+            self._stage_command((own.session, pending.number), pending)
 
-    def requeue_dropped(self, taken: list[tuple[Key, bytes]]) -> None:
+    def requeue_dropped_commands(self, taken: list[tuple[Key, bytes]]) -> None:
         """Requeue commands that the Raft core refused to propose. They never reached a log or a peer."""
         again = {}
         for key, _ in taken:

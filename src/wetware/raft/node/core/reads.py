@@ -59,12 +59,12 @@ class ReadQueue:
         return self._count
 
     @property
-    def has_unsent(self) -> bool:
+    def has_unsent_reads(self) -> bool:
         """Whether `take` would return a request."""
         return bool(self._new)
 
     @property
-    def has_confirmed(self) -> bool:
+    def has_confirmed_reads(self) -> bool:
         """Whether the leader has confirmed any reads, so that `ready` may return their tokens."""
         return bool(self._confirmed)
 

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 
     from wetware.raft.node.machine import StateMachine
 
-__all__ = ["Replica", "snapshot_head"]
+__all__ = ["Replica", "encode_snapshot_sessions"]
 
 _HEADER = struct.Struct("<8sQ")
 _MAGIC = b"wwstate\x01"
@@ -53,7 +53,7 @@ class PendingApply:
         self.result = result
 
 
-def snapshot_head(sessions: Sessions) -> bytes:
+def encode_snapshot_sessions(sessions: Sessions) -> bytes:
     """Encode the client sessions as the first part of a snapshot, before the state machine's bytes."""
     table = sessions.snapshot()
     return _HEADER.pack(_MAGIC, len(table)) + table
@@ -137,7 +137,7 @@ class Replica:
             state = chunks(state, _CHUNK_BYTES)
         if not isinstance(state, Iterator):
             raise LocalError(f"the state machine's snapshot is {type(state).__name__}, not bytes")
-        return chain([snapshot_head(self.sessions)], state)
+        return chain([encode_snapshot_sessions(self.sessions)], state)
 
     def restore(self, data: bytes) -> Generator[Awaitable[Any], Any, None]:
         """Restore the state from the bytes of `snapshot`. Empty bytes give the initial state.

@@ -7,10 +7,10 @@ Invariants:
 
 1. The slowest voters, which a majority does not need, are *paused*: they get new entries in batches,
    with the commit notifications (`commit_notifications`), hundredths of a second later.
-2. Every `PROBE_INTERVAL_SECONDS`, `PROBE_ENTRIES` entries are sent to all followers, to find the fastest.
+2. Every `PROBE_INTERVAL_SECONDS`, `ENTRIES_PER_PROBE` entries are sent to all followers, to find the fastest.
    The same happens when an entry is not committed in time, so a follower that hangs or dies delays one write,
-   by at most `MAX_TIMEOUT_SECONDS`. The timeout is computed like TCP's (RFC 6298): the mean commit time plus
-   four times its deviation.
+   by at most `MAX_COMMIT_TIMEOUT_SECONDS`. The timeout is computed like TCP's (RFC 6298): the mean commit
+   time plus four times its deviation.
 3. Learners, and followers that have recently forwarded a request, are never paused. No follower is paused
    during a membership change, or while the leader's own disk is the slowest.
 
@@ -32,18 +32,18 @@ if TYPE_CHECKING:
     from wetware.raft.core import ConfState, RawNode
 
 __all__ = [
-    "MAX_TIMEOUT_SECONDS",
-    "MIN_TIMEOUT_SECONDS",
-    "PROBE_ENTRIES",
+    "ENTRIES_PER_PROBE",
+    "MAX_COMMIT_TIMEOUT_SECONDS",
+    "MIN_COMMIT_TIMEOUT_SECONDS",
     "PROBE_INTERVAL_SECONDS",
     "ThriftyReplication",
 ]
 
-MIN_TIMEOUT_SECONDS: Final = 0.005
+MIN_COMMIT_TIMEOUT_SECONDS: Final = 0.005
 """The lower bound, in seconds, of the timeout after which an entry is late."""
-MAX_TIMEOUT_SECONDS: Final = 0.05
+MAX_COMMIT_TIMEOUT_SECONDS: Final = 0.05
 """The upper bound of that timeout, in seconds."""
-PROBE_ENTRIES: Final = 8
+ENTRIES_PER_PROBE: Final = 8
 PROBE_INTERVAL_SECONDS: Final = 1.0
 """The seconds for which the same followers stay paused."""
 
@@ -61,13 +61,13 @@ class ThriftyReplication:
 
     def __init__(self, core: RawNode) -> None:
         self._core = core
-        self._probe_entries_left = PROBE_ENTRIES  # how many more entries are sent to all followers
+        self._probe_entries_left = ENTRIES_PER_PROBE  # how many more entries are sent to all followers
         self._next_probe_at = 0.0
         self._committed = 0
         self._timed_index = 0  # the uncommitted entry being timed since `_timed_since`, or 0
         self._timed_since = 0.0
         self._mean = self._deviation = 0.0
-        self.late = MIN_TIMEOUT_SECONDS
+        self.late = MIN_COMMIT_TIMEOUT_SECONDS
         self.due: float | None = None
 
     def choose(self, now: float, members: ConfState, requesters: Collection[int]) -> None:
@@ -80,7 +80,7 @@ class ThriftyReplication:
         """
         core = self._core
         if core.role is not Role.LEADER:
-            self.due, self._probe_entries_left, self._timed_index = None, PROBE_ENTRIES, 0
+            self.due, self._probe_entries_left, self._timed_index = None, ENTRIES_PER_PROBE, 0
             return
         committed, last, paused = core.committed, core.last_index, core.paused_followers
         if self._timed_index and committed >= self._timed_index:
@@ -92,7 +92,7 @@ class ThriftyReplication:
             now >= self._next_probe_at or (self._timed_index and now >= self._timed_since + self.late)
         ):
             paused = self._pause(())
-            self._probe_entries_left = PROBE_ENTRIES
+            self._probe_entries_left = ENTRIES_PER_PROBE
         if committed > self._committed:
             self._committed = committed
             if not paused:
@@ -100,7 +100,7 @@ class ThriftyReplication:
                 if self._probe_entries_left <= 0:
                     paused = self._pause(self._voters_beyond_quorum(committed, members))
                     self._probe_entries_left, self._next_probe_at = (
-                        PROBE_ENTRIES,
+                        ENTRIES_PER_PROBE,
                         now + PROBE_INTERVAL_SECONDS,
                     )
         if requesters and not paused.isdisjoint(requesters):
@@ -119,7 +119,9 @@ class ThriftyReplication:
         off = seconds - self._mean
         self._mean += off / 8
         self._deviation += (abs(off) - self._deviation) / 4
-        self.late = min(max(self._mean + 4 * self._deviation, MIN_TIMEOUT_SECONDS), MAX_TIMEOUT_SECONDS)
+        self.late = min(
+            max(self._mean + 4 * self._deviation, MIN_COMMIT_TIMEOUT_SECONDS), MAX_COMMIT_TIMEOUT_SECONDS
+        )
 
     def _voters_beyond_quorum(self, committed: int, members: ConfState) -> list[int]:
         """Return the slowest voters, whose acknowledgements are not needed for a majority.

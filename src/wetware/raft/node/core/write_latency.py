@@ -20,7 +20,7 @@ __all__ = ["WriteLatency"]
 
 _FAST_WRITE_SECONDS: Final = 0.004
 """A write that takes longer counts as slow. This is a small fraction of the heartbeat interval."""
-_MAX_INLINE_BYTES: Final = 64 << 10
+_MAX_INLINE_WRITE_BYTES: Final = 64 << 10
 _INITIAL_THREAD_WRITES: Final = 8
 _THREAD_WRITES_PER_SLOW_MS: Final = 8
 _MAX_THREAD_WRITES: Final = 4096
@@ -34,7 +34,7 @@ class WriteLatency:
 
     def can_write_inline(self, size: float) -> bool:
         """Return whether the event loop may do a write of `size` bytes itself."""
-        return not self._thread_writes_left and size <= _MAX_INLINE_BYTES
+        return not self._thread_writes_left and size <= _MAX_INLINE_WRITE_BYTES
 
     def record_duration(self, seconds: float) -> None:
         """Record the duration of a write."""

@@ -20,7 +20,7 @@ from wetware.errors import LocalError
 __all__ = ["DIGEST_SIZE", "BlobCid", "digest_of"]
 
 DIGEST_SIZE: Final = 32
-_PREFIX: Final = bytes((0x01, 0x90, 0x96, 0xC0, 0x01, 0x1E, DIGEST_SIZE))
+_BINARY_CID_PREFIX: Final = bytes((0x01, 0x90, 0x96, 0xC0, 0x01, 0x1E, DIGEST_SIZE))
 _MAX_TEXT_LENGTH: Final = 64
 
 
@@ -45,14 +45,14 @@ class BlobCid:
     def __init__(self, binary: bytes) -> None:
         """Wrap the binary form. Raises `LocalError` if it is not a blob CID."""
         binary = bytes(binary)
-        if len(binary) != len(_PREFIX) + DIGEST_SIZE or not binary.startswith(_PREFIX):
+        if len(binary) != len(_BINARY_CID_PREFIX) + DIGEST_SIZE or not binary.startswith(_BINARY_CID_PREFIX):
             raise LocalError("invalid blob CID: copy it exactly as `ww blob put` printed it")
         self.binary = binary
 
     @classmethod
     def of(cls, manifest: bytes) -> BlobCid:
         """Return the CID of the blob with this encoded manifest."""
-        return cls(_PREFIX + digest_of(manifest))
+        return cls(_BINARY_CID_PREFIX + digest_of(manifest))
 
     @classmethod
     def parse(cls, text: str) -> BlobCid:
@@ -65,14 +65,14 @@ class BlobCid:
     def from_hex(cls, digest: str) -> BlobCid:
         """Return the CID with this hexadecimal digest. Raises `LocalError` if it is invalid."""
         try:
-            return cls(_PREFIX + bytes.fromhex(digest))
+            return cls(_BINARY_CID_PREFIX + bytes.fromhex(digest))
         except ValueError:
             raise LocalError(f"invalid blob digest {digest[:12]!r}") from None
 
     @property
     def digest(self) -> bytes:
         """The 32-byte BLAKE3 digest."""
-        return self.binary[len(_PREFIX) :]
+        return self.binary[len(_BINARY_CID_PREFIX) :]
 
     @property
     def hex(self) -> str:
@@ -92,4 +92,4 @@ class BlobCid:
         return hash(self.binary)
 
 
-_EXAMPLE_CID: Final = BlobCid(_PREFIX + bytes(DIGEST_SIZE))
+_EXAMPLE_CID: Final = BlobCid(_BINARY_CID_PREFIX + bytes(DIGEST_SIZE))

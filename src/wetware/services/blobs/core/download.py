@@ -158,7 +158,7 @@ class Download:
         wanted = int(self._states[::-1].translate(_MISSING_STATE_TO_DIGIT) or b"0", 2)
         both = wanted & int.from_bytes(holder.pieces, "little")
         behind = both >> self._start << self._start
-        return _lowest_bit(behind or both)
+        return _lowest_set_bit_index(behind or both)
 
     def _hedged_request(self, name: Hashable, holder: _Holder, now: float) -> PieceRequest | None:
         """Return a hedged request: a duplicate of a request that another peer has been slow to answer."""
@@ -193,7 +193,7 @@ class Download:
 
     def failed(self, request: PieceRequest, why: str) -> None:
         """Record that a request failed."""
-        self._requeue(request)
+        self._requeue_request(request)
         holder = self._holders[request.holder]
         holder.failures += 1
         if holder.failures >= MAX_CONSECUTIVE_FAILURES:
@@ -201,10 +201,10 @@ class Download:
 
     def on_corrupt_data(self, request: PieceRequest, why: str) -> None:
         """Record that a peer sent corrupt data, and drop that peer from the download."""
-        self._requeue(request)
+        self._requeue_request(request)
         self._holders[request.holder].why = why
 
-    def _requeue(self, request: PieceRequest) -> None:
+    def _requeue_request(self, request: PieceRequest) -> None:
         del self._requests[request]
         in_flight = {
             number for other in self._requests for number in range(other.first, other.first + other.count)
@@ -217,6 +217,6 @@ class Download:
 _MISSING_STATE_TO_DIGIT: Final = bytes(ord("1" if state == _MISSING else "0") for state in range(256))
 
 
-def _lowest_bit(bits: int) -> int:
+def _lowest_set_bit_index(bits: int) -> int:
     """Return the index of the lowest set bit, or -1 if there is none."""
     return (bits & -bits).bit_length() - 1

@@ -98,7 +98,7 @@ class Table(Generic[C]):
     def __len__(self) -> int:
         return len(self._entries)
 
-    def live_page(self, after: str, limit: int) -> tuple[list[tuple[str, C]], str]:
+    def page_of_live_entries(self, after: str, limit: int) -> tuple[list[tuple[str, C]], str]:
         """Return a page of the entries that are not lost, and the cursor for the next page.
 
         The cursor is "" after the last page.
@@ -141,7 +141,7 @@ class Table(Generic[C]):
                 break
             if len(found) == limit:
                 return found, True
-            found.append(self._state(name))
+            found.append(self._latest_change_of(name))
         return found, False
 
     def changes(self, prefix: str, since: int) -> tuple[list[Change], int] | None:
@@ -153,18 +153,20 @@ class Table(Generic[C]):
         if not self._compacted_revision <= since <= self.revision:
             return None
         found: list[Change] = []
-        for revision, name in islice(self._log, bisect_right(self._log, since, key=_revision), None):
+        for revision, name in islice(
+            self._log, bisect_right(self._log, since, key=_revision_of_change), None
+        ):
             if name.startswith(prefix) and self._last_change_revision(name) == revision:
                 if len(found) == PAGE_SIZE:
                     return found, self._last_change_revision(found[-1].name)
-                found.append(self._state(name))
+                found.append(self._latest_change_of(name))
         return found, self.revision
 
     def _last_change_revision(self, name: str) -> int:
         entry = self._entries.get(name)
         return self._deleted.get(name, 0) if entry is None else entry.revision
 
-    def _state(self, name: str) -> Change:
+    def _latest_change_of(self, name: str) -> Change:
         entry = self._entries.get(name)
         if entry is None:
             return Change(name, self._deleted[name], "deleted")
@@ -269,7 +271,7 @@ class Table(Generic[C]):
         return self.revision
 
 
-def _revision(change: tuple[int, str]) -> int:
+def _revision_of_change(change: tuple[int, str]) -> int:
     return change[0]
 
 

@@ -185,7 +185,7 @@ class Channel(Generic[V]):
         self._end = self._end or "abandoned"
         self._no_receivers = True
         for item in [item for item in self._items.values() if item.sender is None and not item.taken]:
-            self._remove(item)
+            self._remove_item(item)
         return _complete_ready_operations(self)
 
     # --- operations ---
@@ -217,9 +217,9 @@ class Channel(Generic[V]):
             self._quota.add(BLOCKED_CALLS_QUOTA, -1)
         item, case.item = case.item, None
         if item is not None and item.sender is case and not item.taken:
-            self._remove(item)
+            self._remove_item(item)
 
-    def _remove(self, item: Item[V]) -> None:
+    def _remove_item(self, item: Item[V]) -> None:
         if self._items.pop(item.number, None) is not None:
             self._quota.add(BYTES_QUOTA, -item.size)
             if self._blocked.pop(item.number, None) is not None:
@@ -232,7 +232,7 @@ class Channel(Generic[V]):
                 if _is_available(item) and item.sender is not None:
                     done.add(item.sender, self._end)
         self._fill_buffer(done)
-        while (pair := self._next_match()) is not None:
+        while (pair := self._next_receiver_and_item()) is not None:
             case, item = pair
             item.taken = True
             if item.sender is not None:
@@ -261,22 +261,22 @@ class Channel(Generic[V]):
             self._quota.add(BLOCKED_CALLS_QUOTA, -1)
             done.add(case, "sent")
 
-    def _next_match(self) -> tuple[Case[V], Item[V]] | None:
+    def _next_receiver_and_item(self) -> tuple[Case[V], Item[V]] | None:
         """Return the first waiting receiver and the first value that it can receive, or None.
 
         A select never receives a value that it sends itself.
         """
-        if not self._receivers or (first := self._first_available()) is None:
+        if not self._receivers or (first := self._first_available_item()) is None:
             return None
         for case in self._receivers:
             operation = case.operation
             if operation.is_waiting:
                 own = first.sender is not None and first.sender.operation is operation
-                if (item := self._first_available(besides=operation) if own else first) is not None:
+                if (item := self._first_available_item(besides=operation) if own else first) is not None:
                     return case, item
         return None
 
-    def _first_available(self, besides: Operation | None = None) -> Item[V] | None:
+    def _first_available_item(self, besides: Operation | None = None) -> Item[V] | None:
         """Return the first value that can be received, ignoring values that the operation `besides` sends."""
         for item in self._items.values():
             sender = item.sender
@@ -287,7 +287,7 @@ class Channel(Generic[V]):
     # --- provisional receives ---
     def commit_receive(self, item: Item[V], done: _StepOutcomes) -> None:
         """Remove a received value permanently, and complete the operation that sent it."""
-        self._remove(item)
+        self._remove_item(item)
         if item.sender is not None and not item.sender.operation.done:
             done.add(item.sender, "sent")
 
@@ -308,7 +308,7 @@ class Channel(Generic[V]):
         operation = None if item.sender is None else item.sender.operation
         # no receiver is left, or the send was withdrawn
         if self._no_receivers if operation is None else operation.done:
-            self._remove(item)
+            self._remove_item(item)
         if operation is None or operation.done:
             return _complete_ready_operations(self)
         operation.reserved = False

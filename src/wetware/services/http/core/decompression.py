@@ -14,7 +14,7 @@ __all__ = ["CHUNK_BYTES", "Gunzip"]
 
 CHUNK_BYTES: Final = 64 << 10
 _GZIP_WBITS: Final = 31  # zlib's `wbits` for gzip with its header
-_MAGIC: Final = b"\x1f\x8b"
+_GZIP_MAGIC: Final = b"\x1f\x8b"
 
 
 class Gunzip:
@@ -37,10 +37,10 @@ class Gunzip:
         content, self._leftover = self._leftover + content, b""
         while content:
             if self._inflate.eof:
-                if len(content) < len(_MAGIC):
+                if len(content) < len(_GZIP_MAGIC):
                     self._leftover = content
                     return
-                if not content.startswith(_MAGIC):
+                if not content.startswith(_GZIP_MAGIC):
                     return  # padding
                 self._inflate = zlib.decompressobj(_GZIP_WBITS)
             self._started = True

@@ -91,7 +91,7 @@ class ResponseParser:
         except (httptools.HttpParserError, httptools.HttpParserUpgrade) as problem:
             if not self.complete:
                 self.close()
-                raise ResponseSyntaxError(_describe(problem)) from None
+                raise ResponseSyntaxError(_describe_parse_error(problem)) from None
             self.persistent = False
         if self.complete:
             self.close()
@@ -161,7 +161,7 @@ class ResponseParser:
             self.headers.clear()  # discard the headers of an interim (1xx) response
 
 
-def _describe(problem: Exception) -> str:
+def _describe_parse_error(problem: Exception) -> str:
     if isinstance(problem, httptools.HttpParserUpgrade):
         return "unexpected protocol upgrade"
     return str(problem) or type(problem).__name__

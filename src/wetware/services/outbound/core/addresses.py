@@ -17,7 +17,7 @@ from __future__ import annotations
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address
 from typing import Final
 
-__all__ = ["Address", "parse_literal", "special_range_of", "unwrap_ipv4"]
+__all__ = ["Address", "parse_ip_literal", "special_range_of", "unwrap_ipv4"]
 
 Address = IPv4Address | IPv6Address
 
@@ -79,7 +79,7 @@ def special_range_of(address: Address) -> str:
     return kind or ("" if address in _GLOBAL_UNICAST_RANGE else "reserved")
 
 
-def parse_literal(text: str) -> Address | None:
+def parse_ip_literal(text: str) -> Address | None:
     """Parse an IP address in standard notation. Return None for any other text.
 
     An IPv6 address may be in brackets. An address with a zone id returns None, because it is link-local.

@@ -26,7 +26,7 @@ from ipaddress import IPv4Address, IPv6Address
 from typing import Final
 
 from wetware.errors import LocalError, RemoteError
-from wetware.services.outbound.core.addresses import Address, parse_literal, special_range_of
+from wetware.services.outbound.core.addresses import Address, parse_ip_literal, special_range_of
 from wetware.services.outbound.core.hosts import normalize_host, parse_port
 
 __all__ = ["AllowList", "Destination", "NotPermittedError", "Route", "permitted_addresses"]
@@ -86,10 +86,10 @@ class Destination:
         if "/" in text:
             raise LocalError(f"invalid host {text[:80]!r}: use a host name such as example.org, not a URL")
         name, equals, target = text.strip().partition("=")
-        host, port = _split(name, text)
+        host, port = _split_host_port(name, text)
         if host != "*":
             stem = normalize_host(host.removeprefix("*."))
-            if host.startswith("*.") and parse_literal(stem) is not None:
+            if host.startswith("*.") and parse_ip_literal(stem) is not None:
                 raise LocalError(f"invalid host {text[:80]!r}: a wildcard cannot be used with an IP address")
             host = f"*.{stem}" if host.startswith("*.") else stem
         permitted_addresses = None if port == "*" else frozenset([parse_port(port)] if port else ports)
@@ -97,8 +97,8 @@ class Destination:
             raise LocalError(f"{text[:80]!r} has no port: use HOST:PORT")
         if not equals:
             return cls(host, permitted_addresses)
-        there, at = _split(target, text)
-        address = parse_literal(there)
+        there, at = _split_host_port(target, text)
+        address = parse_ip_literal(there)
         if address is None:
             raise LocalError(
                 f"invalid host {text[:80]!r}: expected an IP address after '=', not {there[:60]!r}"
@@ -110,7 +110,7 @@ class Destination:
         if self.ports is not None and port not in self.ports:
             return False
         if self.host == "*":
-            address = parse_literal(host)
+            address = parse_ip_literal(host)
             return host != LOCALHOST if address is None else not special_range_of(address)
         if self.host.startswith("*."):
             return host.endswith(self.host[1:])
@@ -143,7 +143,7 @@ class Destination:
         """Return the route for a connection that this entry permits."""
         if self.address is not None:
             return Route(host, self.at or port, (self.address,))
-        literal = parse_literal(host)
+        literal = parse_ip_literal(host)
         if literal is not None:
             return Route(host, port, (literal,))
         return Route(host, port, _LOOPBACK_ADDRESSES if host == LOCALHOST else ())
@@ -153,10 +153,10 @@ class Destination:
         return host if self.ports is None else f"{host}:{','.join(map(str, sorted(self.ports)))}"
 
 
-def _split(text: str, whole: str) -> tuple[str, str]:
+def _split_host_port(text: str, whole: str) -> tuple[str, str]:
     match = _HOST_PORT_PATTERN.fullmatch(text.strip())
     if match is None:
-        address = parse_literal(text)
+        address = parse_ip_literal(text)
         problem = "put an IPv6 address in brackets" if address is not None else "use HOST or HOST:PORT"
         raise LocalError(f"invalid host {whole[:80]!r}: {problem}")
     return match[1], match[2] or ""
@@ -206,7 +206,7 @@ def permitted_addresses(
     public: list[Address] = []
     why = ""
     for text in resolved:
-        address = parse_literal(text)
+        address = parse_ip_literal(text)
         if address is None:  # an address with a zone (`%eth0`) is link-local
             why = why or f"{text[:60]} is link-local"
         elif kind := special_range_of(address):

@@ -18,7 +18,7 @@ from functools import lru_cache
 from typing import Final
 
 from wetware.errors import LocalError
-from wetware.services.outbound.core.addresses import parse_literal
+from wetware.services.outbound.core.addresses import parse_ip_literal
 
 __all__ = ["normalize_host", "parse_port"]
 
@@ -37,7 +37,7 @@ def normalize_host(text: str) -> str:
     Raises:
         LocalError: the text is neither a name nor an address.
     """
-    address = parse_literal(text)
+    address = parse_ip_literal(text)
     if address is not None:
         return str(getattr(address, "ipv4_mapped", None) or address)
     name = text.removesuffix(".")
@@ -47,7 +47,7 @@ def normalize_host(text: str) -> str:
     labels = name.split(".")
     if len(name) > _MAX_NAME_LENGTH or not all(_LABEL_PATTERN.fullmatch(label) for label in labels):
         raise LocalError(f"invalid host name or address {text[:80]!r}")
-    if parse_literal(name) is not None:  # an address with non-ASCII digits or a trailing dot
+    if parse_ip_literal(name) is not None:  # an address with non-ASCII digits or a trailing dot
         return name
     if _NUMBER_PATTERN.fullmatch(labels[-1]):
         raise LocalError(

@@ -23,10 +23,10 @@ from wetware.cluster.keys.identity import PeerId
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-__all__ = ["MAILBOX_BYTES", "Mailbox", "Message", "Quota"]
+__all__ = ["MAX_MAILBOX_BYTES", "Mailbox", "Message", "Quota"]
 
-MAILBOX_BYTES: Final = 4 << 20
-_OVERHEAD_BYTES: Final = 64
+MAX_MAILBOX_BYTES: Final = 4 << 20
+_MESSAGE_OVERHEAD_BYTES: Final = 64
 """The bytes charged per message in addition to its content, so that empty messages are bounded too."""
 _MAX_LOST_MESSAGE_COUNT: Final = 1 << 60
 
@@ -59,7 +59,7 @@ class Mailbox:
     __slots__ = ("_bytes", "_capacity", "_gap", "_max_bytes", "_quota", "_waiting", "_wake", "dropped")
 
     def __init__(
-        self, capacity: int, quota: Quota, wake: Callable[[], None], max_bytes: int = MAILBOX_BYTES
+        self, capacity: int, quota: Quota, wake: Callable[[], None], max_bytes: int = MAX_MAILBOX_BYTES
     ) -> None:
         self._capacity = max(capacity, 1)
         self._quota = quota
@@ -81,7 +81,7 @@ class Mailbox:
     def put(self, message: Message) -> None:
         """Add a message."""
         was_empty = self.is_empty
-        size = len(message.content) + _OVERHEAD_BYTES
+        size = len(message.content) + _MESSAGE_OVERHEAD_BYTES
         while self._waiting and (
             len(self._waiting) >= self._capacity
             or self._bytes + size > self._max_bytes
@@ -94,13 +94,13 @@ class Mailbox:
         else:
             self._waiting.append((self._gap, message))
             self._gap = 0
-            self._charge(size)
+            self._charge_bytes(size)
         if was_empty:
             self._wake()
 
     def put_all(self, messages: Sequence[Message], size: int) -> None:
         """Add messages in order. `size` is the total size of their contents."""
-        size += _OVERHEAD_BYTES * len(messages)
+        size += _MESSAGE_OVERHEAD_BYTES * len(messages)
         fits = (
             len(self._waiting) + len(messages) <= self._capacity
             and self._bytes + size <= self._max_bytes
@@ -114,11 +114,11 @@ class Mailbox:
             self._waiting.append((self._gap, messages[0]))
             self._waiting.extend(zip(repeat(0), messages[1:], strict=False))
             self._gap = 0
-            self._charge(size)
+            self._charge_bytes(size)
             if was_empty:
                 self._wake()
 
-    def record_lost(self, count: int) -> None:
+    def record_lost_messages(self, count: int) -> None:
         """Record that `count` messages were lost in transit."""
         was_empty = self.is_empty
         self._gap = min(
@@ -130,7 +130,7 @@ class Mailbox:
 
     def _drop_oldest(self) -> None:
         gap, message = self._waiting.popleft()
-        self._charge(-len(message.content) - _OVERHEAD_BYTES)
+        self._charge_bytes(-len(message.content) - _MESSAGE_OVERHEAD_BYTES)
         self.dropped += 1
         gap += 1
         if self._waiting:
@@ -139,7 +139,7 @@ class Mailbox:
         else:
             self._gap += gap
 
-    def take(self, count: int, max_bytes: int = MAILBOX_BYTES) -> tuple[int, list[Message]]:
+    def take(self, count: int, max_bytes: int = MAX_MAILBOX_BYTES) -> tuple[int, list[Message]]:
         """Take consecutive messages, stopping at the next point where messages were lost.
 
         Return the number of messages that were lost just before the batch, and the batch.
@@ -162,14 +162,14 @@ class Mailbox:
             waiting.popleft()
             taken.append(message)
             size += len(message.content)
-        self._charge(-size - _OVERHEAD_BYTES * len(taken))
+        self._charge_bytes(-size - _MESSAGE_OVERHEAD_BYTES * len(taken))
         return lost, taken
 
     def close(self) -> None:
         """Drop all messages, because the subscriber has stopped reading."""
         self._waiting.clear()
-        self._charge(-self._bytes)
+        self._charge_bytes(-self._bytes)
 
-    def _charge(self, size: int) -> None:
+    def _charge_bytes(self, size: int) -> None:
         self._bytes += size
         self._quota.add("waiting bytes", size)

@@ -43,8 +43,8 @@ __all__ = [
     "Topic",
     "TopicRef",
     "Topics",
+    "check_message_sizes",
     "check_name",
-    "check_sizes",
 ]
 
 MAX_MESSAGE_BYTES: Final = 1 << 20
@@ -209,8 +209,8 @@ class Topics:
         Raises:
             LimitError: a message is too large. None of the messages was published.
         """
-        check_sizes(messages)
-        _deliver(topic, self.me, messages)
+        check_message_sizes(messages)
+        _deliver_to_subscribers(topic, self.me, messages)
         if (
             topic.pending or topic.name in self._peers_by_topic
         ):  # pending messages must have consecutive numbers
@@ -310,8 +310,8 @@ class Topics:
             messages = messages[behind:]
         for mailbox in topic.mailboxes:
             if behind < 0:
-                mailbox.record_lost(-behind)
-        _deliver(topic, peer, messages)
+                mailbox.record_lost_messages(-behind)
+        _deliver_to_subscribers(topic, peer, messages)
         topic.seen[peer] = batch.stream, max(expected, batch.first + len(batch.messages))
 
     def forget_sequence_numbers(self, peer: PeerId) -> None:
@@ -320,7 +320,7 @@ class Topics:
             topic.seen.pop(peer, None)
 
 
-def _deliver(topic: Topic, node: PeerId, contents: Sequence[bytes]) -> None:
+def _deliver_to_subscribers(topic: Topic, node: PeerId, contents: Sequence[bytes]) -> None:
     """Add messages from one node to the queue of every local subscriber of a topic."""
     if topic.mailboxes:
         messages = [Message(node, content) for content in contents]
@@ -335,7 +335,7 @@ def check_name(name: str) -> None:
         raise LocalError(f"invalid topic name: use 1 to {MAX_NAME_BYTES} bytes of printable characters")
 
 
-def check_sizes(messages: Iterable[bytes]) -> None:
+def check_message_sizes(messages: Iterable[bytes]) -> None:
     """Check the sizes of messages.
 
     Raises:
