@@ -1,4 +1,4 @@
-"""Runs parts of matplotlib's and pillow's own tests in the sandbox. All pass except the listed failures."""
+"""Runs parts of lxml's, matplotlib's and pillow's own tests. All pass except the listed failures."""
 
 import asyncio
 import json
@@ -12,6 +12,7 @@ from builder.workspace import Workspace
 from test_packages_own_tests import is_expected
 
 from wetware import Dir, Limits
+from wetware.base.package_extras import EXTRAS
 from wetware.wasm.python import data_package
 
 pytestmark = [pytest.mark.nightly, pytest.mark.timeout(7200)]
@@ -27,6 +28,11 @@ class Suite(NamedTuple):
 
 # Only the parts closest to the native modules. matplotlib compares its pictures with reference images.
 SUITES = {
+    "lxml": Suite(
+        "src/lxml/tests",
+        "dtd etree htmlparser io objectify relaxng threading unicode xmlschema xpathevaluator xslt",
+        900,
+    ),
     "matplotlib": Suite("lib/matplotlib/tests", "agg ft2font path png simplification triangulation", 200),
     "pillow": Suite(
         "Tests",
@@ -70,7 +76,7 @@ def unpack_tests(package, target):
 @pytest.mark.parametrize("package", SUITES)
 async def test_upstream_suite_has_only_expected_failures(node, package, tmp_path):
     if package not in data_package.wheels():
-        pytest.skip(f"{package} is not installed: python3 make.py data plots")
+        pytest.skip(f"{package} is not installed: python3 make.py data {EXTRAS[package]}")
     await asyncio.to_thread(unpack_tests, package, tmp_path)
     result = await node.run(
         RUN,
