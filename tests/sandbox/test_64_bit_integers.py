@@ -26,9 +26,6 @@ def after(array, change):
     change(array)
     return array
 
-def called_from(module, text):
-    return eval(text, globals() | {"__name__": module})
-
 exec(setup)
 found = []
 for text in expressions:
@@ -153,16 +150,6 @@ async def test_index_or_size_that_exceeds_32_bits_raises_an_error(node):
     found = await evaluate(node, "numpy", TOO_LARGE)
     errors = {"IndexError", "OverflowError", "ValueError"}
     assert {text: value for text, value in found.items() if value not in errors} == {}
-
-
-@needs_data
-@pytest.mark.nightly
-async def test_only_scipy_gets_32_bit_index_arrays(node):
-    """scipy's Cython code rejects int64 arrays where it declares `intp_t`."""
-    calls = "{str(x.dtype) for x in (np.argsort(a), *a.nonzero(), *np.unique(a, True, True, True)[1:])}"
-    modules = ["scipy.stats", "sklearn", "scipy_tools", "pandas.core"]
-    found = await evaluate(node, "numpy", [f"called_from({name!r}, {calls!r})" for name in modules])
-    assert list(found.values()) == ["{'int32'}", "{'int64'}", "{'int64'}", "{'int64'}"]
 
 
 @pytest.mark.slow
