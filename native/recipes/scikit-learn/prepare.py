@@ -17,6 +17,7 @@ REPLACEMENTS = {
     r"\bNPY_INTP\b": "NPY_INT64",
     r"\bcnp\.(intp_t\b(?!\*)|npy_intp(?=\[:))": "cnp.int64_t",
     r"\bPy_ssize_t(?=\[:| intp_t\b)": "long long",
+    r"\bintptr_t(?=\[:)": "long long",
     r"\bintp_t(?= \* PyArray_SHAPE)": "Py_ssize_t",
 }
 LIBSVM_REPLACEMENTS = {r"\bintp_t ?\*": "Py_ssize_t *"}
