@@ -60,7 +60,7 @@ def listed():
 
 
 def test_table_lists_every_package():
-    assert len(listed()) == len(dict(listed())) == 30
+    assert len(listed()) == len(dict(listed())) == 31
     assert {package for package, says in listed() if says.startswith("work")} == WORK.keys()
 
 
