@@ -14,6 +14,7 @@ WORK = {
     "aiohttp": "from aiohttp import web; web.json_response({'a': 1}).text == '{\"a\": 1}'",
     "beautifulsoup4": "import bs4; bs4.BeautifulSoup('<p>tea</p>', 'html.parser').p.text == 'tea'",
     "joblib": "from joblib import Parallel, delayed; Parallel()(delayed(abs)(n) for n in (-1, 2)) == [1, 2]",
+    "lxml": "from lxml import etree; etree.fromstring('<a><b>tea</b></a>').xpath('b/text()') == ['tea']",
     "nltk": "from nltk.stem import PorterStemmer; PorterStemmer().stem('running') == 'run'",
     "numpy": "import numpy as np; (np.append([[1, 2]], 3) @ np.ones(3)).item() == 6",
     "openpyxl": """
@@ -35,6 +36,12 @@ pytest.main(["-q", "test_a.py", "test_b.py"]) == 0 and pytest.main(["-q", "test_
     "scikit-learn": "from sklearn.svm import SVC; SVC().fit([[0], [1]], [3, 4]).predict([[1]])[0] == 4",
     "scipy": "from scipy import linalg; linalg.solve([[2, 0], [0, 4]], [2, 8])[1] == 2",
     "seaborn": "import seaborn; len(seaborn.histplot([1, 2, 2], bins=2).patches) == 2",
+    "python-docx": """
+import docx
+document = docx.Document()
+document.add_paragraph("tea")
+document.save("a.docx")
+docx.Document("a.docx").paragraphs[0].text == "tea" """,
     "pytz": """
 import datetime, pytz
 pytz.timezone("Asia/Tokyo").utcoffset(datetime.datetime(2024, 1, 1)).seconds == 9 * 3600""",
