@@ -137,6 +137,11 @@ def test_error_for_a_native_package_names_the_extra_that_provides_it(uninstalled
     assert str(error).startswith("pandas>=2 has native code: wetware[data] has it for the sandbox: ")
 
 
+def test_error_for_sklearn_names_scikit_learn(uninstalled, tmp_path):
+    error = fetch._error_for_pip_failure("No matching distribution found for sklearn", [], tmp_path, [])
+    assert "ask for the package scikit-learn" in str(error)
+
+
 async def test_installing_an_extra_rebuilds_cached_programs(installed, monkeypatch):
     before = await program_with_packages(["early"])
     make_wheel(installed / "wheels", "later", files={})

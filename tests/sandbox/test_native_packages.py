@@ -60,6 +60,42 @@ async def test_uncaught_cpp_exception_ends_the_snippet_but_not_the_node(node, tm
             await python.run("x")
 
 
+CARELESS_MODULE = """(import "env" "memory" (memory 0))
+  (import "env" "malloc" (func $malloc (param i32) (result i32)))
+  (func (export "PyInit__fast") (result i32)
+    (i32.store offset=8 (call $malloc (i32.const 0x20000000)) (i32.const 1)) (i32.const 0))"""
+CARELESS_IMPORT = "try: import careless._fast\nexcept SystemError: pass\n"
+HANDLED_MEMORY_ERROR = """
+import json
+try: json.loads("[" * 1_000_000)  # uses the C stack down to its reserve
+except RecursionError: pass
+try: bytearray(1 << 29)
+except MemoryError: print("handled")
+"""
+
+
+@pytest.mark.parametrize("more", [{}, {"isolation": "process"}], ids=["shared", "isolated"])
+async def test_write_through_a_failed_allocation_ends_the_process(node, tmp_path, more):
+    native_wheel(tmp_path, "careless", CARELESS_MODULE)
+    more = {"packages": ["careless", tmp_path], **more}
+    buffering = "for _ in range(9): print(flush=True)\n"
+
+    def check(result):
+        assert str(result.reason).startswith("reached its memory limit of 256 MiB, then was ended because")
+        assert (result.value, result.stdout.strip()) == (None, "")
+
+    assert (await node.run(CARELESS_IMPORT + "7", limits={"memory": "1GiB"}, **more)).value == 7
+    spinning = [] if "isolation" in more else ["while True: pass"]  # a worker has no time slices
+    for ending in ("7", "print(7, flush=True)", "import os; os._exit(0)", *spinning):
+        check(await node.run(CARELESS_IMPORT + ending, **more))
+    for before, ending in (("", "7"), (buffering, "print(7, flush=True); [7]")):
+        async with node.interpreter(**more) as python:
+            result = await python.run(HANDLED_MEMORY_ERROR + "7")
+            assert (result.value, result.stdout) == (7, "handled\n")
+            check(await python.run(before + CARELESS_IMPORT + ending))
+            assert not python.alive
+
+
 def throwing_wheel(folder, module):
     files = {"_throwing.cpython-314-wasm32-wasi.so": module.read_bytes()}
     make_wheel(folder, "cxx", files=files, tag="cp314-cp314-wasi_0_0_0_wasm32")

@@ -154,6 +154,8 @@ class BufferedGuestOutput:
         output: Any = self._caller.outputs.get(header[STREAM_OFFSET // 4])
         if size <= begin or not hasattr(output, "add"):
             return
+        if self._caller.refused_memory and self._caller.program.corruption(self._caller) is not None:
+            return  # the buffer may hold a wrong result, and the process is about to be ended
         self._caller.output_used += size - begin
         try:
             output.add(ctypes.string_at(self._address + CONTENT_OFFSET + begin, size - begin))

@@ -92,6 +92,7 @@ class Caller(Waker, Protocol):
         keep: State that the program stores for this process, such as linkers or a call's arguments.
         for_host: Whether memory that the engine allocates now belongs to the host, and so is not counted.
         memory_bytes, max_memory: The total size of the process's memories and the maximum size, in bytes.
+        refused_memory: Whether a request for more memory was refused.
     """
 
     block: int
@@ -126,6 +127,7 @@ class Caller(Waker, Protocol):
     for_host: bool
     memory_bytes: int
     max_memory: int
+    refused_memory: bool
 
     @property
     def has_files(self) -> bool:
@@ -181,14 +183,12 @@ class Guest(Caller, Protocol):
     Attributes:
         context: The store's context, for wasmtime calls.
         future: The call that is being polled; 0 while the process is idle between calls.
-        refused_memory: Whether a request for more memory was refused.
         stacks: The process's native stacks, if they are large enough to be counted.
         application: The application to serve (`guest/runner/guest.wit`); empty for an ordinary run.
     """
 
     context: int
     future: int
-    refused_memory: bool
     stacks: StackUsage | None
     application: str
 

@@ -381,6 +381,8 @@ class Fiber(FiberStreams):
         finally:
             if self.gathered is not None:
                 self.gathered.take()
+            if self.refused_memory:  # the process may have exited, or may never call the host again
+                self.over = self.over or self.program.corruption(self)
             del CURRENT_FIBERS[thread]
             spent = time.thread_time_ns() - begun - self.host_ns
             # No call comes between these three lines, so no thread switch: `cpu_now_ns` sees all or none.

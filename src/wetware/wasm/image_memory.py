@@ -187,6 +187,15 @@ class _Memory:
         """The size of the reserved address range, including the guard pages."""
         return self.room + self._guard_bytes
 
+    @property
+    def capacity(self) -> int:
+        """The capacity to report to the engine, which includes a full reservation.
+
+        An engine with full reservations refuses growth beyond the capacity without asking the host. If this
+        were `room`, the host would not learn that the process has reached its memory limit.
+        """
+        return min(self.address_space, ADDRESS_SPACE_BYTES)
+
     def unmap(self) -> None:
         unmap(self.address, self.address_space)
 

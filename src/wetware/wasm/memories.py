@@ -165,6 +165,11 @@ class Memory:
                 self.unmap()
                 raise
 
+    @property
+    def capacity(self) -> int:
+        """The capacity to report to the engine."""
+        return self.room
+
     def grow(self, size: int) -> None:
         """Grow the memory. If this raises `OSError`, the memory is unchanged."""
         if size > self.room:
@@ -326,7 +331,7 @@ class Memories:
     def _get_address_and_size(self, number: int, size: int, room: int) -> int:
         memory = self._live_memories[number]
         _size.from_address(size).value = self._known_sizes[number]
-        _size.from_address(room).value = memory.room
+        _size.from_address(room).value = memory.capacity
         address: int = memory.address
         return address
 

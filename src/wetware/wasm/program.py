@@ -308,6 +308,14 @@ class Program:
         """
         return Limit("memory", None, fiber.limits.memory, str(reason)) if fiber.refused_memory else reason
 
+    def corruption(self, _fiber: Caller) -> Limit | None:
+        """Return the exit reason of a process that has used the null pointer from a failed allocation.
+
+        Call this only if the process was refused memory. Returns None if the process is intact, or if the
+        program's language may keep data at address 0.
+        """
+        return None
+
     def refusals(self, _fiber: Guest) -> list[tuple[int | None, bytes, str]]:
         """Return the guest's exported counters of requests that were denied because of a limit.
 

@@ -143,6 +143,9 @@ class ComponentFunction:
         return callback
 
     def _begin(self, caller: Caller, context: int, results: int, values: list[Any]) -> int | None:
+        # Without this, the call could deliver a result that was computed from corrupt data.
+        if caller.refused_memory and (reason := caller.program.corruption(caller)) is not None:
+            raise EndOfProcess(reason)
         caller.handles.collect()
         return self._answer(self._attempt, caller, context, results, values)
 

@@ -299,6 +299,8 @@ def _error_for_pip_failure(
         return BundleError(f"pip cannot resolve the program's requirements: {text or 'it gave no reason'}")
     wanted = missing[1]
     name = data_package.name_of(wanted)
+    if name == "sklearn" and not links:  # the index has only a placeholder under this name
+        return BundleError("sklearn is the name of a module: ask for the package scikit-learn instead")
     if name in EXTRAS and not links:  # no need to ask the index what it has
         return NativeCodeError(f"{wanted} has native code: {_native_only_advice([name])}")
     native = _native_wheel(name, wanted, links, folder)

@@ -13,6 +13,9 @@ Invariants:
    input. So between requests, its memory is its entire state.
 5. `run` returns the exit code; the guest handles `SystemExit` and exceptions itself. An uncaught
    `MemoryError` is reported as the memory limit.
+6. Address 0 is ordinary memory, so native code that ignores a failed `malloc` continues with corrupt data
+   where Linux would stop it. After a refused growth, the host looks for such writes (`corruption`) before
+   each host call, before it takes buffered output, and after each time slice.
 """
 
 from __future__ import annotations
@@ -63,6 +66,11 @@ MAX_COUNTED_NAMES: Final = 100
 
 MAX_LOADED_SOURCE_BYTES: Final = 128 << 10
 """The maximum size of the sources that are passed to `load`, apart from the main module."""
+
+_NULL_PAGE: Final = bytes(1024)
+"""The content of the lowest addresses. They are the far end of the C stack, whose last 8 KiB CPython keeps in
+reserve (`c_stack.py`). Reporting a `RecursionError` uses part of that reserve, so this must be smaller."""
+_NULL_WRITE_TEXT: Final = "was ended because native code ignored a failed allocation"
 
 _IMPORTS_FILE_NAME: Final = b".imports"
 _SOURCE_PLACEHOLDER: Final = b"\0"
@@ -368,6 +376,12 @@ class PythonProgram(InstanceProgram):
         if isinstance(reason, Trapped) and reason.message.startswith(UNCAUGHT_EXCEPTION):
             reason = self._with_exception_type(fiber, reason)
         return super().abnormal_exit_reason(fiber, reason)
+
+    def corruption(self, fiber: Caller) -> Limit | None:
+        address = self._memory_of(fiber)
+        if not address or ctypes.string_at(address, len(_NULL_PAGE)) == _NULL_PAGE:
+            return None
+        return Limit("memory", None, fiber.limits.memory, _NULL_WRITE_TEXT)
 
     def _with_exception_type(self, fiber: Guest, reason: Trapped) -> Trapped:
         """Add the type of an uncaught C++ exception to the exit reason."""
