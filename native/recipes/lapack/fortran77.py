@@ -66,7 +66,8 @@ def _read_fixed_form(source: str) -> list[Statement]:
 def _read_free_form(source: str, *, double: bool) -> list[Statement]:
     """Read a free-form routine, and replace its kinds and named constants."""
     text = re.sub(r"&\s+", "", re.sub(r"!.*", "", source)).upper()
-    names = re.findall(r"(\w+) *=>", text) + re.findall(r"PARAMETER *:: *(\w+)", text)
+    imported = "".join(re.findall(r"ONLY(:.*)", text))
+    names = re.findall(r"[:,] *(\w+)", imported) + re.findall(r"PARAMETER *:: *(\w+)", text)
     text = re.sub(r"(?m)^ *(USE LA_CONSTANTS|.*PARAMETER *::).*", "", text)
     for name in set(names) - {"WP"}:
         text = re.sub(rf"\b{name}\b", _constant(name, double=double), text)
@@ -79,13 +80,15 @@ def _read_free_form(source: str, *, double: bool) -> list[Statement]:
     }
     for old, new in replacements.items():
         text = text.replace(old, new)
-    return [Statement("", line.strip()) for line in text.splitlines() if line.strip()]
+    first, *rest = filter(None, map(str.strip, text.splitlines()))
+    # Otherwise a constant that was missed would become an uninitialized variable.
+    return [Statement("", line) for line in (first, "IMPLICIT NONE", *rest)]
 
 
 def _replace_features(statements: Iterable[Statement], name: str, *, double: bool) -> Iterator[Statement]:
     """Replace the features that affect only one statement."""
     for label, original in statements:
-        if original.startswith(("INTRINSIC", "IMPLICIT NONE")):
+        if original.startswith("INTRINSIC"):
             continue
         text = original.removeprefix("RECURSIVE ").replace(f"CALL {name}(", f"CALL {name}{SELF_SUFFIX}(")
         if "::" in text:
