@@ -79,6 +79,8 @@ linalg.expm(A / 9), linalg.logm(S), linalg.sqrtm(S), linalg.solve_sylvester(A, S
 linalg.solve_banded((1, 1), Z[:3], x[:70]), linalg.solve_toeplitz(x[:9], y[:9]), linalg.norm(x * 1e200)
 linalg.blas.zdotc(Z[0], Z[1]), np.complex64(linalg.blas.cdotu(Z[0], Z[1])), np.float32(linalg.blas.sdot(x, y)), linalg.blas.zgemm(1, Z, Z)
 linalg.lapack.dlartg(-3, 4), linalg.lapack.zlartg(1j, 2), linalg.lapack.dpstrf(S)[1], linalg.blas.drotg(3, -4)
+[np.array(each(f, g), "F") for each in (linalg.lapack.clartg, linalg.lapack.zlartg) for f, g in ((0, -3), (2j, 0), (1e-30, 1e-30j))]
+linalg.schur([[8, 12], [2, 9]], "complex")[0].trace(), linalg.qz([[8, 12], [2, 9]], [[1, 0], [1, 2]], "complex")[0].dtype.name
 linalg.inv(np.zeros((2, 2)))
 linalg.cholesky(-S)
 special.gamma(t + 1), special.erf(x), special.jv(2.5, t), special.betainc(2, 3, t), special.hyp2f1(1, 2, 3, t / 2)
@@ -114,6 +116,8 @@ sparse.linalg.eigsh(S, 3)[0], np.sort(abs(sparse.linalg.eigs(Z, 3)[0])), sparse.
 sparse.csgraph.dijkstra(abs(A)), sparse.csgraph.connected_components(graph), sparse.csgraph.reverse_cuthill_mckee(graph).sum()
 sparse.coo_array((np.full(3, 2**40), ([0, 1, 1], [0, 1, 1]))).tocsr().sum(0), graph[np.arange(3)][:, [0, 3]], graph.tolil()[1]
 spatial.KDTree(points).query(points / 2, 2), spatial.distance.cdist(points, points, "cosine"), spatial.distance.pdist(A)
+(tree := spatial.KDTree(many[:1].T)).count_neighbors(tree, 2), tree.count_neighbors(tree, [0.5, 2]), spatial.KDTree(points).count_neighbors(spatial.KDTree(points), t)
+(state := spatial.KDTree(t[:, None], 2).__getstate__())[0].view("i8").reshape(-1, 9)[:, [0, 1, 3, 4, 7, 8]].sum(0), state[7].dtype.name, pickle.loads(pickle.dumps(spatial.KDTree(points, 2))).query(points / 2)
 spatial.ConvexHull(points).volume, spatial.Delaunay(points).simplices, spatial.Voronoi(points).vertices
 spatial.transform.Rotation.from_euler("xyz", x[:3]).as_matrix(), cluster.vq.kmeans2(points, points[:3])
 cluster.hierarchy.linkage(points, "ward", optimal_ordering=True), cluster.hierarchy.fclusterdata(points, 3, "maxclust")
@@ -145,6 +149,7 @@ naive_bayes.GaussianNB().fit(X, y).predict_proba(X), discriminant_analysis.Linea
 neural_network.MLPClassifier(9, tol=0.1, random_state=0).fit(X, y).predict_proba(X), gaussian_process.GaussianProcessRegressor().fit(X, target).predict(X / 2)
 feature_extraction.text.TfidfVectorizer().fit_transform(texts), feature_extraction.text.HashingVectorizer(n_features=16).transform(texts)
 model_selection.GridSearchCV(pipeline.make_pipeline(svm.SVC()), {"svc__C": [0.1, 1]}, n_jobs=2).fit(X, y).cv_results_["mean_test_score"]
+[sorted(each.items()) for each in model_selection.ParameterSampler(dict.fromkeys("abcde", range(100)), 2, random_state=0)]
 metrics.confusion_matrix(*many), metrics.matthews_corrcoef(*many), metrics.adjusted_rand_score(*many), metrics.fowlkes_mallows_score(*many)
 metrics.roc_auc_score(y > 0, target), metrics.silhouette_score(X, y), metrics.adjusted_mutual_info_score(y, y[::-1])
 linear_model.Ridge().fit(X, target[1:])

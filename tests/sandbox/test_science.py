@@ -60,3 +60,63 @@ async def test_invalid_lapack_argument_is_reported_and_the_program_continues(nod
     result = await node.run(source, packages=["scipy"], limits=LIMITS)
     assert result.value == -3
     assert "DGEBAL parameter number  3 had an illegal value" in result.stdout
+
+
+async def test_svm_gives_the_same_model_when_its_cache_does_not_fit(node):
+    source = """
+import numpy as np
+from scipy import sparse
+from sklearn import svm
+
+random = np.random.default_rng(0)
+X, y = random.random((2500, 2)), random.integers(0, 2, 2500)
+
+def fit(model, X):
+    try:
+        return float(model.fit(X, y).intercept_[0])
+    except MemoryError as error:
+        return str(error)
+
+def fill_memory(spare_blocks):
+    try:
+        while True:
+            ballast.append(bytearray(1 << 20))
+    except MemoryError:
+        del ballast[-spare_blocks:]
+
+ballast, inputs, wide = [], (X, sparse.csr_array(X)), np.ones((2500, 400))
+many_features = sparse.csr_array(inputs[1], copy=True)
+many_features.resize(2500, 10**8)
+errors = [fit(svm.LinearSVC(), many_features)]
+roomy = [fit(svm.SVC(), each) for each in inputs]
+fill_memory(6)  # the whole kernel takes 25 MB
+tight = [fit(svm.SVC(), each) for each in inputs]
+errors.append(fit(svm.LinearSVC(), wide))
+ballast.clear()
+roomy, tight, errors
+"""
+    result = await node.run(source, packages=["scikit-learn"], limits=Limits(memory="400MiB", deadline="20m"))
+    assert result.ok, result.stderr
+    roomy, tight, errors = result.value
+    assert tight == roomy
+    assert errors == ["not enough memory to fit the model", "not enough memory to copy the samples"]
+
+
+async def test_distances_beyond_the_address_space_raise_memory_error(node):
+    source = """
+import numpy as np
+from scipy.cluster.hierarchy import linkage
+from scipy.spatial.distance import pdist
+from sklearn.cluster import AgglomerativeClustering
+
+errors = 0
+for rows in (24_000, 50_000, 65_537):
+    for function in (pdist, linkage, AgglomerativeClustering().fit):
+        try:
+            function(np.ones((rows, 1)))
+        except MemoryError:
+            errors += 1
+errors
+"""
+    result = await node.run(source, packages=["scikit-learn"], limits=LIMITS)
+    assert result.value == 9, result.stderr or result.reason
