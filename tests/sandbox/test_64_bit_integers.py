@@ -1,5 +1,7 @@
 """The sandbox's numpy and pandas compute with 64-bit integers, and the index's 32-bit numpy warns."""
 
+import platform
+
 import native_python
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
@@ -12,8 +14,9 @@ pytestmark = [NEEDS_PYTHON_GUESTS, pytest.mark.timeout(3600)]
 needs_data = pytest.mark.skipif(
     data_package.folder() is None, reason="wetware-data is not installed: python3 make.py data"
 )
+needs_x86 = pytest.mark.skipif(platform.machine() != "x86_64", reason="other CPUs cast floats differently")
 
-EVALUATE = """
+EVALUATE = '''
 import warnings
 import numpy as np
 warnings.simplefilter("ignore")
@@ -26,6 +29,23 @@ def after(array, change):
     change(array)
     return array
 
+def cast(values, source, target):
+    """Cast each value alone, and return the results with their warnings."""
+    found = []
+    for value in values:
+        array = np.array([value]).astype(source)
+        with warnings.catch_warnings(record=True) as caught:
+            warnings.simplefilter("always")
+            result = array.astype(target).tolist()
+        found.append((result, [str(each.message) for each in caught]))
+    return found
+
+def kinds_of_error(text):
+    try:
+        eval(text)
+    except Exception as error:
+        return isinstance(error, MemoryError), isinstance(error, ValueError), "2 GiB" in str(error)
+
 exec(setup)
 found = []
 for text in expressions:
@@ -35,7 +55,7 @@ for text in expressions:
     except Exception as error:
         found.append(type(error).__name__)
 found
-"""
+'''
 
 
 def cases(text):
@@ -66,7 +86,10 @@ np.bincount(np.zeros(100_000, int)) ** 2; np.bincount(a[:0]); np.bincount(a, a);
 np.digitize(a, [2]); np.unique(a, True, True, True); np.unique(m, return_inverse=True, axis=1); np.ix_(i, [])
 np.histogram(a, 2); np.histogram(a, [0, 2, 4]); np.histogram(a.astype("int32"), "auto"); np.triu_indices(2)
 np.unravel_index(a, (2, 2)); np.unravel_index(3, (2, 2)); np.ravel_multi_index((i, i), (3, 3))
-np.ma.count(m, 0)
+np.ma.count(m, 0); np.unravel_index(a * BIG + 5, (2**20, 2**20)); np.unravel_index(BIG, (2**20, 2**20), "F")
+np.unravel_index(BIG, (2, 2)); np.unravel_index(1, (2**30,) * 3); np.ravel_multi_index((i + BIG, i), (3, 3))
+np.ravel_multi_index((i + 2**19, i), (2**20, 2**20)); np.ravel_multi_index((i + BIG, i), (3, 3), "wrap")
+np.ravel_multi_index((i, i, i), (2**30,) * 3); np.ravel_multi_index((i, i + 2**19), (2**20,) * 2, order="F")
 np.intersect1d(a, i, return_indices=True); np.ma.array(a, mask=a == 1).argsort(); np.diag_indices(2)
 """)
 INDEX_ARGUMENTS = cases("""
@@ -90,12 +113,16 @@ RANDOM = [
     hypergeometric(20, 30, 15, 3); multinomial(10**10, [0.5, 0.5]); RandomState(1).tomaxint(2)
     default_rng(1).integers(9, size=3); default_rng(1).choice(9, 3, p=[1 / 9] * 9)
     default_rng(1).permutation(5); default_rng(1).multinomial([3, 4], [0.5, 0.5])
+    default_rng(0).choice(10**10, 3, replace=False); default_rng(0).choice(2**31 + 1, (2, 2), replace=False)
+    default_rng(0).choice(2**63 - 1, 3, replace=False, shuffle=False); default_rng(0).choice(10**10, 3)
     """)
 ]
 TABLE = """
 import pandas as pd
 t = pd.DataFrame({"id": [4_000_000_000, 5_000_000_000, 1], "k": ["x", "y", "x"], "f": [1.5, None, 4e9]})
 small = pd.Series([2**30] * 3, dtype="int32")
+same = pd.DataFrame({"k": np.zeros(2**16, int)})
+keys = pd.Index(np.arange(2**16) // 2)
 """
 PANDAS = cases("""
 t.id.astype(int); t.f.dropna().astype(int); t.id.astype(str).astype(int); pd.Series(np.arange(3)) * BIG
@@ -109,13 +136,44 @@ pd.get_dummies(t.k, dtype=int).dtypes; pd.cut(t.id, 2, labels=False); pd.crossta
 pd.IntervalIndex.from_breaks(range(200)).get_indexer([0.5, 150.5]); t.merge(t, on="k"); t.explode("k")
 t.iloc[[BIG]]; t.take([BIG]); t.id.iloc[np.array([BIG])]; t.id.reindex([BIG]); t.id.loc[[BIG]]
 pd.to_datetime(["2024-01-01"]).astype(int); t.id.rolling(2).sum(); t.pivot(index="id", columns="k")
-t.index.to_numpy()
+t.index.to_numpy(); keys.astype(object).get_indexer_non_unique(keys.astype(object))
+keys.astype(str)[:50_000].get_indexer_non_unique(keys.astype(str)[:50_000])
+keys.astype("Int64").get_indexer_non_unique(keys.astype("Int64"))
+""")
+FLOATS = """
+edges = [sign * 2.0**bits for sign in (1, -1) for bits in (0, 7, 8, 15, 16, 31, 32, 63, 64)]
+floats = [edge + step for edge in edges for step in (-1, -0.5, 0, 0.5)]
+floats += [np.nan, np.inf, -np.inf, 300.7, 3e9, 5e9, 1e19, -1e19, 1e30, np.nextafter(2.0**63, 0)]
+"""
+CASTS = [
+    f"cast(floats, {source!r}, {target!r})"
+    for source in ("float16", "float32", "float64", ">f8", "longdouble", "complex128")
+    for target in ("i1", "u1", "i2", "u2", "i4", "u4", "i8", "u8", "m8[ns]")
+] + cases("""
+np.array(floats).astype(int); np.array(floats)[::2].astype("uint8"); np.float64("nan").astype(int)
+after(a, lambda x: x.__setitem__(i, np.array([np.nan, -1e30]))); np.full(2, np.nan, int)
+np.add(floats, 0, out=np.zeros(len(floats), "int32"), casting="unsafe")
+np.errstate(invalid="raise")(np.array([np.nan]).astype)(int)
+""")
+HUGE_ARRAYS = cases("""
+np.ones((20_000, 20_000)); np.zeros(BIG); np.arange(BIG + 1); np.pad(a, BIG); np.tile(a, 2**30)
+np.broadcast_to(1, BIG); np.ones((2**16, 1)) * np.ones(2**16); np.ones(2**16).repeat(2**16)
+np.ones(2**16).repeat(np.full(2**16, 2**16)); m[np.zeros((2**16, 1), int), np.zeros(2**16, int)]
+np.broadcast(np.ones((2**16, 1)), np.ones(2**16))
+""")
+HUGE_TABLES = [
+    f"same.merge(same, on='k', how={how!r}, sort={sort})"
+    for how in ("inner", "left", "right", "outer")
+    for sort in (False, True)
+] + cases("""
+same.merge(same[:50_000], on="k"); same.merge(same, how="cross"); same.set_index("k").loc[same.k]
+same.set_index("k").join(same.set_index("k")); pd.MultiIndex.from_product([same.index, same.index])
+same.set_index([same.index, same.index]).unstack()
 """)
 TOO_LARGE = cases("""
-a.take(i + BIG, mode="wrap"); a.take(np.int64(BIG)); a.repeat(a + BIG); np.bincount(a + BIG); np.pad(a, BIG)
-np.bincount([BIG]); np.choose(i + BIG, [5, 6, 7]); np.partition(a, BIG); np.unravel_index(BIG, (2, 2))
-np.searchsorted(a, 2, sorter=a.argsort() + BIG); np.ravel_multi_index((i + BIG, i), (3, 3)); np.zeros(BIG)
-np.ravel_multi_index((i, i), (2**20, 2**20)); np.arange(BIG + 1); np.tile(a, BIG); np.broadcast_to(1, BIG)
+a.take(i + BIG, mode="wrap"); a.take(np.int64(BIG)); a.repeat(a + BIG); np.bincount(a + BIG)
+np.bincount([BIG]); np.choose(i + BIG, [5, 6, 7]); np.partition(a, BIG)
+np.searchsorted(a, 2, sorter=a.argsort() + BIG); np.tile(a, BIG)
 a[np.array(BIG)]; a[np.int64(BIG)]; a.take([i + BIG]); a.take([np.int64(BIG)]); a.repeat(np.uint64(BIG))
 """)
 
@@ -132,8 +190,12 @@ async def evaluate(node, package, expressions, setup=""):
 @pytest.mark.nightly
 @pytest.mark.parametrize(
     ("package", "expressions", "setup"),
-    [("numpy", DEFAULT_INTEGER + INDEX_RESULTS + INDEX_ARGUMENTS + RANDOM, ""), ("pandas", PANDAS, TABLE)],
-    ids=["numpy", "pandas"],
+    [
+        ("numpy", DEFAULT_INTEGER + INDEX_RESULTS + INDEX_ARGUMENTS + RANDOM, ""),
+        ("pandas", PANDAS, TABLE),
+        pytest.param("numpy", CASTS, FLOATS, marks=needs_x86),
+    ],
+    ids=["numpy", "pandas", "casts"],
 )
 async def test_expressions_give_the_same_results_as_on_a_64_bit_machine(node, package, expressions, setup):
     found = await evaluate(node, package, expressions, setup)
@@ -142,6 +204,20 @@ async def test_expressions_give_the_same_results_as_on_a_64_bit_machine(node, pa
     expected = dict(zip(expressions, native, strict=True))
     differ = [f"{text}: {found[text]} != {value}" for text, value in expected.items() if found[text] != value]
     assert not differ, "\n".join(differ)
+
+
+@needs_data
+@pytest.mark.nightly
+@pytest.mark.parametrize(
+    ("package", "expressions", "setup"),
+    [("numpy", HUGE_ARRAYS, ""), ("pandas", HUGE_TABLES, TABLE)],
+    ids=["numpy", "pandas"],
+)
+async def test_result_of_2_gib_or_more_raises_an_error_of_both_kinds_with_a_remedy(
+    node, package, expressions, setup
+):
+    found = await evaluate(node, package, [f"kinds_of_error({text!r})" for text in expressions], setup)
+    assert {text: value for text, value in found.items() if value != "(True, True, True)"} == {}
 
 
 @needs_data
