@@ -152,7 +152,7 @@ class RaftNode(Node):
         for one in batches.values():
             one.answer()
 
-    def _reply(self, peer: int) -> Callable[[bytes], None] | None:
+    def _piggyback_sender_for(self, peer: int) -> Callable[[bytes], None] | None:
         batches = self._batches.pop(peer, None)
         if batches is None:
             return None
