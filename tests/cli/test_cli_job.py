@@ -34,7 +34,7 @@ def test_items_are_read_from_common_file_formats(name, content, items):
 @pytest.mark.parametrize(
     ("content", "problem"),
     [
-        (b"a,b\n1,2\n1,3", "have the key '1'"),
+        (b"a,b\n1,2\n1,3", "have the same key '1'"),
         (b"a\n1,2", "more fields"),
         (b"a\n\xe9", "save it as UTF-8"),
         (b'id,name\n1,a\n2,"open\n3,b\n', "line 3 .* not valid CSV"),

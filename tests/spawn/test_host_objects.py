@@ -39,7 +39,7 @@ class Notes:
 def test_exporting_an_unknown_method_or_a_plain_value_is_an_error():
     with pytest.raises(LocalError, match="no public method 'delete'"):
         exported(Notes, only=["delete"])
-    with pytest.raises(LocalError, match="pass plain data in the `values`"):
+    with pytest.raises(LocalError, match="to give a program plain data, use the `values`"):
         exported(3.5j)
 
 
