@@ -294,6 +294,9 @@ async def _log_in(seconds: float) -> Host:
             "this program is already connected to its host in another event loop: close that loop first"
         )
     if not _host:
+        # With a callback pending, this task waits in the loop instead of inline. An inline wait would let it
+        # resume before tasks that began to log in earlier, and so reorder their calls.
+        loop.call_soon(lambda: None)
         async with asyncio.timeout(seconds):
             results = await connection.bootstrap(Terminal).login(account=None)
         if not _host:  # another task may have logged in first
