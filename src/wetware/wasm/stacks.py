@@ -138,15 +138,16 @@ class StackUsage:
             return Limit("memory", process.limits.memory + excess, process.limits.memory)
         return None
 
-    def trim_main_stack(self) -> None:
-        """Free the unused pages of the main thread's stack.
+    def trim_main_stack(self, process: Caller) -> None:
+        """Free the unused pages of the main thread's stack, and return them to the process's memory limit.
 
         Call this only between two calls into the guest, when that stack is empty.
         """
         if self._main is not None and self._main in self._stacks:
             self._main.trim()
-            if self._charged:
-                self.due_ns = 0
+            # Release the charge now, because the next snippet can start within this time slice.
+            if self._charged and self.charge(process) is not None:
+                self.due_ns = 0  # other stacks exceed the limit: the end of the slice reports it
 
 
 class Stacks:

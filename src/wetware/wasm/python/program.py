@@ -309,7 +309,7 @@ class PythonProgram(InstanceProgram):
         """Make a process idle: it waits for its next request, with no call on its stack."""
         fiber.keep.close()
         if fiber.stacks is not None:
-            fiber.stacks.trim_main_stack()
+            fiber.stacks.trim_main_stack(fiber)
         if fiber.on_rest is not None and fiber.on_rest.prepared:
             take, fiber.on_rest = fiber.on_rest, None
             take(fiber)
