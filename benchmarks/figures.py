@@ -359,7 +359,7 @@ def jobs(found):
     """Build the table of jobs beside pools and Celery, and the table of what a job costs each voter."""
     rows = {row["what"]: row["value"] for row in found["rows"]}
     names = [what.removesuffix(": processor time") for what in rows if what.endswith(": processor time")]
-    yield "| | per second | rate of jobs, relative to this | CPU time, ms | of the node's event loop, ms |"
+    yield "| | per second | jobs' rate divided by this rate | CPU time, ms | of the node's event loop, ms |"
     yield "| --- | --- | --- | --- | --- |"
     for name in names:
         keys = name, f"{names[0]}, beside {name}", f"{name}: processor time", f"{name}: the node's event loop"
