@@ -257,23 +257,26 @@ class Interpreter:
                 self._count += 1
                 encoded = _snippet_request(source, f"<snippet {self._count}>", inputs)
                 with traced_snippet(self._node, self._calls) as traced:
-                    failed = await self._wait_until_started(seconds) if self._is_starting else None
-                    result = failed or await self._run(encoded, seconds)
+                    result = await (self._run_first if self._is_starting else self._run)(encoded, seconds)
                     if traced is not None:
                         traced.ended(result.reason, ok=result.ok)
                 return result
             finally:
                 self._start_idle_timer()
 
-    async def _wait_until_started(self, seconds: float) -> Result | None:
-        """Run an empty snippet, so that process startup does not count against the first real snippet.
-
-        Return its result if the process has ended or has not started in time, otherwise None.
-        """
+    async def _run_first(self, message: bytes, seconds: float) -> Result:
+        """Run a process's first snippet after an empty one, so that it is not charged for process startup."""
         self._is_starting = False
-        result = await self._run(_snippet_request("None", "<start>", {}), seconds)
-        is_late = isinstance(result.reason, Limit) and result.reason.which == "deadline"
-        return result if is_late or not self.alive else None
+        startup = await self._run(_snippet_request("None", "<start>", {}), seconds)
+        if not self.alive or (isinstance(startup.reason, Limit) and startup.reason.which == "deadline"):
+            return startup
+        result = await self._run(message, seconds)
+        # Output from startup, such as a warning about a preloaded module, is printed only once.
+        return replace(
+            result,
+            stdout_bytes=startup.stdout_bytes + result.stdout_bytes,
+            stderr_bytes=startup.stderr_bytes + result.stderr_bytes,
+        )
 
     async def _check_alive(self) -> None:
         """Restart the interpreter's process if it is suspended, and raise `ClosedError` if it has ended.
