@@ -51,6 +51,22 @@ async def test_argv_environment_and_module_name_are_set(run):
     assert said == "['app.py', 'a b', 'é'] {'HOME': '/', 'N': 'v'} __main__ app.py\n"
 
 
+async def test_garbage_collector_frees_a_methodcaller_in_a_cycle(run):
+    source = """
+import gc, operator
+class Witness:
+    pass
+cycle = [Witness()]
+cycle.append(caller := operator.methodcaller("append", cycle))
+del cycle
+gc.collect()  # moves the list behind the caller; if the list were cleared first, `tp_clear` would not run
+del caller
+gc.collect()
+print(sum(isinstance(each, Witness) for each in gc.get_objects()))
+"""
+    assert await run(source) == (Exited(0), "0\n", "")
+
+
 async def test_standard_streams_work(run):
     source = "import sys; print(sys.stdin.read().upper()); print('warn', file=sys.stderr)"
     assert await run(source, stdin="é\n".encode()) == (Exited(0), "É\n\n", "warn\n")

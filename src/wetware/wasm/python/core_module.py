@@ -7,10 +7,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from wetware.errors import BrokenError
 from wetware.wasm.component.index_spaces import CORE_MODULE, IndexSpaces, section
 from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.linking.shared_library import SharedLibrary
 from wetware.wasm.loading.binary import Buffer, Cursor, leb
+from wetware.wasm.loading.instructions import skip_expression
 from wetware.wasm.loading.merging import Item, Part
 from wetware.wasm.loading.module import read_module
 
@@ -19,7 +21,7 @@ if TYPE_CHECKING:
 
 __all__ = ["CoreModule", "assemble"]
 
-_FUNCTION_SECTION, _GLOBAL_SECTION, _EXPORT_SECTION, _CODE_SECTION = 3, 6, 7, 10
+_FUNCTION_SECTION, _GLOBAL_SECTION, _EXPORT_SECTION, _ELEMENT_SECTION, _CODE_SECTION = 3, 6, 7, 9, 10
 _SECTIONS_WITH_ADDITIONS: Final = (_FUNCTION_SECTION, _GLOBAL_SECTION, _EXPORT_SECTION)
 
 
@@ -41,6 +43,7 @@ class CoreModule:
         self._module = component[self._place.start : self._place.end]
         self._info = read_module(self._module)
         self._added: dict[int, list[bytes]] = {number: [] for number in _SECTIONS_WITH_ADDITIONS}
+        self._table_replacements: dict[int, int] = {}
         self.interface = SharedLibrary.read("interpreter", self._module, interface=True)
         self.exported = {name: index for name, (_, index) in self.interface.exports.items()}
         self.first = len(self._info.imported_functions)
@@ -79,6 +82,10 @@ class CoreModule:
         original = self.add_function(self.type_of(function), self.bodies[function - self.first])
         self.bodies[function - self.first] = assemble(text.format_map(indices | {"original": original}))
 
+    def replace_in_table(self, function: int, replacement: int) -> None:
+        """Make the pointers to a function refer to another function. Direct calls are not affected."""
+        self._table_replacements[function] = replacement
+
     def component(self) -> bytes:
         """Return the component with the edited module."""
         module = self._module
@@ -86,6 +93,10 @@ class CoreModule:
         for each in self._info.sections:
             if each.id == _CODE_SECTION:
                 pieces += section(each.id, _encode_vector([leb(len(body)) + body for body in self.bodies]))
+            elif each.id == _ELEMENT_SECTION and self._table_replacements:
+                cursor = Cursor(module, each.content, each.end)
+                segments = [self._edit_element_segment(cursor) for _ in range(cursor.unsigned())]
+                pieces += section(each.id, _encode_vector(segments))
             elif each.id in self._added:
                 cursor, more = Cursor(module, each.content, each.end), self._added[each.id]
                 count = leb(cursor.unsigned() + len(more))
@@ -94,6 +105,15 @@ class CoreModule:
                 pieces.append(module[each.start : each.end])
         before, after = self._component[: self._place.begin], self._component[self._place.end :]
         return b"".join([before, *section(CORE_MODULE, b"".join(pieces)), after])
+
+    def _edit_element_segment(self, cursor: Cursor) -> bytes:
+        start = cursor.pos
+        if kind := cursor.unsigned():
+            raise BrokenError(f"componentize-py has built a Python with an element segment of kind {kind}")
+        skip_expression(cursor)
+        header = self._module[start : cursor.pos]
+        functions = [cursor.unsigned() for _ in range(cursor.unsigned())]
+        return header + _encode_vector([leb(self._table_replacements.get(each, each)) for each in functions])
 
 
 def assemble(function: str) -> bytes:

@@ -42,6 +42,7 @@ from wetware.wasm.python.interpreter_addresses import (
     find_gil,
     find_interpreter_addresses,
 )
+from wetware.wasm.python.slot_corrections import correct_type_slots
 from wetware.wasm.python.sqlite_corrections import correct_sqlite_functions, use_posix_locks
 
 if TYPE_CHECKING:
@@ -117,6 +118,7 @@ def write_interpreter_files(
     shared = LinkAddresses()
     module = CoreModule(fuse(code, shared, GilLayout(*find_gil(content))))
     correct_sqlite_functions(module)
+    correct_type_slots(module)
     make_stack_growable(module)
     source = rewrite_handles_as_numbers(rewrite_with_fast_calls(module.component()))
     if optimize is not None:
