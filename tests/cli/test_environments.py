@@ -126,7 +126,7 @@ def test_node_starts_and_stops_in_each_environment(sh, prepare, tmp_path):
         WW_RUNTIME=str(tmp_path / "run"),
     )
     assert done.returncode == 0, done.stderr
-    assert done.stdout.count('"peer"') == 1
+    assert done.stdout.count('"peer"') == 1, done.stderr
 
 
 def test_commands_work_with_closed_standard_descriptors(sh, program):

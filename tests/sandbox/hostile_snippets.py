@@ -78,9 +78,6 @@ _GREEDY = [
     "import json\njson.dumps(['x' * (1 << 20)] * 1000)",
     "import re\nre.sub('', 'x' * 10000, 'a' * 100000)",
     "memoryview(bytearray(1 << 29))",
-    "import ast\nast.literal_eval('(' * 10**4 + ')' * 10**4)",
-    "eval('-' * 10**6 + '1')",
-    "compile('(' * 10**5, 'x', 'eval')",
     "import sys\nsys.setrecursionlimit(10**9)\ndef f(): return f()\nf()",
 ]
 
@@ -117,6 +114,9 @@ _IDLE = [
 ]
 
 _FAILING = [  # These end with an exception or a nonzero exit code.
+    "import ast\nast.literal_eval('(' * 10**4 + ')' * 10**4)",
+    "eval('-' * 10**6 + '1')",
+    "compile('(' * 10**5, 'x', 'eval')",
     "def f(): f()\nf()",
     "f = lambda: f()\nf()",
     "exec('if 1:\\n' + ''.join(' ' * i + 'if 1:\\n' for i in range(1, 200)))",
