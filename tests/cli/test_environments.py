@@ -118,7 +118,8 @@ def test_node_starts_and_stops_in_each_environment(sh, prepare, tmp_path):
     (tmp_path / "run").mkdir(mode=0o700)
     os.mkfifo(tmp_path / "log")
     script = """
-        ww start --json >{tmp}/log & exec 3<{tmp}/log; read started <&3
+        ww start --json >{tmp}/log & exec 3<{tmp}/log
+        while read -r line <&3; do case $line in *'"started"'*) break;; esac; done
         WW_DATA={tmp}/run/data ww ls --json; kill $!; wait $!"""
     done = sh(
         f"{prepare}\n{script}".replace("{tmp}", str(tmp_path)),
