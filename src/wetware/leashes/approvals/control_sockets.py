@@ -22,13 +22,13 @@ from wetware.leashes.approvals.server import RemoteQuestions
 from wetware.schema.program_capnp import Program
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import AsyncIterator, Iterator, Mapping
     from pathlib import Path
 
     from wetware.capnp.rpc.vat import Connection
     from wetware.schema.questions_capnp import Questions
 
-__all__ = ["ControlConnection", "ControlConnections", "new_control_socket"]
+__all__ = ["ControlConnection", "ControlConnections", "listen_on_control_socket"]
 
 MAX_PROGRAMS: Final = 256
 """The maximum number of programs to connect to."""
@@ -45,14 +45,20 @@ def _socket_directory() -> Iterator[tuple[Path, str]]:
         os.close(descriptor)
 
 
-@contextlib.contextmanager
-def new_control_socket() -> Iterator[str]:
-    """Yield the address for a new control socket of this program, and remove the socket on exit."""
+@contextlib.asynccontextmanager
+async def listen_on_control_socket(vat: Vat) -> AsyncIterator[None]:
+    """Make `vat` listen on a new control socket of this program, and remove the socket on exit."""
     with _socket_directory() as (folder, short):
         name = f"{os.getpid()}-{secrets.token_hex(4)}.sock"
+        draft = folder / f"{name}.new"
         try:
-            yield f"{short}/{name}"
+            # Clients see the socket only once it listens. Before that it refuses connections, so a client
+            # would remove it as stale, and this program could never be reached.
+            await vat.listen_unix(f"{short}/{draft.name}")
+            draft.rename(folder / name)
+            yield
         finally:
+            draft.unlink(missing_ok=True)
             (folder / name).unlink(missing_ok=True)
 
 

@@ -25,7 +25,7 @@ from wetware.capnp.rpc.vat import Vat
 from wetware.cluster.keys.identity import PeerId
 from wetware.cluster.keys.key_paths import account_key
 from wetware.errors import LocalError, WetwareError
-from wetware.leashes.approvals.control_sockets import new_control_socket
+from wetware.leashes.approvals.control_sockets import listen_on_control_socket
 from wetware.leashes.approvals.open_questions import PendingApprovals
 from wetware.leashes.approvals.server import QuestionsServer
 from wetware.leashes.approvals.sources import AddresseeFilter
@@ -76,11 +76,9 @@ class _ControlServer(Program_Server):
             while (
                 await self._has_leashes_or_requests()
             ):  # a request may have arrived while the socket was closing
-                async with Vat(self) as vat:
-                    with new_control_socket() as path:
-                        await vat.listen_unix(path)
-                        while await self._has_leashes_or_requests():
-                            await self.open_questions.changed()
+                async with Vat(self) as vat, listen_on_control_socket(vat):
+                    while await self._has_leashes_or_requests():
+                        await self.open_questions.changed()
         except WetwareError as error:
             log.warning("`ww approve` and `ww ui` cannot reach this program: %s", error)
 
