@@ -475,7 +475,9 @@ def new_event_loop() -> GuestLoop:
             loop.reopen()
             return loop
     # A loop reads this variable when it is created.
-    return _spare_loops.pop() if _spare_loops and _DEBUG_VARIABLE not in os.environ else GuestLoop()
+    is_spare_usable = _DEBUG_VARIABLE not in os.environ
+    # No call may come between the test and `pop`, or another thread could take the loop there.
+    return _spare_loops.pop() if is_spare_usable and _spare_loops else GuestLoop()
 
 
 def prepare_loop() -> None:
