@@ -1659,7 +1659,7 @@ func (c Executor_spawn) Args() Executor_spawn_Params {
 
 // AllocResults allocates the results struct.
 func (c Executor_spawn) AllocResults() (Executor_spawn_Results, error) {
-	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 8, PointerCount: 2})
+	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 8, PointerCount: 3})
 	return Executor_spawn_Results(r), err
 }
 
@@ -2809,12 +2809,12 @@ type Executor_spawn_Results capnp.Struct
 const Executor_spawn_Results_TypeID = 0xe07113a66bea48db
 
 func NewExecutor_spawn_Results(s *capnp.Segment) (Executor_spawn_Results, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 3})
 	return Executor_spawn_Results(st), err
 }
 
 func NewRootExecutor_spawn_Results(s *capnp.Segment) (Executor_spawn_Results, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 3})
 	return Executor_spawn_Results(st), err
 }
 
@@ -2900,12 +2900,36 @@ func (s Executor_spawn_Results) NewEnd() (End, error) {
 	return ss, err
 }
 
+func (s Executor_spawn_Results) Started() (Started, error) {
+	p, err := capnp.Struct(s).Ptr(2)
+	return Started(p.Struct()), err
+}
+
+func (s Executor_spawn_Results) HasStarted() bool {
+	return capnp.Struct(s).HasPtr(2)
+}
+
+func (s Executor_spawn_Results) SetStarted(v Started) error {
+	return capnp.Struct(s).SetPtr(2, capnp.Struct(v).ToPtr())
+}
+
+// NewStarted sets the started field to a newly
+// allocated Started struct, preferring placement in s's segment.
+func (s Executor_spawn_Results) NewStarted() (Started, error) {
+	ss, err := NewStarted(capnp.Struct(s).Segment())
+	if err != nil {
+		return Started{}, err
+	}
+	err = capnp.Struct(s).SetPtr(2, capnp.Struct(ss).ToPtr())
+	return ss, err
+}
+
 // Executor_spawn_Results_List is a list of Executor_spawn_Results.
 type Executor_spawn_Results_List = capnp.StructList[Executor_spawn_Results]
 
 // NewExecutor_spawn_Results creates a new list of Executor_spawn_Results.
 func NewExecutor_spawn_Results_List(s *capnp.Segment, sz int32) (Executor_spawn_Results_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 3}, sz)
 	return capnp.StructList[Executor_spawn_Results](l), err
 }
 
@@ -2922,6 +2946,9 @@ func (p Executor_spawn_Results_Future) Process() Process {
 
 func (p Executor_spawn_Results_Future) End() End_Future {
 	return End_Future{Future: p.Future.Field(1, nil)}
+}
+func (p Executor_spawn_Results_Future) Started() Started_Future {
+	return Started_Future{Future: p.Future.Field(2, nil)}
 }
 
 type Executor_find_Params capnp.Struct
@@ -5601,6 +5628,126 @@ type SpawnRequest_Channel_List = capnp.EnumList[SpawnRequest_Channel]
 
 func NewSpawnRequest_Channel_List(s *capnp.Segment, sz int32) (SpawnRequest_Channel_List, error) {
 	return capnp.NewEnumList[SpawnRequest_Channel](s, sz)
+}
+
+type Started capnp.Struct
+
+// Started_TypeID is the unique identifier for the type Started.
+const Started_TypeID = 0xea70e5eb35f41610
+
+func NewStarted(s *capnp.Segment) (Started, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 2})
+	return Started(st), err
+}
+
+func NewRootStarted(s *capnp.Segment) (Started, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 2})
+	return Started(st), err
+}
+
+func ReadRootStarted(msg *capnp.Message) (Started, error) {
+	root, err := msg.Root()
+	return Started(root.Struct()), err
+}
+
+func (s Started) String() string {
+	str, _ := text.Marshal(0xea70e5eb35f41610, capnp.Struct(s))
+	return str
+}
+
+func (s Started) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Started) DecodeFromPtr(p capnp.Ptr) Started {
+	return Started(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Started) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Started) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Started) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Started) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s Started) Pid() uint32 {
+	return capnp.Struct(s).Uint32(0)
+}
+
+func (s Started) SetPid(v uint32) {
+	capnp.Struct(s).SetUint32(0, v)
+}
+
+func (s Started) Time() int64 {
+	return int64(capnp.Struct(s).Uint64(8))
+}
+
+func (s Started) SetTime(v int64) {
+	capnp.Struct(s).SetUint64(8, uint64(v))
+}
+
+func (s Started) Cid() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return []byte(p.Data()), err
+}
+
+func (s Started) HasCid() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s Started) SetCid(v []byte) error {
+	return capnp.Struct(s).SetData(0, v)
+}
+
+func (s Started) Reason() (ExitReason, error) {
+	p, err := capnp.Struct(s).Ptr(1)
+	return ExitReason(p.Struct()), err
+}
+
+func (s Started) HasReason() bool {
+	return capnp.Struct(s).HasPtr(1)
+}
+
+func (s Started) SetReason(v ExitReason) error {
+	return capnp.Struct(s).SetPtr(1, capnp.Struct(v).ToPtr())
+}
+
+// NewReason sets the reason field to a newly
+// allocated ExitReason struct, preferring placement in s's segment.
+func (s Started) NewReason() (ExitReason, error) {
+	ss, err := NewExitReason(capnp.Struct(s).Segment())
+	if err != nil {
+		return ExitReason{}, err
+	}
+	err = capnp.Struct(s).SetPtr(1, capnp.Struct(ss).ToPtr())
+	return ss, err
+}
+
+// Started_List is a list of Started.
+type Started_List = capnp.StructList[Started]
+
+// NewStarted creates a new list of Started.
+func NewStarted_List(s *capnp.Segment, sz int32) (Started_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 16, PointerCount: 2}, sz)
+	return capnp.StructList[Started](l), err
+}
+
+// Started_Future is a wrapper for a Started promised by a client call.
+type Started_Future struct{ *capnp.Future }
+
+func (f Started_Future) Struct() (Started, error) {
+	p, err := f.Future.Ptr()
+	return Started(p.Struct()), err
+}
+func (p Started_Future) Reason() ExitReason_Future {
+	return ExitReason_Future{Future: p.Future.Field(1, nil)}
 }
 
 type End capnp.Struct
