@@ -14,7 +14,7 @@ from wetware.errors import LimitError, LocalError
 from wetware.kv.client import Store
 from wetware.process.reasons import Killed
 from wetware.work.function_questions import FunctionQuestions
-from wetware.work.node.function_turn import Session
+from wetware.work.node.function_session import Session
 
 pytestmark = PYTHON_GUESTS
 
@@ -300,3 +300,32 @@ async def test_retried_function_asks_again_if_its_question_has_changed(node, mon
     result = await functions.wait("f")
     assert result.value == [99999, False]
     assert ["lost with node" in each.error for each in result.attempts] == [True, True, False]
+
+
+async def pay_after_sleeping():
+    await sleep(1.5)  # noqa: F821 - a built-in of functions
+    await shop.pay("order 1")  # noqa: F821 - a granted capability
+    await expect("the receipt")  # noqa: F821 - a built-in of functions
+
+
+@pytest.mark.slow
+async def test_keys_are_stable_if_saving_failed_during_a_sleep_and_the_node_is_lost(node, monkeypatch):
+    shop, records = Shop(), Store(node.guests.store.service.internal_handle(""))
+    save, sessions = Session.save_provisionally, []
+
+    async def fail_in_first_attempt(session, *arguments):
+        sessions.append(session)
+        if session is sessions[0]:
+            raise LimitError("the disk is nearly full")
+        return await save(session, *arguments)
+
+    monkeypatch.setattr(Session, "save_provisionally", fail_in_first_attempt)
+    await node.cap_store.set("cluster/shop", wetware.exported(shop))
+    await node.functions.start(pay_after_sleeping, name="f", capabilities={"shop": "cluster/shop"})
+    await _state(node.functions, "f", lambda state: "receipt" in str(state.asks))
+    await records.delete(*[item.key async for item in records.items("holder/")])
+    await _state(node.functions, "f", lambda state: state.asks and not state.stays and len(set(sessions)) > 1)
+    await node.functions.answer("f/1")
+    result = await node.functions.wait("f")
+    assert "lost with node" in result.attempts[0].error
+    assert list(shop.paid.values()) == ["order 1"]

@@ -9,6 +9,8 @@ A turn is one period of execution, which lasts until the function is suspended o
     work/ACCOUNT/functions/ended/KEY        its result (`results.py`)
     work/ACCOUNT/functions/attempts/KEY     the latest attempts at its turns
     work/ACCOUNT/functions/early/KEY/ID/N   an answer to wait N of start ID that arrived before the wait
+    work/ACCOUNT/functions/early/KEY/ID/timers-T
+                                            how many timers expired in turn T while saving failed
     work/ACCOUNT/functions/cancel/KEY/ID    a request to cancel start ID
     work/ACCOUNT/functions/digest/KEY       a hash of `given`, which identifies a repeated start after the end
     work/ACCOUNT/functions/registered/NAME  a function that guests may start: `given` without arguments
@@ -25,6 +27,8 @@ A *turn* is the execution between two suspensions. Invariants:
 5. An early answer is never delivered to a question for a person: a program could approve its own request.
 6. A person's answer counts only for the question that the person saw. If a repeated turn asks another
    question under the same number, the stored answer is deleted.
+7. A repeated turn is not suspended for a wait that an earlier attempt passed without saving. Otherwise it
+   would repeat the calls after that wait with the idempotency keys of the next turn.
 
 Tests: `tests/work/test_functions_simulation.py`.
 """
@@ -59,6 +63,7 @@ __all__ += [
     "EARLY_ANSWER_PREFIX",
     "REGISTERED_PREFIX",
     "RUNTIME_VERSION",
+    "UNSAVED_TIMERS_PREFIX",
 ]
 __all__ += ["Function", "FunctionDefinition", "FunctionOutcome", "Report", "State", "Wait"]
 __all__ += ["functions_prefix", "idempotency_key_of", "open_waits", "wait_number"]
@@ -71,6 +76,8 @@ ANSWER_PREFIX: Final = "answer/"
 DEFINITION_PREFIX: Final = "given/"
 RESULT_PREFIX: Final = "ended/"
 EARLY_ANSWER_PREFIX: Final = "early/"
+UNSAVED_TIMERS_PREFIX: Final = "timers-"
+"""Stored among the early answers, so that older nodes also delete it with the next saved state."""
 CANCEL_PREFIX: Final = "cancel/"
 DIGEST_PREFIX: Final = "digest/"
 ATTEMPTS_PREFIX: Final = "attempts/"

@@ -10,7 +10,6 @@ import contextlib
 import itertools
 import logging
 import math
-import re
 import time
 from dataclasses import replace
 from functools import partial
@@ -21,7 +20,7 @@ from wetware.base.backoff import exponential_delay
 from wetware.errors import ClosedError, LimitError, NodeLostError, WetwareError
 from wetware.kv.core.transaction import MAX_TRANSACTION, MAX_TRANSACTION_KEYS
 from wetware.process.reasons import Killed, NodeLost, Shutdown, Trapped
-from wetware.sandbox.interpreter import NEW_SESSION_ARGUMENTS, Interpreter
+from wetware.sandbox.interpreter import NEW_SESSION_ARGUMENTS
 from wetware.sandbox.result import Result
 from wetware.services.blobs.client import blobs_of
 from wetware.wasm.limits import Limits
@@ -35,6 +34,7 @@ from wetware.work.core.functions import (
     FUNCTION_PREFIX,
     RESULT_PREFIX,
     STATE_PREFIX,
+    UNSAVED_TIMERS_PREFIX,
     Function,
     FunctionDefinition,
     FunctionOutcome,
@@ -54,15 +54,14 @@ from wetware.work.node.attempts import (
     mark_lost_attempts,
     read_stored_attempts,
 )
+from wetware.work.node.function_session import PRACTICALLY_INFINITE_SECONDS, SLEEP_MARKER, Session
 from wetware.work.node.names import probe_capacity, resolve_spec
 from wetware.work.results import MAX_OUTPUT_BYTES, pack_result
 from wetware.work.trace_links import task_span
 
 if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
-    from wetware.sandbox.snapshots.session_store import SessionStore
     from wetware.sandbox.tracing import TracedSpan
-    from wetware.services.blobs.core.blob_cid import BlobCid
     from wetware.work.node.function_runner import FunctionRunner
     from wetware.work.node.names import AccountSession
 
@@ -70,8 +69,6 @@ __all__ = ["FunctionTurn"]
 
 REPORT_INTERVAL_SECONDS: Final = 1.0
 """How often a function that cannot be suspended receives new answers and reports what blocks it."""
-PRACTICALLY_INFINITE_SECONDS: Final = 1e9
-"""A timeout that never expires in practice. The account's and the function's limits still apply."""
 CANCEL_GRACE_SECONDS: Final = 10.0
 """How long a cancelled function may run its `finally` blocks."""
 FIRST_RETRY_SECONDS: Final = 1.0
@@ -85,38 +82,8 @@ BEGIN_SNIPPET: Final = (
 RESUME_SNIPPET: Final = f"await {_GUEST_MODULE}.go_on(__answers, {REPORT_INTERVAL_SECONDS})"
 CANCEL_SNIPPET: Final = f"{_GUEST_MODULE}._mine().task.cancel()\n{RESUME_SNIPPET}"
 RESULT_SNIPPET: Final = f"{_GUEST_MODULE}.result()"
-_SLEEP_MARKER: Final = re.compile(rb"\0place ([^\n]*)\n")  # written by `guest/functions.py`
 
 _log: Final = logging.getLogger("wetware.jobs")
-
-
-class Session(Interpreter):
-    """The Python interpreter session in which a durable function runs."""
-
-    async def _begin(self) -> None:
-        await super()._begin()
-        self._is_starting = False  # a turn's CPU time need not exclude the start, which saves a snippet
-        if self._start is not None:
-            self._count = 1  # snippet 1 defined the function, and tracebacks find its source by that number
-
-    async def import_built_ins(self, names: list[str]) -> None:
-        """Import the built-in helpers before the function's source runs, so the source can redefine them."""
-        await self.run(
-            f"from wetware.guest.functions import {', '.join(names)}", timeout=PRACTICALLY_INFINITE_SECONDS
-        )
-        self._count = 0
-
-    async def save_provisionally(self, sessions: SessionStore, account: str, previous: str) -> BlobCid:
-        """Save the session, and retain it provisionally until a stored record references it.
-
-        Raises the errors of `save`.
-        """
-        return await sessions.offer(await self._capture_state(), account, previous)
-
-    def sleep_location(self) -> str:
-        """Return the source location of the function's latest long `time.sleep` call, or "" if none."""
-        found = [] if self._process is None else _SLEEP_MARKER.findall(self._streams.errors)
-        return found[-1].decode(errors="replace") if found else ""
 
 
 class FunctionTurn:
@@ -143,6 +110,10 @@ class FunctionTurn:
         self._attempts_key = place.sibling(ATTEMPTS_PREFIX)
         self._last_wait = task.waits
         self._cancel_deadline = math.inf  # finite once the cancellation was delivered
+        # The timers that expired in this turn although the function could have been suspended for them.
+        self._unsaved_timers_key = self._answer_key(f"{UNSAVED_TIMERS_PREFIX}{task.turn}", early=True)
+        self._unsaved_timers = 0  # in this attempt
+        self._earlier_unsaved_timers = 0  # in the attempt that got furthest
 
     async def run(self) -> None:
         """Run the function until it is suspended or ends.
@@ -259,17 +230,21 @@ class FunctionTurn:
             # Answers that have already arrived belong to this turn. Otherwise a repeated turn could stop
             # earlier than its first attempt did, and make the same calls again with the idempotency keys of
             # the next turn.
-            elif not self._runner.has_answer(self._place, task):
-                if not report.rests:
-                    if not await self._store_unsuspendable_reason(report):
-                        return
-                elif report.until == math.inf and not report.asks:
-                    await self.end(
-                        Trapped(f"deadlock: it has no timer and expects no answer: {', '.join(report.lines)}")
-                    )
+            elif self._runner.has_answer(self._place, task):
+                if not await self._confirm_unsaved_progress(timer_expired=False):
                     return
-                elif await self._suspend(python, report):
+            elif not report.rests:
+                if not await self._store_unsuspendable_reason(report):
                     return
+            elif report.until == math.inf and not report.asks:
+                await self.end(
+                    Trapped(f"deadlock: it has no timer and expects no answer: {', '.join(report.lines)}")
+                )
+                return
+            elif await self._suspend(python, report) or not await self._confirm_unsaved_progress(
+                timer_expired=time.time() >= report.until
+            ):
+                return
             result = await self._resume(python, task)
 
     def _is_cancelled(self) -> bool:
@@ -282,6 +257,21 @@ class FunctionTurn:
             self._definition = FunctionDefinition.read(found.value)
         if (found := await self._worker.read(self._place.sibling(STATE_PREFIX))) is not None:
             self._state = State.read(found.value)
+        if (found := await self._worker.read(self._unsaved_timers_key)) is not None:
+            self._earlier_unsaved_timers = int.from_bytes(found.value)
+
+    async def _confirm_unsaved_progress(self, *, timer_expired: bool) -> bool:
+        """Prepare to continue after a wait without a new saved state. Return False if the claim is lost.
+
+        Idempotency keys include the turn number, so no later attempt may be suspended for this wait. A later
+        attempt finds a stored answer by itself, but its timers start again, so expired timers are counted.
+        """
+        self._unsaved_timers += timer_expired
+        put = {}
+        if self._unsaved_timers > self._earlier_unsaved_timers:
+            put[self._unsaved_timers_key] = self._unsaved_timers.to_bytes(8)
+            self._earlier_unsaved_timers = self._unsaved_timers
+        return bool(await self._worker.write_when_possible({str(self._place): self._version}, put))
 
     async def _begin(self, python: Session) -> Result:
         given = self._definition
@@ -353,7 +343,7 @@ class FunctionTurn:
         self._state = replace(
             state,
             stdout=(state.stdout + result.stdout_bytes)[-MAX_OUTPUT_BYTES:],
-            stderr=(state.stderr + _SLEEP_MARKER.sub(b"", result.stderr_bytes))[-MAX_OUTPUT_BYTES:],
+            stderr=(state.stderr + SLEEP_MARKER.sub(b"", result.stderr_bytes))[-MAX_OUTPUT_BYTES:],
             cpu=state.cpu + result.cpu,
             memory=max(state.memory, result.memory),
         )
@@ -365,6 +355,11 @@ class FunctionTurn:
         The process is kept alive during the retries. Otherwise everything since the last saved state would
         run again, including its side effects.
         """
+        if report.until < math.inf and self._unsaved_timers < self._earlier_unsaved_timers:
+            stays = ["a timer for which an interrupted attempt could not be suspended"]
+            if not await self._store_unsuspendable_reason(replace(report, stays=stays)):
+                return True
+            return not await self._wait_until_runnable(report, math.inf)
         for attempt in itertools.count():
             try:
                 await self._save_session_and_waits(python, report)
@@ -379,17 +374,24 @@ class FunctionTurn:
                         return True
             else:
                 return True
-            task = self._task.with_report(report, time.time())
-            retry_at = time.time() + exponential_delay(attempt, FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS)
-            while time.time() < retry_at:
-                if (
-                    time.time() >= report.until
-                    or self._is_cancelled()
-                    or self._runner.has_answer(self._place, task)
-                ):
-                    return False
-                await asyncio.sleep(REPORT_INTERVAL_SECONDS / 4)
+            delay = exponential_delay(attempt, FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS)
+            if await self._wait_until_runnable(report, delay):
+                return False
         raise AssertionError("unreachable")
+
+    async def _wait_until_runnable(self, report: Report, seconds: float) -> bool:
+        """Wait for the function's timer, an answer or a cancellation. Return False if none comes in time."""
+        task = self._task.with_report(report, time.time())
+        deadline = time.time() + seconds
+        while time.time() < deadline:
+            if (
+                time.time() >= report.until
+                or self._is_cancelled()
+                or self._runner.has_answer(self._place, task)
+            ):
+                return True
+            await asyncio.sleep(REPORT_INTERVAL_SECONDS / 4)
+        return False
 
     async def _save_session_and_waits(self, python: Session, report: Report) -> None:
         """Save the interpreter session, and record which timers and answers the function is waiting for."""
@@ -406,6 +408,7 @@ class FunctionTurn:
             self._answer_key(number, early=numbers is early)
             for numbers in (stored, early)
             for number in numbers
+            # This includes the count of unsaved timers, whose name is not a number.
             if wait_number(number) <= self._last_wait and number not in task.asks
         ]
         put, batch = {str(self._place): task.content(), state_key: state}, MAX_TRANSACTION_KEYS // 2
