@@ -57,12 +57,7 @@ INTP = re.compile(rb"""((?:\bnp\.|["'])u?)intp\b""")
 LONG = re.compile(rb"""(\bnp\.|["'])l(?:ong)?(?=["']|(?<=\.long)\b)""")
 """The C type `long`, which `RandomState` returns upstream."""
 AT_ONCE = 2
-RUN = """
-import importlib, pytest
-
-for module in {"numpy": ["", "._core", ".linalg"], "pandas": [""]}[package]:  # whose tests import one another
-    importlib.import_module(package + module).__path__.append("/" + (package + module).replace(".", "/"))
-
+RESULTS_PLUGIN = """
 class Results:
     passed, failed = 0, {}
 
@@ -73,6 +68,15 @@ class Results:
     def pytest_collectreport(self, report):
         if report.failed:
             self.failed[report.nodeid] = str(report.longrepr)[-400:]
+"""
+"""Guest code: a pytest plugin that counts passes and collects failures."""
+RUN = (
+    RESULTS_PLUGIN
+    + """
+import importlib, pytest
+
+for module in {"numpy": ["", "._core", ".linalg"], "pandas": [""]}[package]:  # whose tests import one another
+    importlib.import_module(package + module).__path__.append("/" + (package + module).replace(".", "/"))
 
 results = Results()
 options = "-q -p no:cacheprovider --import-mode=importlib -o addopts= -W ignore --tb=line".split()
@@ -80,6 +84,7 @@ options += [f"--rootdir=/{package}", "-m", "not slow and not network and not db"
 pytest.main([*(f"/{package}/{path}" for path in paths), *options], plugins=[results])
 results.passed, results.failed
 """
+)
 
 
 def fetch_tests(package, folder):

@@ -9,7 +9,7 @@ import pytest
 from builder.download import download
 from builder.recipe import read_recipes
 from builder.workspace import Workspace
-from test_packages_own_tests import is_expected
+from test_packages_own_tests import RESULTS_PLUGIN, is_expected
 
 from wetware import Dir, Limits
 from wetware.base.package_extras import EXTRAS
@@ -41,19 +41,10 @@ SUITES = {
         1000,
     ),
 }
-RUN = """
+RUN = (
+    RESULTS_PLUGIN
+    + """
 import os, pytest
-
-class Results:
-    passed, failed = 0, {}
-
-    def pytest_runtest_logreport(self, report):
-        self.passed += report.passed and report.when == "call"
-        self.pytest_collectreport(report)
-
-    def pytest_collectreport(self, report):
-        if report.failed:
-            self.failed[report.nodeid] = str(report.longrepr)[-400:]
 
 os.chdir("/source")
 results = Results()
@@ -61,6 +52,7 @@ options = "-q -p no:cacheprovider --assert=plain -W ignore --tb=line --basetemp=
 pytest.main([*paths, *options], plugins=[results])
 results.passed, results.failed
 """
+)
 
 
 def unpack_tests(package, target):

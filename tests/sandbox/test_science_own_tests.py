@@ -8,7 +8,7 @@ import pytest
 from builder.download import download
 from builder.recipe import read_recipes
 from builder.workspace import Workspace
-from test_packages_own_tests import INTP, is_expected
+from test_packages_own_tests import INTP, RESULTS_PLUGIN, is_expected
 
 from wetware import Dir, Limits
 from wetware.wasm.python import data_package
@@ -27,29 +27,21 @@ FILES = {
     ("scikit-learn", "svm"): "sparse",
     ("scikit-learn", "utils"): "fast_dict random sparsefuncs typedefs arrayfuncs",
 }
-RUN = """
+RUN = (
+    RESULTS_PLUGIN
+    + """
 import importlib, pytest
 
 for each in folders:  # tests import their helpers from the package, whose wheel does not have them
     name = f"{module}/{each}".strip("/").replace("/", ".")
     importlib.import_module(name).__path__.append(f"/source/{each}")
 
-class Results:
-    passed, failed = 0, {}
-
-    def pytest_runtest_logreport(self, report):
-        self.passed += report.passed and report.when == "call"
-        self.pytest_collectreport(report)
-
-    def pytest_collectreport(self, report):
-        if report.failed:
-            self.failed[report.nodeid] = str(report.longrepr)[-400:]
-
 results = Results()
 options = "-q -p no:cacheprovider --assert=plain -W ignore --tb=line --rootdir=/source".split()
 pytest.main([*paths, *options, "-m", "not slow"], plugins=[results])
 results.passed, results.failed
 """
+)
 
 
 def unpack_tests(package, folders, target):
