@@ -150,11 +150,11 @@ async def large(report, parts, folder, helpers, one, two):
     finally:
         client.stdin.close()
         await client.wait()
-    report.add("plain copy over TLS", megabytes(Sizes.large, median(plain)), "MB a second")
+    report.add("plain copy over TLS", megabytes(Sizes.large, median(plain)), "MB/s")
     for what, seconds in (("fetch", fetched), ("put", put)):
         if what in parts:
             ratio = median([p / s for p, s in zip(plain, seconds, strict=True)])
-            report.add(what, megabytes(Sizes.large, median(seconds)), "MB a second")
+            report.add(what, megabytes(Sizes.large, median(seconds)), "MB/s")
             report.add(f"{what} / plain copy", ratio, "x", ">= 0.5")
 
 

@@ -200,7 +200,7 @@ async def calls(report, folder):
             for _ in range(Sizes.rounds):
                 for name, ping in pings.items():
                     rounds[name].append(await rate_of(ping))
-        for index, way in enumerate(("one after the other", f"{Sizes.in_flight} in flight")):
+        for index, way in enumerate(("sequential", f"{Sizes.in_flight} in flight")):
             for name, found in rounds.items():
                 report.add(f"calls, {way}, {name}", median([r[index] for r in found]), "calls/s")
             for name in list(rounds)[1:]:
@@ -210,7 +210,7 @@ async def calls(report, folder):
                         for mine, theirs in zip(rounds["a node"], rounds[name], strict=True)
                     ]
                 )
-                report.add(f"calls, {way}, a node to {name}", ratio, "x", ">= 1" if "grpc" in name else "")
+                report.add(f"calls, {way}, a node / {name}", ratio, "x", ">= 1" if "grpc" in name else "")
     finally:
         for process in (helper, other):
             if process is not None:
@@ -233,7 +233,7 @@ async def spawn(report, folder):
                 from wetware.cluster.keys.identity import PeerId
 
                 there = await here.dial(PeerId.parse(record.peer).binary)
-                for name, node in (("the node reached", here), ("another node, through it", there)):
+                for name, node in (("the connected node", here), ("a second node, through the first", there)):
                     first = await node.spawn(EXIT_0)
                     await first.wait()
                     times = []
@@ -278,7 +278,12 @@ async def members(report, folder):
             started = max(at(node.told("started")[0]) for node in nodes)
             seen = max(at(event) for node in nodes for event in node.told("joined"))
             # Nodes start sequentially, so the last one determines the result.
-            report.add(f"all see all, N = {count}", seen - started, "s", "<= 2" if count <= 10 else "")
+            report.add(
+                f"until all nodes see each other, N = {count}",
+                seen - started,
+                "s",
+                "<= 2" if count <= 10 else "",
+            )
             await asyncio.sleep(3)
             before = [cpu_time([node.process.pid]) for node in nodes]
             began = time.perf_counter()
@@ -335,7 +340,7 @@ class ReceivedMessages:
             self.delays.append((now - int.from_bytes(content[:8], "little")) / 1e6)
 
 
-async def hear_ours(folder):
+async def subscribe_wetware(folder):
     heard = ReceivedMessages()
     async with Node() as node, Cluster(node, ns="bench") as cluster:
         await cluster.wait_for(2, timeout=TIMEOUT_SECONDS)
@@ -367,13 +372,16 @@ def zenoh_session(**where):
     config = zenoh.Config()
     config.insert_json5("mode", '"peer"')
     config.insert_json5("scouting/multicast/enabled", "false")
+    config.insert_json5("scouting/gossip/enabled", "false")
+    # A peer listens on all interfaces unless it is given a list of endpoints.
+    config.insert_json5("listen/endpoints", "[]")
     config.insert_json5("transport/shared_memory/enabled", "false")
     for name, endpoint in where.items():
         config.insert_json5(f"{name}/endpoints", json.dumps([endpoint]))
     return zenoh.open(config)
 
 
-async def hear_nats(port):
+async def subscribe_nats(port):
     import nats
 
     heard = ReceivedMessages()
@@ -398,11 +406,11 @@ async def publish_wetware(folder, each=1):
             for begin in range(0, len(messages), each):
                 await topic.publish(*messages[begin : begin + each])
 
-        yield topic.publish, burst, ("ours", folder)
+        yield topic.publish, burst, ("wetware", folder)
 
 
 @contextlib.asynccontextmanager
-async def say_zenoh(folder):
+async def publish_zenoh(folder):
     import zenoh
 
     port = free_port()
@@ -424,7 +432,7 @@ async def say_zenoh(folder):
 
 
 @contextlib.asynccontextmanager
-async def say_nats(folder):
+async def publish_nats(folder):
     import nats
 
     port = free_port()
@@ -469,25 +477,25 @@ def free_port():
 
 
 async def pubsub(report, folder):
-    sayers = {"ours": publish_wetware, "ours, 64 messages a call": partial(publish_wetware, each=64)}
+    publishers = {"wetware": publish_wetware, "wetware, batches of 64": partial(publish_wetware, each=64)}
     if installed("zenoh"):
-        sayers["zenoh, plain"] = say_zenoh
+        publishers["Zenoh"] = publish_zenoh
     if installed("nats") and nats_server() is not None:
-        sayers["NATS, plain"] = say_nats
+        publishers["NATS"] = publish_nats
     for count in (1, 5):
         found = await run_interleaved_async(
-            {name: partial(published, say, folder, count) for name, say in sayers.items()}, Sizes.rounds
+            {name: partial(published, say, folder, count) for name, say in publishers.items()}, Sizes.rounds
         )
         ours = [rate for rate, *_ in found[next(iter(found))]]
         for name, values in found.items():
             rates, p50, p99, lost, work = zip(*values, strict=True)
             what = f"pub/sub, {count} subscriber{'s' if count > 1 else ''}, {name}"
-            beside = f"ours / it {ratio(ours, rates):.2f}" if name != next(iter(found)) else ""
+            relative = f"wetware / {name}: {ratio(ours, rates):.2f}" if name != next(iter(found)) else ""
             note = f"lost {sum(lost)}" if any(lost) else ""
-            report.add(what, median(rates), "messages/s", note=beside)
+            report.add(what, median(rates), "messages/s", note=relative)
             report.add(f"{what}, p50", median(p50), "ms", note=note)
             report.add(f"{what}, p99", median(p99), "ms")
-            report.add(f"{what}, all processes", median(work), "us CPU a message")
+            report.add(f"{what}, all processes", median(work), "µs of CPU time per message")
 
 
 async def published(say, folder, count):
@@ -560,7 +568,7 @@ async def detection(report, folder):
                     left.append(at(gone) - wall)
         quickly = "<= 100" if number == signal.SIGKILL else "<= 5000"
         report.add(f"{name}: links and monitors fire", median(fired), "ms", quickly)
-        report.add(f"{name}: out of the table", median(left), "s", "<= 5")
+        report.add(f"{name}: removed from the membership", median(left), "s", "<= 5")
 
 
 # ---
@@ -572,12 +580,12 @@ async def helper(words):
             await serve_calls()
         case ["grpc", folder]:
             await serve_grpc(folder)
-        case ["hear", "ours", folder]:
-            await hear_ours(folder)
+        case ["hear", "wetware", folder]:
+            await subscribe_wetware(folder)
         case ["hear", "zenoh", port]:
             await subscribe_zenoh(port)
         case ["hear", "nats", port]:
-            await hear_nats(port)
+            await subscribe_nats(port)
 
 
 async def main():
@@ -585,7 +593,7 @@ async def main():
         with contextlib.suppress(asyncio.CancelledError):
             await helper(sys.argv[2:])
         return
-    chosen = options("Nodes that work together.", PARTS)
+    chosen = options("Benchmark a cluster.", PARTS)
     if chosen.quick:
         quick()
     report = Report("cluster")

@@ -83,7 +83,7 @@ def main():
     environment = {**os.environ, "PYTHONPATH": str(ROOT / "src")}
     subprocess.run([sys.executable, "-m", "compileall", "-q", str(ROOT / "src")], check=True)
     kinds = commands(program)
-    report = Report("the command")
+    report = Report("command line")
     if "commands" in options.parts:
         samples = {name: [] for name in kinds}
         for _ in range(1 + (5 if options.quick else 30)):  # the first round only fills caches
@@ -91,8 +91,8 @@ def main():
                 samples[name].append(measure(command, environment))
         for name, values in samples.items():
             target = f"<= {TARGET_MS}" if name == WARM else ""
-            report.add(f"{name}, wall", median([wall for wall, _ in values[1:]]), "ms", target)
-            report.add(f"{name}, processor", median([cpu for _, cpu in values[1:]]), "ms")
+            report.add(f"{name}, wall-clock time", median([wall for wall, _ in values[1:]]), "ms", target)
+            report.add(f"{name}, CPU time", median([cpu for _, cpu in values[1:]]), "ms")
     if "imports" in options.parts:
         for name, milliseconds in imports(kinds[WARM], environment).items():
             report.add(f"importing in `ww run`: {name}", milliseconds, "ms", note="by -X importtime")

@@ -23,9 +23,9 @@ sys.path[:0] = [str(PACKAGE), str(ROOT / "tests" / "capnp"), str(ROOT / "tests" 
 
 from peer_tools import go_client
 from report import Report, options
-from wetware.bench.measuring import cpu_time, run_interleaved
+from wetware.bench.measuring import cpu_time, is_compiled, run_interleaved
 
-COMPILED = ROOT / "build" / "compiled"
+COMPILED = PACKAGE if is_compiled() else ROOT / "build" / "compiled"
 EMPTY = b'(module (memory (export "memory") 1) (func (export "_start")))'
 SIDES = {"Python": ROOT / "src", "compiled": COMPILED}
 
@@ -47,7 +47,7 @@ def calls():
     import rpc
 
     with tempfile.TemporaryDirectory() as folder:
-        server = rpc.Server("ours", folder)
+        server = rpc.Server("wetware", folder)
         pids = [os.getpid(), server.process.pid]
 
         async def measure(ping, _blob, number, _root):
@@ -60,8 +60,8 @@ def calls():
                     number(await call)
 
             return {
-                "a call that follows another": await best_cpu_microseconds(500, 10, pids, one_by_one),
-                "a call among 1,000": await best_cpu_microseconds(30, 1000, pids, in_flight),
+                "a sequential call": await best_cpu_microseconds(500, 10, pids, one_by_one),
+                "a call, 1,000 in flight": await best_cpu_microseconds(30, 1000, pids, in_flight),
             }
 
         try:
@@ -149,7 +149,7 @@ def go():
         path = f"{folder}/socket"
         server = subprocess.Popen([client, "serve", path], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         server.stdout.readline()
-        for what, count in (("a call that follows another", 1), ("a call among 1,000", 1000)):
+        for what, count in (("a sequential call", 1), ("a call, 1,000 in flight", 1000)):
             took = []
             for _ in range(5):
                 used = cpu_time([server.pid])

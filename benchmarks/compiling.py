@@ -40,8 +40,8 @@ async def part_compiling(report, quick):
     used, wall = ({way: median([t[i] for t in times]) for way, times in took.items()} for i in (0, 1))
     report.add(f"compiling {len(wasm) / 1e6:.1f} MB of Go, plain wasmtime", used["plain"] * 1e3, "ms")
     for what, ratio in (
-        ("ww run, processor time", used["ww run"] / used["plain"]),
-        ("ww run, time", wall["ww run"] / wall["plain"]),
-        ("nodes, processor time", used["node"] / used["plain"]),
+        ("ww run, CPU time", used["ww run"] / used["plain"]),
+        ("ww run, wall-clock time", wall["ww run"] / wall["plain"]),
+        ("nodes, CPU time", used["node"] / used["plain"]),
     ):
-        report.add(f"  compiling for {what} beside it", ratio, "×", "<= 1.2")
+        report.add(f"compiling for {what}: wetware / plain wasmtime", ratio, "×", "<= 1.2")

@@ -149,7 +149,9 @@ async def part_components(report, quick):
                 ours.append(await run(program))
                 theirs.append(plain())
             report.add("2,000 × stat from a WASI 0.2 component, plain wasmtime", min(theirs) * 1e3, "ms")
-            report.add("  stat from a component here, beside it", min(ours) / min(theirs), "×", "<= 3")
+            report.add(
+                "stat from a component: wetware / plain wasmtime", min(ours) / min(theirs), "×", "<= 3"
+            )
             script = Path(folder, "script.py")
             script.write_text(PYTHON)
             python = await node.load(script)
@@ -165,9 +167,9 @@ async def part_components(report, quick):
                 await run(python, "write", "8")
                 took = await between(python, 8, 72, what)
                 report.add(
-                    f"Python: {what}s a file, per second of processor time",
+                    f"Python: {what}s a file, per CPU second",
                     67.1 / took,
-                    "MB a second",
+                    "MB/s",
                     ">= 200",
                 )
             took = await between(python, 10, 510, "stat")
@@ -176,4 +178,4 @@ async def part_components(report, quick):
             lines.write_text(LINES_OF_C)
             c = await node.load(build.compile_c(lines))
             took = await between(python, 100, 20_100, "lines") / await between(c, 100, 20_100)
-            report.add("Python: prints lines, beside C", took, "×", "<= 1.5")
+            report.add("Python: prints lines, relative to C", took, "×", "<= 1.5")

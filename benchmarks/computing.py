@@ -57,7 +57,7 @@ class Peer:
             command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1
         )
         if self.process.stdout.readline().strip() != "ready":
-            raise SystemExit(f"{command[0]} does not run the measured programs")
+            raise SystemExit(f"{command[0]} failed to load the benchmark programs")
 
     async def __call__(self, name, size):
         return await asyncio.to_thread(self._ask, name, size)
@@ -81,10 +81,10 @@ def peers(python):
     if node and pyodide.is_dir():
         found["Pyodide"] = Peer(node, str(PROGRAMS / "pyodide.mjs"), str(pyodide), str(EVERYDAY))
     else:
-        report_skipped("Pyodide", f"there is no node, or no {pyodide}")
+        report_skipped("Pyodide", f"it needs Node.js and {pyodide}")
     eryx = os.environ.get("ERYX_PYTHON", python)
     if subprocess.run([eryx, "-c", "import eryx"], stderr=subprocess.DEVNULL, check=False).returncode:
-        report_skipped("pyeryx", f"{eryx} has none")
+        report_skipped("pyeryx", f"it is not installed for {eryx}")
     else:
         found["pyeryx"] = Peer(eryx, "-c", ERYX)
     return found
@@ -128,7 +128,7 @@ async def measure(report, names, python, rounds):
             "an isolated session": persistent_variant(isolated),
             **others,
         }
-        beside = {way: [] for way in ways if way != "native"}
+        relative = {way: [] for way in ways if way != "native"}
         for name in names:
             results = set()
 
@@ -144,10 +144,10 @@ async def measure(report, names, python, rounds):
             if len(results) != 1:
                 raise SystemExit(f"{name}: the results differ: {', '.join(sorted(results))}")
             report.add(f"{name}, native", median(times["native"]) * 1000, "ms")
-            for way, ratios in beside.items():
+            for way, ratios in relative.items():
                 ratios.append(ratio(times[way], times["native"]))
                 report.add(f"{name}: {way}", ratios[-1], "× native")
-        for way, ratios in beside.items():
+        for way, ratios in relative.items():
             report.add(f"median: {way}", median(ratios), "× native", GOALS.get(way, ""))
     for peer in others.values():
         peer.close()

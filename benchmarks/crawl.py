@@ -54,7 +54,7 @@ async def run_baseline(server, library):
     process = await asyncio.create_subprocess_exec(
         *(sys.executable, __file__, "--plain", library, str(server.port)), stdout=asyncio.subprocess.PIPE
     )
-    assert (await process.communicate())[0], "it has failed"
+    assert (await process.communicate())[0], "the baseline crawler failed"
 
 
 async def crawl(workers):
@@ -117,17 +117,17 @@ async def main(chosen):
                 assert pages == expected, f"{who}: {pages} pages, of {expected}"
                 found.append(pages / (server.last - server.first))
                 costs[who].append((cpu_seconds_used(nodes) - before) / pages * 1000)
-                told = f"{found[-1]:.0f} pages/s, {costs[who][-1]:.1f} ms of processor time a page"
+                told = f"{found[-1]:.0f} pages/s, {costs[who][-1]:.1f} ms of CPU time per page"
                 print(f"  {who}: {told}", file=sys.stderr, flush=True)
     report = Report("crawl")
-    for unit, figures in (("pages/s", rates), ("ms a page", costs)):
+    for unit, figures in (("pages/s", rates), ("ms per page", costs)):
         for who, found in figures.items():
             ratios = [
                 (name, median([one / other for one, other in zip(found, figures[name], strict=True)]))
                 for name in programs
             ]
             note = ", ".join(f"{ratio:.2f} of {name}'s" for name, ratio in ratios)
-            what = programs.get(who) or f"{who} workers"
+            what = programs.get(who) or f"{who} worker{'s' if who > 1 else ''}"
             report.add(what, median(found), unit, note="" if who in programs else note)
     report.finish(chosen.json)
 

@@ -74,7 +74,7 @@ async def part_spawn(report, quick):
             times, per_second = await timed_spawns(node, program, count, stdout="null")
             report.add(f"spawn→exit→wait, {name}, p50", median(times) * 1e6, "µs", target)
             report.add(f"  p99", percentile(times, 0.99) * 1e6, "µs")
-            report.add(f"  rate, one after the other", per_second, "/s", rate)
+            report.add(f"  rate, sequential", per_second, "/s", rate)
         program = await node.load(EMPTY)
         began = time.perf_counter()
         processes = [await node.spawn(program) for _ in range(count)]
@@ -110,13 +110,13 @@ async def part_density(report, quick):
         report.add(
             "live idle processes in one OS process", len(node.ps()), "", ">= 12000" if not quick else ""
         )
-        report.add("  time to make them", time.perf_counter() - began, "s")
+        report.add("  time to spawn them", time.perf_counter() - began, "s")
         report.add("  RSS each", (rss_kb() - before) / count, "KB", "<= 24")
         report.add("  memory maps each", len(Path("/proc/self/maps").read_text().splitlines()) / count, "")
         report.add("  threads of the program", threading.active_count(), "")
         began = time.perf_counter()
         assert len(node.ps()) == count + 1
-        report.add("  ps of them", time.perf_counter() - began, "s", "<= 1")
+        report.add("  time to list them", time.perf_counter() - began, "s", "<= 1")
         told = []
 
         async def watch(child):
@@ -302,12 +302,14 @@ async def part_command(report, quick):
         "<= 180",
     )
     least = [sys.executable, "-c", "import asyncio, click"]
-    used = [(processor_ms(command, environment), processor_ms(least, environment)) for _ in range(repeat)]
+    used = [
+        (cpu_milliseconds(command, environment), cpu_milliseconds(least, environment)) for _ in range(repeat)
+    ]
     ours, bare = (median(list(times)) for times in zip(*used, strict=True))
-    report.add("  its processor time", ours, "ms", "<= 180")
-    report.add("  beside Python's with asyncio and click", ours / bare, "×", "<= 1.1")
+    report.add("ww run hello.wasm, CPU time", ours, "ms", "<= 180")
+    report.add("  relative to Python importing asyncio and click", ours / bare, "×", "<= 1.1")
     steps = (
-        ("python, nothing", "pass"),
+        ("python -c pass", "pass"),
         ("  + asyncio", "import asyncio"),
         ("  + click", "import asyncio, click"),
         ("  + the engine's modules", "import asyncio, click, wetware.node"),
@@ -337,10 +339,10 @@ async def part_paths(report, quick):
                 await process.wait()
     by_path, by_program = median(times[path]), median(times[program])
     report.add("node.spawn(program), p50", by_program * 1e6, "µs")
-    report.add("  node.spawn(path) beside it", by_path / by_program, "×", "<= 1.1")
+    report.add("  node.spawn(path) / node.spawn(program)", by_path / by_program, "×", "<= 1.1")
 
 
-def processor_ms(command, environment):
+def cpu_milliseconds(command, environment):
     """Return the CPU time of a whole command, in milliseconds."""
     before = resource.getrusage(resource.RUSAGE_CHILDREN)
     subprocess.run(command, env=environment, check=True, stdout=subprocess.DEVNULL)
@@ -381,7 +383,7 @@ async def part_calls(report, quick):
                     linker.instantiate(store, module).exports(store)["_start"](store)
                     plain.append(time.process_time() - began)
             report.add(f"{count:,} × {name}, plain wasmtime", min(plain) * 1e3, "ms")
-            report.add(f"  {name} here, beside it", min(ours) / min(plain), "×", "<= 2")
+            report.add(f"{name}: wetware / plain wasmtime", min(ours) / min(plain), "×", "<= 2")
 
 
 async def part_growth(report, quick):

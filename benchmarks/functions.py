@@ -52,7 +52,7 @@ async def measure(folder, number):
             await went_on.wait()
             times.append(time.perf_counter() - began)
             await functions.wait(str(order))
-        print(f"goes on {1000 * statistics.median(times):.0f} ms after its answer")
+        print(f"resumes {1000 * statistics.median(times):.0f} ms after its answer")
 
 
 with tempfile.TemporaryDirectory() as scratch:

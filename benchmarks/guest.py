@@ -66,11 +66,11 @@ async def calls_c(report, node, count):
     )
     began = time.perf_counter()
     await printed(await start(count))
-    report.add("C: calls a second, 1 guest", count / (time.perf_counter() - began), "/s")
+    report.add("C: calls per second, 1 guest", count / (time.perf_counter() - began), "/s")
     began = time.perf_counter()
     guests = [await start(count // 20) for _ in range(100)]
     await asyncio.gather(*map(printed, guests))
-    report.add("C: calls a second, 100 guests", count * 5 / (time.perf_counter() - began), "/s")
+    report.add("C: calls per second, 100 guests", count * 5 / (time.perf_counter() - began), "/s")
 
 
 async def calls_go(report, node, count):
@@ -94,7 +94,7 @@ async def calls_go(report, node, count):
     rounds = [await run(count) for _ in range(5)]
     report.add("Go: a call to the host and back, p50", median([r[0] for r in rounds]), "µs", "<= 350")
     report.add("Go: the same, p99", median([r[1] for r in rounds]), "µs")
-    report.add("Go: calls a second, 1 guest", median([r[2] for r in rounds]), "/s")
+    report.add("Go: calls per second, 1 guest", median([r[2] for r in rounds]), "/s")
     process = await node.spawn(
         program,
         args=["fetch", str(count // 20)],
@@ -109,7 +109,7 @@ async def calls_go(report, node, count):
     guests = [await start(count // 20) for _ in range(100)]
     await asyncio.gather(*map(printed, guests))
     report.add(
-        "Go: calls a second, 100 guests",
+        "Go: calls per second, 100 guests",
         count * 5 / (time.perf_counter() - began),
         "/s",
         note="starts included",
@@ -148,14 +148,14 @@ async def calls_python(report, node, count):
     # A program awaits its calls, so the fair baseline is one that awaits bytes on a raw stream.
     report.add("Python: call / raw echo by asyncio's streams", p50 / median(streams), "×", "<= 1.6")
     report.add("Python: call / raw echo by a protocol", p50 / median(protocols), "×", note="callbacks alone")
-    report.add("Python: calls a second, 1 guest", median([row[2] for row in calls]), "/s")
+    report.add("Python: calls per second, 1 guest", median([row[2] for row in calls]), "/s")
     process = await node.spawn(
         program, args=["fetch", str(max(5, count // 20))], stdout="capture", capabilities={"echo": echo}
     )
     report.add("Python: results of 1 MB through RPC", float((await printed(process))[0]), "MB/s", ">= 60")
     each = max(20, count // 20)
     report.add(
-        "Python: calls a second, 100 guests",
+        "Python: calls per second, 100 guests",
         await rate_of_many(node, program, echo, each),
         "/s",
         note="starts not included",
@@ -268,8 +268,8 @@ async def density(report, node, count):
         report.add("Python: live guests", live - 1, "", f">= {guests}")
         report.add("Python: memory of all of them", (after[0] - before[0]) / 1024, "GB", "<= 4")
         report.add("Python: memory of each (PSS)", (after[0] - before[0]) / guests, "MB", "<= 4")
-        report.add("Python: of these its own and changed", (after[1] - before[1]) / guests, "MB")
-        report.add("Python: started to their first line", guests / took, "/s")
+        report.add("Python: private dirty memory of each", (after[1] - before[1]) / guests, "MB")
+        report.add("Python: start rate, up to the first line", guests / took, "/s")
         maps = len(Path("/proc/self/maps").read_text().splitlines())
         report.add("Python: memory maps of each", maps / guests, "")
         for process in [*processes, warm]:

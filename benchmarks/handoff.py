@@ -1,9 +1,9 @@
-"""The latency of a call on a capability that was handed off, beside that of a direct call.
+"""The latency of a call on a capability that was handed off, compared with a direct call.
 
     python benchmarks/handoff.py [--json FILE] [--quick]
 
 The host is a node in a process of its own, and its object returns at once, so that any overhead shows.
-The intermediaries are nodes that leave before the measurement. The cases take turns, round by round; each
+The intermediaries are nodes that leave before the measurement. The cases alternate in rounds; each
 figure is the median of the rounds, each ratio the median of the rounds' ratios.
 """
 
@@ -112,7 +112,7 @@ def main():
     report.add("a direct call, p50", median(direct), "µs")
     for name, times in found.items():
         report.add(f"a call {name}, p50", median(times), "µs")
-        report.add(f"a call {name}, to a direct call", ratio(times, direct), "times", "<= 1.05")
+        report.add(f"a call {name} / a direct call", ratio(times, direct), "times", "<= 1.05")
     report.finish(chosen.json)
 
 

@@ -5,6 +5,7 @@ import os
 import tempfile
 import time
 from pathlib import Path
+from statistics import geometric_mean
 
 from guests import build
 from loop_delay import round_trips
@@ -73,7 +74,7 @@ class Plain:
 
 async def part_isolated(report, quick):
     await computing(report, quick)
-    await side_by_side(report, quick)
+    await in_parallel(report, quick)
     await responsiveness(report, quick)
     await small_calls(report, quick)
     await starting(report, quick)
@@ -81,7 +82,7 @@ async def part_isolated(report, quick):
 
 async def computing(report, quick):
     """Measure the CPU time of a whole process, including start-up, with all limits enabled."""
-    product, count = 1.0, 0
+    ratios = {"process": [], "shared": []}
     limits = Limits(cpu=600, deadline=600, output=1 << 30)
     async with Node() as node:
         for source in sorted((Path(__file__).parent / "programs").glob("*.c")):
@@ -96,14 +97,17 @@ async def computing(report, quick):
                         best[way] = min(process.info().cpu, best.get(way, 1e9))
                     took = plain.run(stdout_file=str(Path(folder, "out")))
                     best["plain"] = min(took, best.get("plain", 1e9))
-            report.add(f"{source.stem}.c in a worker, processor time", best["process"] * 1e3, "ms")
-            report.add("  beside plain wasmtime", best["process"] / best["plain"], "×", "<= 1.1")
-            report.add("  in the node's own process, likewise", best["shared"] / best["plain"], "×")
-            product, count = product * best["process"] / best["plain"], count + 1
-    report.add("geometric mean, worker / plain wasmtime", product ** (1 / count), "×", "<= 1.1")
+            report.add(f"{source.stem}.c in plain wasmtime, CPU time", best["plain"] * 1e3, "ms")
+            for way, values in ratios.items():
+                values.append(best[way] / best["plain"])
+                report.add(f"  {way} / plain wasmtime", values[-1], "×")
+    for way, values in ratios.items():
+        target = "<= 1.1" if way == "process" else ""
+        note = f"{min(values):.2f} to {max(values):.2f}"
+        report.add(f"C programs / plain wasmtime: {way}", geometric_mean(values), "×", target, note)
 
 
-async def side_by_side(report, quick):
+async def in_parallel(report, quick):
     wasm = COUNT % (300_000_000 if quick else 1_500_000_000)
     best, used = {}, {}
     async with Node() as node:
@@ -119,26 +123,27 @@ async def side_by_side(report, quick):
                 took = time.perf_counter() - began
                 best[at_once] = min(took, best.get(at_once, took))
                 used[at_once] = min(cpu, used.get(at_once, cpu))
-    report.add("2 CPU-bound guests, one after the other", best[1], "s")
-    report.add("  side by side in two workers: speed-up", best[1] / best[2], "×", ">= 1.9")
+    report.add("2 CPU-bound guests, sequential", best[1], "s")
+    report.add("  speed-up in parallel", best[1] / best[2], "×", ">= 1.9")
     # Background load hardly affects this ratio. The speed-up on two idle CPUs is twice its inverse.
-    report.add("  side by side: processor time beside that", used[2] / used[1], "×", "<= 1.05")
+    report.add("CPU time, parallel / sequential: process", used[2] / used[1], "×", "<= 1.05")
 
 
 async def responsiveness(report, quick):
     cores = os.cpu_count() or 1
     count = 3_000 if quick else 20_000
-    async with round_trips() as make, Node() as node:
-        spin = await node.load(SPIN)
-        await make(1000)
-        idle = percentile(await make(count), 0.99) * 1e6
-        for _ in range(2 * cores):
-            await node.spawn(spin, isolation="process")
-        await asyncio.sleep(0.5)
-        busy = percentile(await make(count), 0.99) * 1e6
-    report.add("event-loop round trip, idle, p99", idle, "µs")
-    report.add(f"  with {2 * cores} CPU-bound guests in workers, p99", busy, "µs")
-    report.add("  busy / idle", busy / idle, "×", "<= 3")
+    for way in ("process", "shared"):
+        async with round_trips() as make, Node() as node:
+            spin = await node.load(SPIN)
+            await make(1000)
+            idle = percentile(await make(count), 0.99) * 1e6
+            for _ in range(2 * cores):
+                await node.spawn(spin, isolation=way)
+            await asyncio.sleep(0.5)
+            busy = percentile(await make(count), 0.99) * 1e6
+        report.add("event loop round trip, idle, p99", idle, "µs")
+        report.add(f"  with {2 * cores} CPU-bound guests, p99", busy, "µs")
+        report.add(f"event loop round trip, busy / idle: {way}", busy / idle, "×", "<= 3")
 
 
 async def small_calls(report, quick):
@@ -162,7 +167,7 @@ async def small_calls(report, quick):
                     ours.append(time.process_time() - began + process.info().cpu)
                     theirs.append(plain.run(stdout_file=str(Path(folder, "plain")), preopen=folder))
             report.add(f"{count:,} × {name}, plain wasmtime", median(theirs) * 1e3, "ms")
-            report.add("  in a worker, beside it", median(ours) / median(theirs), "×", "<= 2")
+            report.add("  process / plain wasmtime", median(ours) / median(theirs), "×", "<= 2")
 
 
 async def starting(report, quick):
@@ -174,5 +179,4 @@ async def starting(report, quick):
                 began = time.perf_counter()
                 await (await node.spawn(program, isolation=way)).wait()
                 times.append(time.perf_counter() - began)
-            where = "in a worker" if way == "process" else "in the node's own process"
-            report.add(f"spawn to end {where}, median", median(times) * 1e3, "ms")
+            report.add(f"spawn to exit, median: {way}", median(times) * 1e3, "ms")

@@ -14,6 +14,8 @@ PACKAGE = Path(os.environ.get("WETWARE_PACKAGE") or ROOT / "src").resolve()
 """The folder with the package `wetware`."""
 
 if not (PACKAGE / "wetware").is_dir():
-    raise SystemExit(f"WETWARE_PACKAGE: {PACKAGE} has no package wetware; make it with compiled_modules.py")
+    raise SystemExit(
+        f"WETWARE_PACKAGE: {PACKAGE} does not contain wetware; build it with compiled_modules.py"
+    )
 _others = [one for one in os.environ.get("PYTHONPATH", "").split(os.pathsep) if one and one != str(PACKAGE)]
 os.environ["PYTHONPATH"] = os.pathsep.join([str(PACKAGE), *_others])

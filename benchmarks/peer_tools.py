@@ -13,14 +13,14 @@ BUILT = ROOT / "build" / "bench"
 
 def report_skipped(what, why):
     """Report that a measurement is skipped, and why."""
-    print(f"  {what}: not measured, {why}", file=sys.stderr, flush=True)
+    print(f"  {what}: skipped: {why}", file=sys.stderr, flush=True)
 
 
 def go_client():
     """Build `programs/client/`. Return None if Go is missing or its modules cannot be fetched."""
     go = shutil.which("go") or shutil.which("go", path="/usr/local/go/bin")
     if go is None:
-        return report_skipped("Go clients", "there is no go on PATH (https://go.dev/dl)")
+        return report_skipped("Go clients", "go is not on PATH (https://go.dev/dl)")
     BUILT.mkdir(parents=True, exist_ok=True)
     target = BUILT / "client"
     done = subprocess.run(
@@ -39,7 +39,7 @@ def go_client():
 def erlang():
     """Return the command that runs the compiled `programs/beam.erl`, or None if Erlang is missing."""
     if shutil.which("erl") is None or shutil.which("erlc") is None:
-        return report_skipped("Erlang", "there is no erl and erlc on PATH (Debian: erlang-base)")
+        return report_skipped("Erlang", "erl or erlc is not on PATH (Debian: erlang-base)")
     BUILT.mkdir(parents=True, exist_ok=True)
     subprocess.run(["erlc", "-o", BUILT, PROGRAMS / "beam.erl"], check=True)
     loopback = ["-start_epmd", "false", "-kernel", "inet_dist_use_interface", "{127,0,0,1}"]

@@ -40,7 +40,7 @@ class Side:
 
     def line(self):
         if not (line := self.process.stdout.readline()):
-            raise RuntimeError(f"{self.process.args} has ended")
+            raise RuntimeError(f"{self.process.args} exited unexpectedly")
         return line
 
     def ask(self, line):
@@ -87,7 +87,7 @@ class Sides(contextlib.ExitStack):
 
 
 def compare(report, quick, sides, unit, *columns):
-    """Measure the sides alternately. The first side is wetware."""
+    """Measure the sides alternately. The first side is wetware. Return each side's results by round."""
     for side in sides.values():
         side()  # once, to warm up
     found = run_interleaved(sides, ROUNDS[quick])
@@ -95,15 +95,16 @@ def compare(report, quick, sides, unit, *columns):
     for index, column in enumerate(columns):
         for name in found:
             mine, theirs = ([value[index] for value in found[one]] for one in (first, name))
-            note = "" if name == first else f"ours / it {ratio(mine, theirs):.3g}"
+            note = "" if name == first else f"wetware / {name}: {ratio(mine, theirs):.3g}"
             report.add(f"{column}: {name}", median(theirs), unit, note=note)
+    return found
 
 
 def spawn(report, quick):
     with Sides() as sides:
-        ours, system, beam = sides.python("ours"), sides.python("system"), sides.beam()
+        ours, system, beam = sides.python("wetware"), sides.python("system"), sides.beam()
         ways = {
-            "ours": lambda: ours.ask("spawn 1000"),
+            "wetware": lambda: ours.ask("spawn 1000"),
             "posix_spawn of /bin/true": lambda: system.ask("posix 100"),
             "asyncio's /bin/true": lambda: system.ask("asyncio 50"),
         }
@@ -114,8 +115,8 @@ def spawn(report, quick):
 
 def memory(report, quick):
     with Sides() as sides:
-        ours, system, beam = sides.python("ours"), sides.python("system"), sides.beam()
-        ways = {"ours": lambda: ours.ask("memory 2000"), "sleep": lambda: system.ask("memory 50")}
+        ours, system, beam = sides.python("wetware"), sides.python("system"), sides.beam()
+        ways = {"wetware": lambda: ours.ask("memory 2000"), "sleep": lambda: system.ask("memory 50")}
         if beam is not None:
             ways["Erlang"] = lambda: beam.ask("memory 100000")
         compare(report, quick, ways, "bytes", "an idle process")
@@ -127,10 +128,10 @@ def calls(report, quick):
 
     with Sides() as sides:
         folder = sides.enter_context(tempfile.TemporaryDirectory())
-        server = rpc.Server("ours", folder)
+        server = rpc.Server("wetware", folder)
         sides.callback(server.end)
         measures = (rpc.sequential, rpc.in_flight)
-        ways = {"ours": lambda: [rpc.run(rpc.ours, server, "unix", one) for one in measures]}
+        ways = {"wetware": lambda: [rpc.run(rpc.ours, server, "unix", one) for one in measures]}
         if (client := go_client()) is not None:
             path = f"{folder}/go.sock"
             served = Side(client, "serve", path)
@@ -145,12 +146,12 @@ def calls(report, quick):
             ways["Erlang, between nodes"] = lambda: beam.ask("calls other@127.0.0.1 3000")
         if (asking := nats(sides)) is not None:
             ways["NATS, request and reply"] = lambda: asking.ask("calls 500")
-        compare(report, quick, ways, "calls/s", "calls, one after the other", "calls, 1,000 in flight")
+        compare(report, quick, ways, "calls/s", "calls, sequential", "calls, 1,000 in flight")
 
 
 def nats(sides):
     if shutil.which("nats-server") is None or importlib.util.find_spec("nats") is None:
-        return report_skipped("NATS", "it takes nats-server (Debian) and nats-py")
+        return report_skipped("NATS", "it needs nats-server (Debian) and nats-py")
     with socket.socket() as free:
         free.bind(("127.0.0.1", 0))
         port = str(free.getsockname()[1])
@@ -165,16 +166,18 @@ def nats(sides):
 def remote(report, quick):
     with Sides() as sides:
         sides.epmd()
-        ours, local, beam = sides.python("cluster"), sides.python("ours"), sides.beam("one")
+        ours, local, beam = sides.python("cluster"), sides.python("wetware"), sides.beam("one")
         ways = {
-            "ours, the node connected to": lambda: ours.ask("here 300"),
-            "ours, a local spawn": lambda: local.ask("spawn 300"),
-            "ours, another, through it": lambda: ours.ask("there 100"),
+            "wetware": lambda: ours.ask("here 300"),
+            "wetware, local spawn": lambda: local.ask("spawn 300"),
+            "wetware, through a second node": lambda: ours.ask("there 100"),
         }
         if beam is not None:
             sides.beam("other")
-            ways["Erlang, plain"] = lambda: beam.ask("remote other@127.0.0.1 2000")
-        compare(report, quick, ways, "µs", "remote spawn, monitor, exit, p50")
+            ways["Erlang"] = lambda: beam.ask("remote other@127.0.0.1 2000")
+        found = compare(report, quick, ways, "µs", "remote spawn, monitor, exit, p50")
+        medians = ([p50 for p50, _ in found[name]] for name in ("wetware", "wetware, local spawn"))
+        report.add("remote spawn / local spawn", ratio(*medians), "×", "<= 3.5")
 
 
 def measure_failure_detection(report, quick):
@@ -196,10 +199,10 @@ def measure_failure_detection(report, quick):
                 time.sleep(0.3)  # wait until epmd has released the name
                 return [(told - began) * 1e6]
 
-        ways = {"ours": lambda: ours.ask("watch 1")}
+        ways = {"wetware": lambda: ours.ask("watch 1")}
         if beam is not None:
             ways["Erlang"] = down
-        compare(report, quick, ways, "µs", "kill -9 of a node, until its watcher knows")
+        compare(report, quick, ways, "µs", "kill -9 of a node, until a monitor fires")
 
 
 PARTS = {

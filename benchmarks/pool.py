@@ -26,11 +26,11 @@ JOB = "import sys, json; print(json.dumps(sum(range(json.loads(sys.argv[1])))))"
 CONCURRENCY = 4 * (os.cpu_count() or 1)
 JOBS, ROUNDS = 200, 9
 LOCAL, ONE, THREE, WORKERS, PROCESSES = (
-    "node.pool(), this process",
+    "node.pool(), embedded node",
     "client.pool(), one node",
     "client.pool(), three nodes",
     "ProcessPoolExecutor",
-    "a subprocess a job",
+    "one subprocess per job",
 )
 
 
@@ -112,9 +112,9 @@ async def main():
                         rates[name].append(jobs / (time.perf_counter() - began))
     for name, values in rates.items():
         report.add(name, median(values), "jobs/s")
-    for name in (LOCAL, ONE, THREE):
+    for name in (LOCAL, ONE, THREE, WORKERS):
         ratios = [mine / other for mine, other in zip(rates[name], rates[PROCESSES], strict=True)]
-        report.add(f"{name}, beside {PROCESSES}", median(ratios), "times", ">= 5")
+        report.add(f"{name} / {PROCESSES}", median(ratios), "times", "" if name == WORKERS else ">= 5")
     report.finish(chosen.json)
 
 

@@ -6,7 +6,7 @@ etcd is on the PATH (Debian: etcd-server), it runs in the same way on the same d
 affects both equally. Figures are the median of the rounds, and the ratio is the median of the per-round
 ratios. The disk's fdatasync latency is measured first, as the lower bound for a durable write. Both systems
 acknowledge a write once a quorum has it on disk. etcd's leader sends each entry to both followers
-immediately; ours sends it to the faster one, and batches entries for the other (`Options.thrifty`).
+immediately; wetware's sends it to the faster one, and batches entries for the other (`Options.thrifty`).
 """
 
 import asyncio
@@ -117,12 +117,12 @@ async def compiled(*command):
     process = await asyncio.create_subprocess_exec(*map(str, command), stdout=asyncio.subprocess.PIPE)
     out, _ = await process.communicate()
     if process.returncode:
-        raise RuntimeError(f"{command[1]}: the client has failed")
+        raise RuntimeError(f"{command[1]}: the client failed")
     return tuple(map(float, out.split()))
 
 
 async def puts(report, quick):
-    """Write to both groups alternately with a compiled client, and to ours with a Python client too."""
+    """Write to both groups alternately with a compiled client, and to wetware also with a Python client."""
     rounds, seconds = (3, 0.7) if quick else (9, 1.0)
     with tempfile.TemporaryDirectory(dir=ROOT / "build") as name:
         folder = Path(name)
@@ -152,7 +152,7 @@ async def puts(report, quick):
                 clients = f"{count} client{'s' if count > 1 else ''}"
                 for one, values in found.items():
                     rates, delays = zip(*values, strict=True)
-                    note = f"p50 {median(delays):.2f} ms; turns {min(rates):,.0f} to {max(rates):,.0f}"
+                    note = f"p50 {median(delays):.2f} ms; range {min(rates):,.0f} to {max(rates):,.0f}"
                     report.add(f"{one}: {clients}", median(rates), "puts/s", note=note)
                 if "etcd" in found:
                     ours, theirs = ([rate for rate, _ in found[one]] for one in ("wetware", "etcd"))
@@ -263,7 +263,7 @@ def core(report, quick):
             nodes[1].propose(*payloads)
             pump()
         took = time.perf_counter() - began
-        report.add(f"core alone: {batch} a step", rounds * batch / took, "entries/s")
+        report.add(f"core alone: {batch} per step", rounds * batch / took, "entries/s")
 
 
 def main():

@@ -68,7 +68,7 @@ def append(directory, batch, seconds):
             times.append(time.perf_counter() - begun)
             index += batch
     return {
-        "what": f"append, {batch} of {len(PAYLOAD)} B a step",
+        "what": f"append, {batch} of {len(PAYLOAD)} B per step",
         "steps_per_s": round(len(times) / sum(times)),
         "entries_per_s": round(batch * len(times) / sum(times)),
         **quantiles(times),

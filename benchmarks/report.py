@@ -53,7 +53,7 @@ class Report:
         print(
             f"\n{self.title}: {platform.python_implementation()} {platform.python_version()}, "
             f"{'compiled' if is_compiled() else 'plain Python'}, "
-            f"{os.cpu_count()} processors, load {os.getloadavg()[0]:.1f}"
+            f"{os.cpu_count()} CPUs, load {os.getloadavg()[0]:.1f}"
         )
         for cells in (("what", "value", "unit", "target", ""), *self._cells()):
             print(
@@ -86,12 +86,12 @@ class Report:
 
 def options(description: str, parts: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=description)
-    parser.add_argument("parts", nargs="*", metavar="PART", help=f"which: {', '.join(parts)}; all by default")
-    parser.add_argument("--json", metavar="FILE", help="write the figures here, too")
+    parser.add_argument("parts", nargs="*", metavar="PART", help=f"any of {', '.join(parts)} (default: all)")
+    parser.add_argument("--json", metavar="FILE", help="also write the results to this file")
     parser.add_argument("--quick", action="store_true", help="fewer repetitions")
     chosen = parser.parse_args()
     unknown = set(chosen.parts) - set(parts)
     if unknown:
-        parser.error(f"no part {', '.join(sorted(unknown))}; there are {', '.join(parts)}")
+        parser.error(f"unknown part {', '.join(sorted(unknown))}: choose from {', '.join(parts)}")
     chosen.parts = chosen.parts or parts
     return chosen

@@ -58,7 +58,7 @@ class Sizes:
 # --- servers, each in a separate process
 
 
-async def serve_ours(path, port):
+async def serve_wetware(path, port):
     async with Vat(Lab()) as vat:
         await vat.listen_unix(path)
         await vat.listen_tcp(port=port)
@@ -371,7 +371,7 @@ def ratio(figures, one, other):
 
 def pairs(report, folder):
     """Measure our client and pycapnp's with both servers, over both kinds of socket."""
-    their_server, our_server = Server("pycapnp", folder), Server("ours", folder)
+    their_server, our_server = Server("pycapnp", folder), Server("wetware", folder)
     targets = {
         "sequential calls/s": (">= 1.2", ">= 1.3"),
         "1,000 in flight calls/s": (">= 1.6", ">= 1.3"),
@@ -382,9 +382,9 @@ def pairs(report, folder):
             found = run_interleaved(
                 {
                     "pycapnp to pycapnp": (pycapnp, their_server, way),
-                    "ours to pycapnp": (ours, their_server, way),
-                    "ours to ours": (ours, our_server, way),
-                    "pycapnp to ours": (pycapnp, our_server, way),
+                    "wetware to pycapnp": (ours, their_server, way),
+                    "wetware to wetware": (ours, our_server, way),
+                    "pycapnp to wetware": (pycapnp, our_server, way),
                 }
             )
             for name, figures in found.items():
@@ -392,20 +392,20 @@ def pairs(report, folder):
                     report.add(f"{way}: {pair}, {name}", median(values), "/s")
                 client, both = targets[name]
                 report.add(
-                    f"{way}: our client / pycapnp's, same server, {name}",
-                    ratio(figures, "ours to pycapnp", "pycapnp to pycapnp"),
+                    f"{way}: wetware's client / pycapnp's, same server, {name}",
+                    ratio(figures, "wetware to pycapnp", "pycapnp to pycapnp"),
                     "times",
                     client,
                 )
                 report.add(
-                    f"{way}: both ends ours / both pycapnp, {name}",
-                    ratio(figures, "ours to ours", "pycapnp to pycapnp"),
+                    f"{way}: wetware / pycapnp at both ends, {name}",
+                    ratio(figures, "wetware to wetware", "pycapnp to pycapnp"),
                     "times",
                     both,
                 )
-        found = run_interleaved({"ours": (memory, None, ""), "pycapnp": (pycapnp_pair, None, "")})
+        found = run_interleaved({"wetware": (memory, None, ""), "pycapnp": (pycapnp_pair, None, "")})
         for name, figures in found.items():
-            report.add(f"one process: ours in memory, {name}", median(figures["ours"]), "/s")
+            report.add(f"one process: wetware in memory, {name}", median(figures["wetware"]), "/s")
             report.add(f"one process: pycapnp, pair of sockets, {name}", median(figures["pycapnp"]), "/s")
     finally:
         their_server.end()
@@ -446,10 +446,10 @@ def ceiling(report, folder):
             rates = defaultdict(list)
             for _ in range(Sizes.rounds):
                 rates["prepared"].append(prepared(server, way))
-                rates["ours"].append(run(ours, server, way, in_flight))
+                rates["wetware"].append(run(ours, server, way, in_flight))
                 rates["pycapnp"].append(run(pycapnp, server, way, in_flight))
             report.add(f"{way}: pycapnp's server, prepared bytes", median(rates["prepared"]), "/s")
-            for client in ("ours", "pycapnp"):
+            for client in ("wetware", "pycapnp"):
                 share = ratio(rates, client, "prepared")
                 report.add(f"{way}: {client} / prepared bytes, 1,000 in flight", share, "times")
             report.add(
@@ -464,11 +464,11 @@ def ceiling(report, folder):
 def others(report, folder):
     """Compare with grpc.aio and with msgpack over asyncio."""
     known = {"grpc": ("grpc", grpc_client), "msgpack": ("msgpack", msgpack_client)}
-    servers = {"ours": Server("ours", folder)}
-    clients = {"ours": ours}
+    servers = {"wetware": Server("wetware", folder)}
+    clients = {"wetware": ours}
     for name, (module, client) in known.items():
         if importlib.util.find_spec(module) is None:
-            print(f"{name} is not installed: left out", file=sys.stderr)
+            print(f"{name} is not installed: skipped", file=sys.stderr)
         else:
             servers[name] = Server(name, folder)
             clients[name] = client
@@ -479,8 +479,10 @@ def others(report, folder):
                 for other, values in figures.items():
                     report.add(f"{way}: {other}, {name}", median(values), "/s")
                 for other in figures:
-                    if other != "ours":
-                        report.add(f"{way}: ours / {other}, {name}", ratio(figures, "ours", other), "times")
+                    if other != "wetware":
+                        report.add(
+                            f"{way}: wetware / {other}, {name}", ratio(figures, "wetware", other), "times"
+                        )
     finally:
         for server in servers.values():
             server.end()
@@ -542,7 +544,7 @@ async def relay(target, path, seconds):
 
 def chain(report, folder):
     """Compare four pipelined calls in one round trip with a single call."""
-    server = Server("ours", folder)
+    server = Server("wetware", folder)
     delay = Delay(server, folder, 0.0025)
     measures = {"one call": one_call, "four deep": four_deep}
     try:
@@ -579,7 +581,7 @@ def chain(report, folder):
 
 def proxy(report, folder):
     """Measure calls through one intermediate vat."""
-    server = Server("ours", folder)
+    server = Server("wetware", folder)
     hop = Server("proxy", folder, server.port)
     try:
         found = run_interleaved({"direct": (ours, server, "unix"), "one hop": (ours, hop, "unix")})
@@ -593,7 +595,7 @@ def proxy(report, folder):
 
 def membrane(report, folder):
     """Measure a membrane that checks each call against a list of methods."""
-    plain, wrapped = Server("ours", folder), Server("membrane", folder)
+    plain, wrapped = Server("wetware", folder), Server("membrane", folder)
     try:
         measures = {name: MEASURES[name] for name in ("sequential calls/s", "1,000 in flight calls/s")}
         found = run_interleaved(
@@ -641,7 +643,7 @@ def main():
         return run_server(sys.argv[2], sys.argv[3], int(sys.argv[4]))
     if sys.argv[1:2] == ["--delay"]:
         return asyncio.run(relay(sys.argv[2], sys.argv[3], float(sys.argv[4])))
-    chosen = options("Calls a second, beside pycapnp, grpc.aio and msgpack.", PARTS)
+    chosen = options("Calls per second, compared with pycapnp, grpc.aio and msgpack.", PARTS)
     if chosen.quick:
         Sizes.rounds = 3
     report = Report("rpc")

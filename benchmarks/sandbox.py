@@ -27,10 +27,10 @@ STANDBY = 4
 HOSTILE = 4
 EACH_RUNS = 40
 
-FRESH, READY, STAYS, OTHER, PROCESS = (
+FRESH, READY, PERSISTENT, OTHER, PROCESS = (
     "Node.run",
     f"Node(standby={STANDBY}).run",
-    "interpreter that stays",
+    "persistent interpreter",
     "pyeryx",
     "python -I",
 )
@@ -82,10 +82,16 @@ async def settled(node):
 async def speed(report, parts, quick):
     async with wetware.Node() as node, wetware.Node(standby=STANDBY) as ready, node.interpreter() as python:
 
-        async def stays():
+        async def persistent():
             return (await python.run(SOURCE)).stdout
 
-        kinds = {FRESH: on(node), READY: on(ready), STAYS: stays, OTHER: pyeryx(), PROCESS: in_a_process}
+        kinds = {
+            FRESH: on(node),
+            READY: on(ready),
+            PERSISTENT: persistent,
+            OTHER: pyeryx(),
+            PROCESS: in_a_process,
+        }
         kinds = {name: kind for name, kind in kinds.items() if kind is not None}
         for count, rounds in parts:
             times = {name: [] for name in kinds}
@@ -100,12 +106,12 @@ async def speed(report, parts, quick):
                         used[name].append((time.process_time() - before) * 1000 / count)
             base = OTHER if OTHER in kinds else PROCESS
             for name, values in times.items():
-                what = f"{name}, {count} at once" if count > 1 else name
+                what = f"{name}, {count} concurrent" if count > 1 else name
                 ratio = median(values) / median(times[base])
                 note = f"{ratio:.2f} of {base}"
                 report.add(what, median(values), "ms", note=note)
                 if name != PROCESS and count == 1:  # a subprocess uses its CPU time elsewhere
-                    report.add(f"{name}, processor time", median(used[name]), "ms")
+                    report.add(f"{name}, CPU time", median(used[name]), "ms")
 
 
 async def hold(name):
@@ -136,7 +142,7 @@ def memory(report):
             )
             most, held = map(float, done.stdout.split())
             report.add(f"{name}, memory", most, "MB")
-            report.add(f"{name}, memory, each page once", held, "MB")
+            report.add(f"{name}, memory, shared pages counted once", held, "MB")
 
 
 async def neighbours(report, quick):
@@ -160,18 +166,18 @@ async def neighbours(report, quick):
                 await node.run(hostile[number % len(hostile)], limits=limits)
                 number += HOSTILE
 
-        alone, beside = [], []
+        alone, attacked = [], []
         for _ in range(2):  # alternate
             await asyncio.gather(*(friend(alone) for _ in range(CONCURRENCY)))
             enemies = [asyncio.create_task(enemy(number)) for number in range(HOSTILE)]
-            await asyncio.gather(*(friend(beside) for _ in range(CONCURRENCY)))
+            await asyncio.gather(*(friend(attacked) for _ in range(CONCURRENCY)))
             for task in enemies:
                 task.cancel()
             await asyncio.gather(*enemies, return_exceptions=True)
     report.add(f"{CONCURRENCY} neighbours, p99 alone", percentile(alone, 0.99), "ms")
-    ratio = percentile(beside, 0.99) / percentile(alone, 0.99)
-    report.add(f"{CONCURRENCY} neighbours, p99 beside {HOSTILE} hostile ones", percentile(beside, 0.99), "ms")
-    report.add("neighbours, p99 beside hostile ones", ratio, "of that alone", "<= 2")
+    ratio = percentile(attacked, 0.99) / percentile(alone, 0.99)
+    report.add(f"{CONCURRENCY} neighbours, p99 with {HOSTILE} hostile ones", percentile(attacked, 0.99), "ms")
+    report.add("neighbours, p99 with hostile ones", ratio, "times the p99 alone", "<= 2")
 
 
 SETUPS = {
@@ -255,28 +261,28 @@ async def packages(report, quick):
         for name, code in (("numpy", "numpy.arange(10).sum()"), ("pandas", "pandas.Series([1, 2]).sum()")):
             source = f"import {name}; print({code})"
             with_path = f"import sys; sys.path.insert(0, {str(native_python.folder())!r}); {source}"
-            own = {"clock": [], "processor time": []}
-            native = {"clock": [], "processor time": []}
+            own = {"wall-clock time": [], "CPU time": []}
+            native = {"wall-clock time": [], "CPU time": []}
             try:
                 needs = {"packages": [name], "imports": [name], "limits": limits}
                 await node.run(source, **needs)
             except LocalError as error:  # pandas comes with wetware-data
-                print(f"{name} is left out: {error}", file=sys.stderr)
+                print(f"{name} is skipped: {error}", file=sys.stderr)
                 continue
             for _ in range(5 if quick else 20):
                 began = time.perf_counter()
-                own["processor time"].append((await node.run(source, **needs)).cpu * 1000)
-                own["clock"].append((time.perf_counter() - began) * 1000)
+                own["CPU time"].append((await node.run(source, **needs)).cpu * 1000)
+                own["wall-clock time"].append((time.perf_counter() - began) * 1000)
                 began, before = time.perf_counter(), resource.getrusage(resource.RUSAGE_CHILDREN)
                 subprocess.run([sys.executable, "-I", "-c", with_path], stdout=subprocess.PIPE, check=True)
                 after = resource.getrusage(resource.RUSAGE_CHILDREN)
                 used = after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
-                native["clock"].append((time.perf_counter() - began) * 1000)
-                native["processor time"].append(used * 1000)
+                native["wall-clock time"].append((time.perf_counter() - began) * 1000)
+                native["CPU time"].append(used * 1000)
             for what, values in own.items():
                 report.add(f"{name}, {what}", median(values), "ms")
                 ratio = median(values) / median(native[what])
-                report.add(f"{name}, {what}, beside python -I", ratio, "of it", "<= 0.1")
+                report.add(f"{name}, {what} / python -I", ratio, "×", "<= 0.1")
             source, values = MEASURE.replace("SETUP", SETUPS[name]), {"operations": OPERATIONS[name]}
             result = await node.run(source, packages=[name], values=values, limits=limits)
             assert result.ok, result.stderr
@@ -301,4 +307,5 @@ def main():
     report.finish(options.json)
 
 
-main()
+if __name__ == "__main__":
+    main()

@@ -11,7 +11,7 @@ alternate with it, and all are measured first sequentially and then concurrently
 
 Redis and NATS are called through their usual libraries (redis-py, nats-py), and are skipped if not installed.
 Each variant also reports the total CPU time per call of all processes in its best round, which is more
-reliable than a rate on a busy machine. "A message over TLS and back" is the lower bound for a call to another
+reliable than a rate on a busy machine. The bare TLS round trip is the lower bound for a call to another
 machine: encrypted bytes between two event loops.
 """
 
@@ -72,14 +72,14 @@ async def rate(call, count, at_once):
     numbers = iter(range(count))
     took = []
 
-    async def one_after_the_other():
+    async def call_sequentially():
         for number in numbers:
             began = time.perf_counter()
             await call(number)
             took.append(time.perf_counter() - began)
 
     used, began = cpu_time(pids), time.perf_counter()
-    await asyncio.gather(*(one_after_the_other() for _ in range(at_once)))
+    await asyncio.gather(*(call_sequentially() for _ in range(at_once)))
     seconds, work = time.perf_counter() - began, cpu_time(pids) - used
     return count / seconds, 1000 * median(took), 1e6 * work / count
 
@@ -87,19 +87,21 @@ async def rate(call, count, at_once):
 async def compare(report, what, ours, others, least, count, rounds):
     """Measure all variants alternately. `others` maps names to calls, and `least` is an empty call."""
     for at_once, target in ((1, ">= 1"), (CONCURRENCY, ">= 0.5")):
-        ways = {name: partial(rate, call, count, at_once) for name, call in {"ours": ours, **others}.items()}
+        ways = {
+            name: partial(rate, call, count, at_once) for name, call in {"wetware": ours, **others}.items()
+        }
         if at_once == 1:
-            ways["a message over TLS and back"] = partial(rate, least, count, 1)
+            ways["a bare TLS round trip"] = partial(rate, least, count, 1)
         found = await run_interleaved_async(ways, rounds)
         label = f"{what}, {at_once} at a time"
         rates = {}
         for name, values in found.items():
             rates[name], times, work = zip(*values, strict=True)
-            note = f"{median(rates[name]):,.0f} a second, p50 {median(times):.2f} ms"
+            note = f"{median(rates[name]):,.0f}/s, p50 {median(times):.2f} ms"
             report.add(f"{label}: {name}", min(work), "µs", note=note)
         for name in others:
-            faster = ratio(rates["ours"], rates[name])
-            report.add(f"{label}: as fast as {name}", faster, "times", target)
+            faster = ratio(rates["wetware"], rates[name])
+            report.add(f"{label}: rate relative to {name}", faster, "times", target)
 
 
 async def of_store(measure, there, kept, _provider, _asks):
@@ -130,7 +132,9 @@ async def of_calls(measure, there, _kept, provider, asks):
     async def ask(one, _):
         await one.ask(b"some value")
 
-    await measure("call of another's object", call, {name: partial(ask, one) for name, one in asks.items()})
+    await measure(
+        "call to another client's object", call, {name: partial(ask, one) for name, one in asks.items()}
+    )
 
 
 async def of_channels(measure, there, kept, _provider, _asks):
@@ -180,7 +184,7 @@ async def main():
         here = RemoteNode(user.session)
         for where, there, facts in (
             ("one node", here, first),
-            ("across two", await here.dial(second["peer"]), second),
+            ("two nodes", await here.dial(second["peer"]), second),
         ):
 
             async def measure(what, ours, others, share=1, where=where):

@@ -97,7 +97,7 @@ def server(command):
                     yield int(found[1])
                     break
             else:
-                raise SystemExit(f"{command} has not started:\n{said}")
+                raise SystemExit(f"{command} did not start:\n{said}")
         finally:
             child.terminate()
 
@@ -143,9 +143,9 @@ def main():
         }
         if "bare" in options.parts:
             for connections in (1, 64):
-                compare(report, "bare", servers, "/", connections, options.quick)
+                compare(report, "minimal", servers, "/", connections, options.quick)
         if "busy" in options.parts:
-            compare(report, "busy", servers, "/busy", 64, options.quick)
+            compare(report, "CPU-bound", servers, "/busy", 64, options.quick)
         if "starlette" in options.parts:
             built = str(Path(scratch, "app.pyz"))
             subprocess.run(

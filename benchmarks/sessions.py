@@ -1,9 +1,9 @@
 """Benchmark saving, forking and resuming a 10 MB session, against pyeryx and `dill` with the same variables.
 
-`dill` pickles in this process, without isolation. pyeryx is included if it is installed here, or in the
-Python that ERYX_PYTHON names.
+`dill` pickles in this process, without isolation. pyeryx is included if it is installed for this Python,
+or for the one that ERYX_PYTHON names.
 
-`goes on` is the time until a session has run its next snippet, while the snapshot is written in the
+`save` is the time until a session has run its next snippet, while the snapshot is written in the
 background. CPU time covers the whole program, and is the better measure on a busy machine.
 """
 
@@ -25,16 +25,17 @@ STATE = (
     "table = [str(number) for number in range({0}, {0} + 100_000)]; index = dict.fromkeys(range(20_000), 'x')"
 )
 KINDS = (
-    *("goes on", "goes on, processor time", "save", "fork, processor time"),
-    *("start", "start, processor time", "start by its name", "start by its name, processor time"),
+    *("save", "save, CPU time", "save until written", "fork", "fork, CPU time"),
+    *("resume", "resume, CPU time", "resume by name", "resume by name, CPU time"),
 )
 FORKS = 20
+FORKS_FOR_MEMORY = 200
 ROUNDS = 15
 
 ERYX = """
 import json, sys, time, eryx
 state, rounds = sys.argv[1], int(sys.argv[2])
-times = {"save": [], "start": []}
+times = {"save": [], "resume": []}
 session = eryx.Session()
 for number in range(rounds):
     session.execute(state.format(number))
@@ -45,16 +46,16 @@ for number in range(rounds):
     other = eryx.Session()
     other.restore_state(saved)
     other.execute("assert len(table) == 100_000")
-    times["start"].append((time.perf_counter() - began) * 1000)
+    times["resume"].append((time.perf_counter() - began) * 1000)
 print(json.dumps(times))
 """
 
 
-async def ours(rounds):
-    """Return the milliseconds of each operation."""
+async def in_wetware(rounds):
+    """Return the milliseconds of each operation, and the megabytes of one fork."""
     times = {name: [] for name in KINDS}
 
-    async def begun(node, start):
+    async def resumed(node, start):
         before, used = time.perf_counter(), time.process_time()
         async with node.interpreter(start=start) as python:
             took = time.perf_counter() - before, time.process_time() - used
@@ -69,19 +70,39 @@ async def ours(rounds):
                 saving = asyncio.create_task(python.save())
                 await asyncio.sleep(0)  # let it start first
                 assert (await python.run("len(table)")).value == 100_000
-                goes_on = (time.perf_counter() - began) * 1000, (time.process_time() - used) * 1000
+                continued = (time.perf_counter() - began) * 1000, (time.process_time() - used) * 1000
                 saved = await saving
                 whole = (time.perf_counter() - began) * 1000
-                used = time.process_time()
+                began, used = time.perf_counter(), time.process_time()
                 forks = await python.fork(FORKS)
+                forking = (time.perf_counter() - began) * 1000 / FORKS
                 each = (time.process_time() - used) * 1000 / FORKS
                 for fork in forks:
                     await fork.close()
-                row = *goes_on, whole, each, *await begun(node, saved), *await begun(node, str(saved))
+                row = (
+                    *continued,
+                    whole,
+                    forking,
+                    each,
+                    *await resumed(node, saved),
+                    *await resumed(node, str(saved)),
+                )
                 if number:  # the first round is a warm-up
                     for kind, value in zip(times, row, strict=True):
                         times[kind].append(value)
-    return times
+            before = proportional_memory_mb()
+            forks = await python.fork(FORKS_FOR_MEMORY)
+            for fork in forks:
+                assert (await fork.run("len(table)")).value == 100_000
+            fork_mb = (proportional_memory_mb() - before) / FORKS_FOR_MEMORY
+            for fork in forks:
+                await fork.close()
+    return times, fork_mb
+
+
+def proportional_memory_mb():
+    """Return this process's memory, counting a page once however often it is mapped."""
+    return int(Path("/proc/self/smaps_rollup").read_text().partition("Pss:")[2].split()[0]) * 1024 / 1e6
 
 
 def pickled(rounds):
@@ -90,7 +111,7 @@ def pickled(rounds):
         return None
     import dill
 
-    times = {"save": [], "start": []}
+    times = {"save": [], "resume": []}
     for number in range(rounds):
         names = {}
         exec(STATE.format(number), names)
@@ -100,7 +121,7 @@ def pickled(rounds):
         times["save"].append((time.perf_counter() - began) * 1000)
         began = time.perf_counter()
         assert len(dill.loads(saved)["table"]) == 100_000
-        times["start"].append((time.perf_counter() - began) * 1000)
+        times["resume"].append((time.perf_counter() - began) * 1000)
     return times
 
 
@@ -117,13 +138,16 @@ def main():
     options = parse(__doc__, ["sessions"])
     report = Report("sessions")
     rounds = ROUNDS // 4 if options.quick else ROUNDS
-    targets = {"goes on": "<= 20", "fork, processor time": "<= 5", "start": "<= 20"}
-    for kind, values in asyncio.run(ours(rounds)).items():
+    targets = {"save": "<= 20", "fork, CPU time": "<= 5", "resume": "<= 20"}
+    measured, fork_mb = asyncio.run(in_wetware(rounds))
+    for kind, values in measured.items():
         report.add(kind, median(values), "ms", targets.get(kind, ""))
+    report.add("fork, memory", fork_mb, "MB")
     for name, times in (("pyeryx", eryx(rounds)), ("dill", pickled(rounds))):
         for kind, values in (times or {}).items():
             report.add(f"{name}, {kind}", median(values), "ms")
     report.finish(options.json)
 
 
-main()
+if __name__ == "__main__":
+    main()

@@ -117,7 +117,7 @@ async def ask(pids, seconds, *command):
     )
     out, _ = await process.communicate()
     if process.returncode:
-        raise RuntimeError(f"{command[1]}: the client has failed")
+        raise RuntimeError(f"{command[1]}: the client failed")
     rate, delay = map(float, out.split())
     return rate, delay, (cpu_time(pids) - before) / (rate * seconds) * 1e6
 
@@ -150,13 +150,13 @@ async def compare_with_etcd(report, quick):
                 name = f"{what}, {count} client{'s' if count > 1 else ''}"
                 for one, values in found.items():
                     rates, delays, spent = map(median, zip(*values, strict=True))
-                    note = f"p50 {delays:.2f} ms, {spent:,.0f} µs of a processor"
+                    note = f"p50 {delays:.2f} ms, {spent:,.0f} µs of CPU time"
                     report.add(f"{one}: {name}", rates, "/s", note=note)
                 if "etcd" in found:
                     (ours, _, spent), (theirs, _, their_spent) = (
                         zip(*found[one], strict=True) for one in ("wetware", "etcd")
                     )
-                    note = f"processor time {ratio(spent, their_spent):.2f} x"
+                    note = f"CPU time {ratio(spent, their_spent):.2f} x"
                     report.add(f"wetware / etcd, {name}", ratio(ours, theirs), "x", target, note)
         finally:
             if etcd is not None:
@@ -203,10 +203,10 @@ async def large(report, quick):
         assert (await engine.get([key(count - 1)]))[0]
         worked = time.process_time() - worked
         report.add(
-            f"{count:,} keys: start", time.perf_counter() - began, "s", note=f"{worked:.1f} s of a processor"
+            f"{count:,} keys: start", time.perf_counter() - began, "s", note=f"{worked:.1f} s of CPU time"
         )
         size, most = memory()
-        report.add(f"{count:,} keys: memory", size, "MiB", note=f"{most:,.0f} MiB during the start")
+        report.add(f"{count:,} keys: memory", size, "MiB", note=f"{most:,.0f} MiB at peak")
         engine.node.member.log.record_applied_bytes(1 << 40)
         before, began, waits = log.snapshot_index, time.perf_counter(), []
         while log.snapshot_index == before:
@@ -214,7 +214,7 @@ async def large(report, quick):
             await engine.commit(Transaction(puts={"key": b"value"}))
             waits.append(time.perf_counter() - at)
         report.add(f"{count:,} keys: snapshot", time.perf_counter() - began, "s")
-        report.add("longest write meanwhile", max(waits) * 1000, "ms", note=f"of {len(waits):,}")
+        report.add("slowest write during the snapshot", max(waits) * 1000, "ms", note=f"of {len(waits):,}")
         await engine.stop()
 
 
@@ -245,7 +245,7 @@ def memory():
 
 
 def main():
-    parts = {"beside": compare_with_etcd, "failover": failover, "large": large}
+    parts = {"requests": compare_with_etcd, "failover": failover, "large": large}
     chosen = parse(__doc__.splitlines()[0], list(parts))
     report = Report("Store")
     for part in chosen.parts:

@@ -211,13 +211,13 @@ PACKED = pack(MANY)
 def main():
     chosen = options(__doc__.splitlines()[0], [])
     report = Report("messages")
-    for name, here, there, count in CASES:
-        ways = {"ours": here} | ({} if there is None else {"pycapnp": there})
+    for name, in_wetware, in_pycapnp, count in CASES:
+        ways = {"wetware": in_wetware} | ({} if in_pycapnp is None else {"pycapnp": in_pycapnp})
         seconds = {one: partial(timeit.timeit, way, number=count) for one, way in ways.items()}
         found = run_interleaved(seconds, 3 if chosen.quick else 9)
-        faster = ratio(found["pycapnp"], found["ours"]) if there is not None else None
+        faster = ratio(found["pycapnp"], found["wetware"]) if in_pycapnp is not None else None
         note = f"{faster:.2f} times as fast as pycapnp" if faster else ""
-        report.add(name, median(found["ours"]) / count * 1e6, "µs", note=note, ratio=faster)
+        report.add(name, median(found["wetware"]) / count * 1e6, "µs", note=note, ratio=faster)
     report.finish(chosen.json)
 
 

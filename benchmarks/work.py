@@ -4,7 +4,7 @@
 
 It needs the extra `bench`, and Debian's redis-server.
 
-Each job doubles a number. Our jobs each run in their own sandbox. Celery's tasks run either directly in its
+Each job doubles a number. Each wetware job has its own sandbox. Celery's tasks run either directly in its
 worker processes or, for isolation, in one subprocess each. The variants alternate on the same CPUs with the
 same number of workers; compare the ratios. Jobs are stored on disk with one replica; Redis writes its log
 once per second. The CPU time of the node's event loop is the basis of `docs/capacity.md`.
@@ -38,9 +38,9 @@ from wetware.cluster.net.runtime_directory import RuntimeDirectory
 START = "from wetware.cli.main import main; main()"
 WORKERS = 2 * (os.cpu_count() or 1)
 JOBS, ROUNDS = 400, 7
-OURS, APART, PLAIN = "jobs of a cluster", "Celery, a subprocess a task", "Celery, plain tasks"
-LOCAL_POOL, REMOTE_POOL = "node.pool(), this process", "client.pool(), the same node"
-TARGETS = {LOCAL_POOL: ">= 0.7", REMOTE_POOL: "", APART: ">= 4", PLAIN: ">= 0.75"}
+DURABLE, SUBPROCESS, PLAIN = "wetware jobs", "Celery, one subprocess per task", "Celery, plain tasks"
+LOCAL_POOL, REMOTE_POOL = "node.pool(), embedded node", "client.pool(), separate node"
+TARGETS = {LOCAL_POOL: ">= 0.7", REMOTE_POOL: "", SUBPROCESS: ">= 4", PLAIN: ">= 0.75"}
 ROLES = ("the leader, which also serves the client", "a follower", "the follower that runs the jobs")
 TIMEOUT_SECONDS = 60
 VISIBILITY_TIMEOUT_SECONDS = 5
@@ -192,19 +192,19 @@ async def rates_of(client, local, celery, nodes, count, rounds, report):
     """Measure jobs per second and CPU time per job, alternating between the variants."""
     jobs, local_pool, remote_pool = await client.jobs("doubles"), local.pool(), client.pool()
     kinds = {
-        OURS: lambda numbers: jobs_done(jobs, numbers),
+        DURABLE: lambda numbers: jobs_done(jobs, numbers),
         LOCAL_POOL: lambda numbers: runs_done(local_pool, numbers),
         REMOTE_POOL: lambda numbers: runs_done(remote_pool, numbers),
-        APART: lambda numbers: asyncio.to_thread(celery.run, celery.tasks.apart, numbers),
+        SUBPROCESS: lambda numbers: asyncio.to_thread(celery.run, celery.tasks.apart, numbers),
         PLAIN: lambda numbers: asyncio.to_thread(celery.run, celery.tasks.plain, numbers),
     }
     rates, costs, loop_costs = ({name: [] for name in kinds} for _ in range(3))
-    hosts = {OURS: nodes[0].pid, REMOTE_POOL: nodes[0].pid, LOCAL_POOL: os.getpid()}
+    hosts = {DURABLE: nodes[0].pid, REMOTE_POOL: nodes[0].pid, LOCAL_POOL: os.getpid()}
     processes = [*nodes, celery.worker, celery.redis]
     for turn in range(rounds + 1):
         for name, do in kinds.items():
             # The first round is a warm-up. Subprocesses are so slow that a few give their rate.
-            numbers = range(20 if not turn else count // 5 if name == APART else count)
+            numbers = range(20 if not turn else count // 5 if name == SUBPROCESS else count)
             host = hosts.get(name, os.getpid())
             used, looped, began = cpu_time(processes), event_loop_time(host), time.perf_counter()
             assert sorted(await do(numbers)) == [2 * number for number in numbers]
@@ -214,12 +214,12 @@ async def rates_of(client, local, celery, nodes, count, rounds, report):
                 costs[name].append(1000 * (cpu_time(processes) - used) / len(numbers))
     for name, values in rates.items():
         report.add(name, median(values), "jobs/s")
-        report.add(f"{name}: processor time", median(costs[name]), "ms a job")
+        report.add(f"{name}: CPU time", median(costs[name]), "ms per job")
         if name in hosts:
-            report.add(f"{name}: the node's event loop", median(loop_costs[name]), "ms a job")
+            report.add(f"{name}: event loop time", median(loop_costs[name]), "ms per job")
     for name, target in TARGETS.items():
-        ratios = [mine / other for mine, other in zip(rates[OURS], rates[name], strict=True)]
-        report.add(f"{OURS}, beside {name}", median(ratios), "times", target)
+        ratios = [mine / other for mine, other in zip(rates[DURABLE], rates[name], strict=True)]
+        report.add(f"{DURABLE} / {name}", median(ratios), "times", target)
 
 
 async def store_costs(folder, count, rounds, report):
@@ -248,10 +248,10 @@ async def store_costs(folder, count, rounds, report):
         for process in nodes:
             ended(process)
     for role, values in zip(ROLES, zip(*costs[1:], strict=True), strict=True):
-        report.add(f"three voters: {role}", median(values), "ms a job")
+        report.add(f"three voters: {role}", median(values), "ms per job")
 
 
-async def beside_celery(folder, parts, count, rounds, report):
+async def compare_with_celery(folder, parts, count, rounds, report):
     """Measure the parts that compare jobs with Celery."""
     celery, nodes = Celery(folder), [node(folder, "one")]
     try:
@@ -263,11 +263,13 @@ async def beside_celery(folder, parts, count, rounds, report):
                 nodes += [node(folder, "two"), node(folder, "three")]
                 await client.queues()
                 await asyncio.sleep(15)  # wait until all three have a replica of the store
-                report.add(f"until work goes on: {OURS}", await after_a_killed_node(client, nodes), "s")
-                taken = await asyncio.to_thread(after_a_killed_worker, celery, folder)
-                note = "given up" if taken >= TIMEOUT_SECONDS else ""
                 report.add(
-                    f"until work goes on: Celery, visibility timeout {VISIBILITY_TIMEOUT_SECONDS} s",
+                    f"time until work restarts: {DURABLE}", await after_a_killed_node(client, nodes), "s"
+                )
+                taken = await asyncio.to_thread(after_a_killed_worker, celery, folder)
+                note = "timed out" if taken >= TIMEOUT_SECONDS else ""
+                report.add(
+                    f"time until work restarts: Celery, visibility timeout {VISIBILITY_TIMEOUT_SECONDS} s",
                     taken,
                     "s",
                     note=note,
@@ -281,10 +283,10 @@ async def beside_celery(folder, parts, count, rounds, report):
 async def main():
     chosen = parse(__doc__, ["rate", "store", "loss"])
     count, rounds = (200, 3) if chosen.quick else (JOBS, ROUNDS)
-    report = Report("jobs that a cluster keeps")
+    report = Report("durable jobs")
     with tempfile.TemporaryDirectory() as place:
         if {"rate", "loss"} & set(chosen.parts):
-            await beside_celery(Path(place), chosen.parts, count, rounds, report)
+            await compare_with_celery(Path(place), chosen.parts, count, rounds, report)
         if "store" in chosen.parts:
             await store_costs(Path(place, "store"), count, rounds, report)
     report.finish(chosen.json)

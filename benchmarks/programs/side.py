@@ -1,6 +1,6 @@
 """A subprocess of `peers.py` that reads commands from standard input and answers each with one line.
 
-    python side.py ours|system|cluster|nats-server PORT|nats-client PORT
+    python side.py wetware|system|cluster|nats-server PORT|nats-client PORT
 
 Times are in microseconds, sizes in bytes, and rates in calls per second.
 """
@@ -63,7 +63,7 @@ async def timed(count, one):
     emit_json(*figures(times))
 
 
-async def ours():
+async def wetware():
     from wetware import Limits, Node
 
     async with Node() as node:

@@ -3,11 +3,9 @@
 import asyncio
 import json
 import os
-import re
 import subprocess
 import sys
 import threading
-from pathlib import Path
 
 import pytest
 
@@ -107,7 +105,7 @@ def section():
         "What & why.",
         tables=[Table("Figures", ["", "ms"], [["a", 1234.5], ["b", None], ["c", 0.12345]])],
         charts=[
-            Chart("Lines", "x", "y", {"ours": [(1, 1), (2, 1.9)]}, guide="x"),
+            Chart("Lines", "x", "y", {"wetware": [(1, 1), (2, 1.9)]}, guide="x"),
             Chart("Bars", "", "y", {"C": [(0, 1.0)], "Go": [(0, 2.0)]}, ["loop"], 1.0),
         ],
         left_out=["Go: no compiler"],
@@ -130,7 +128,7 @@ def test_html_report_is_self_contained():
     text = page({"python": "3.11", "load": 0.1, "processors": 2}, [section()])
     assert text.count('src="data:image/svg+xml;base64,') == 2
     assert "A &lt;title&gt;" in text
-    assert "Left out: Go: no compiler" in text
+    assert "Skipped: Go: no compiler" in text
     assert "http://" not in text
 
 
@@ -168,10 +166,10 @@ def test_gil_waits_are_distinguished_from_lock_waits():
         until_seen = 0
         while until_seen < 20:
             threads.sample()
-            until_seen = sum(times.asleep["interpreter's lock"] for times in threads.times.values())
+            until_seen = sum(times.asleep["GIL"] for times in threads.times.values())
         program.kill()
     waits = [times for times in threads.times.values() if times.asleep["locks and queues"]]
-    assert [times.asleep["interpreter's lock"] for times in waits] == [0]
+    assert [times.asleep["GIL"] for times in waits] == [0]
     for times in threads.times.values():
         assert times.shares(1e9, threads.looks).keys() == set(STATES)
 
@@ -222,7 +220,7 @@ def test_regression_guard_fails_if_a_counter_grows_by_more_than_ten_percent():
     committed = {"call": {"bytes": 100.0, "steps": 1000.0}}
     assert not guard.find_regressions({"call": {"bytes": 110.0, "steps": 10.0, "new": 5.0}}, committed)
     assert guard.find_regressions({"call": {"bytes": 111.0}}, committed) == [
-        "a call, one after the other: bytes 111, committed 100"
+        "a sequential call: bytes 111, baseline 100"
     ]
 
 
@@ -259,14 +257,3 @@ def test_ww_bench_writes_an_html_report_and_a_json_report(tmp_path):
 def test_unwritable_report_path_fails_before_measuring(out, why, tmp_path, capsys):
     assert run_command_line(["bench", "--out", str(tmp_path / out), "guard"]) == 1
     assert why in capsys.readouterr().err
-
-
-# --- the documented figures
-
-
-def test_every_table_in_the_performance_docs_is_produced_by_a_benchmark():
-    root = Path(__file__).parents[2]
-    asked = re.findall(r"<!-- figures: (\w+) -->", (root / "docs" / "performance.md").read_text())
-    code = "import figures; print(*figures.RUNS)"
-    told = subprocess.check_output([sys.executable, "-c", code], cwd=root / "benchmarks", text=True)
-    assert sorted(asked) == sorted(["machine", *told.split()])

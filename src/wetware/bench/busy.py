@@ -1,10 +1,10 @@
-"""The busy workload: a fixed number of loop iterations, divided among processes and processors.
+"""The busy workload: a fixed number of loop iterations, divided among processes and CPUs.
 
 Invariants:
 
-1. All cells of a row do the same work. The speed-up is the time on one processor divided by the time on
+1. All cells of a row do the same work. The speed-up is the time on one CPU divided by the time on
    several, in the same round.
-2. The processor limit applies to the whole node, including its event loop, as if the machine had no more.
+2. The CPU limit applies to the whole node, including its event loop, as if the machine had no more.
 3. Programs are compiled and run once before any measurement.
 """
 
@@ -27,15 +27,15 @@ from wetware.node import Node
 __all__ = ["busy_workload", "core_counts"]
 
 _TOTAL_ITERATIONS: Final = {"C": 800_000_000, "Go": 800_000_000, "Python": 4_000_000}
-"""The total loop iterations of all processes in a run: about one second on one processor."""
+"""The total loop iterations of all processes in a run: about one second on one CPU."""
 _CLUSTER_SIZE: Final = 3
 
 Spawn = Callable[[int, Sequence[str]], Any]
-"""Starts the process with this number and these arguments, and returns an object to wait on."""
+"""Starts the process with this number and these arguments, and reiterations an object to wait on."""
 
 
 def core_counts(available: int) -> list[int]:
-    """Return the processor counts to measure: 1, 2, 4 … up to all available."""
+    """Return the CPU counts to measure: 1, 2, 4 … up to all available."""
     return [count for count in (2**power for power in range(16)) if count < available] + [available]
 
 
@@ -49,7 +49,7 @@ async def busy_workload(folder: Path, *, quick: bool, say: Callable[[str], None]
         "Busy workload",
         "A counting loop with a fixed number of iterations, divided among processes. Total is from the "
         "first spawn to the last exit; spawning is the same with no iterations. Speed-up is the total on "
-        "one processor divided by the total on several.",
+        "one CPU divided by the total on several.",
         {
             "rounds": rounds,
             "loop turns": {name: work // part for name, work in _TOTAL_ITERATIONS.items()},
@@ -57,7 +57,7 @@ async def busy_workload(folder: Path, *, quick: bool, say: Callable[[str], None]
         },
     )
     if len(cores) == 1:
-        section.left_out.append("speed-up: this program may use one processor only")
+        section.left_out.append("speed-up: this program may use only one CPU")
     speed_up: dict[str, list[tuple[float, float]]] = {}
     totals: dict[str, list[tuple[float, float]]] = {}
     programs = await asyncio.to_thread(build, list(_TOTAL_ITERATIONS), folder)
@@ -88,8 +88,8 @@ async def busy_workload(folder: Path, *, quick: bool, say: Callable[[str], None]
         columns += [*(f"speed-up on {each}" for each in cores[1:]), "spawning, ms"]
         section.tables.append(Table(f"Busy workload on {where}", columns, rows))
     section.charts += [
-        Chart(f"Speed-up of {processes[-1]} processes", "processors", "times as fast", speed_up, guide="x"),
-        Chart(f"Total time on {cores[-1]} processors", "processes that share the work", "seconds", totals),
+        Chart(f"Speed-up of {processes[-1]} processes", "CPUs", "times as fast", speed_up, guide="x"),
+        Chart(f"Total time on {cores[-1]} CPUs", "processes that share the work", "seconds", totals),
     ]
     return section
 
@@ -99,15 +99,15 @@ async def _measure_round_durations(
 ) -> dict[tuple[int, int], list[float]]:
     """Return the duration of each round in seconds, keyed by CPU count and amount of work."""
 
-    def variant(processors: int, turns: int) -> Callable[[], Any]:
+    def variant(cpus: int, iterations: int) -> Callable[[], Any]:
         async def run() -> float:
-            with pinned_to_cpus(processors, pids):
-                return await _run(spawn, count, turns)
+            with pinned_to_cpus(cpus, pids):
+                return await _run(spawn, count, iterations)
 
         return run
 
-    ways = {(each, turns): variant(each, turns) for turns in (0, work) for each in cores}
-    named = {f"{each} {turns}": run for (each, turns), run in ways.items()}
+    ways = {(each, iterations): variant(each, iterations) for iterations in (0, work) for each in cores}
+    named = {f"{each} {iterations}": run for (each, iterations), run in ways.items()}
     found = await run_interleaved_async(named, rounds)
     return dict(zip(ways, found.values(), strict=True))
 

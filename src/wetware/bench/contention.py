@@ -68,14 +68,14 @@ async def contention(_folder: Path, *, quick: bool, say: Callable[[str], None]) 
         "contention",
         "Where a node waits",
         "Two nodes crawl a local site with one worker each. Thread states from the first page to the "
-        "last: running, waiting for a processor, and sleeping, by cause. An idle "
+        "last: running, waiting for a CPU, and sleeping, by cause. An idle "
         "thread also sleeps: the event loop in its poll, a runner in its queue. Native "
         "threads belong to the engine.",
         {"pages": pages, "nodes": _NODE_COUNT},
     )
     found = examples_directory()
     if found is None:
-        section.left_out.append("the crawler: it is neither in this package nor beside its sources")
+        section.left_out.append("the crawler: it was not found in the package or the source tree")
         return section
     async with contextlib.AsyncExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
@@ -101,10 +101,10 @@ async def contention(_folder: Path, *, quick: bool, say: Callable[[str], None]) 
     if late:
         rows = [
             ["median", median(late)],
-            ["99 of 100 are sooner", percentile(late, 0.99)],
-            ["longest", max(late)],
+            ["99th percentile", percentile(late, 0.99)],
+            ["maximum", max(late)],
         ]
-        section.tables.append(Table("How late the event loop takes up something new", ["", "ms"], rows))
+        section.tables.append(Table("Event loop lag", ["", "ms"], rows))
     section.tables.append(_longest_iterations_table(observed))
     return section
 
@@ -198,10 +198,10 @@ def _thread_state_table(threads: Sequence[Threads], names: dict[int, str], secon
         for thread, times in each.times.items():
             found[_thread_kind(names.get(thread, "native"))].append(times.shares(seconds, each.looks))
     rows: list[list[Cell]] = []
-    for name, shares in sorted(found.items(), key=lambda one: -sum(share["processor"] for share in one[1])):
+    for name, shares in sorted(found.items(), key=lambda one: -sum(share["running"] for share in one[1])):
         sums = [sum(share[state] for share in shares) / len(threads) * 100 for state in STATES]
         rows.append([name, *(round(each, 1) for each in sums)])
-    title = "Threads of a node, in per cent of the time; those of one kind together"
+    title = "Thread states of a node, in percent of the time, summed by kind of thread"
     return Table(title, ["threads", *STATES], rows)
 
 
@@ -216,8 +216,8 @@ def _longest_iterations_table(observed: Sequence[dict[str, Any]]) -> Table:
         [name, *times]
         for name, times in sorted(longest.items(), key=lambda one: -one[1][2])[:_MAX_CODE_LOCATIONS]
     ]
-    title = "Longest turns of the event loop, by processor time, since the nodes were started"
-    return Table(title, ["what ran", "times", "in all, ms", "longest, ms"], rows)
+    title = "Longest event loop iterations since the nodes started, by CPU time"
+    return Table(title, ["callback", "calls", "total, ms", "longest, ms"], rows)
 
 
 def _code_location_table(observed: Sequence[dict[str, Any]], names: dict[int, str]) -> Table:
@@ -232,5 +232,7 @@ def _code_location_table(observed: Sequence[dict[str, Any]], names: dict[int, st
         for (name, place), count in seen.most_common(_MAX_CODE_LOCATIONS)
     ]
     return Table(
-        "Where they were seen, at work or asleep", ["thread", "function", "per cent of its time"], rows
+        "Most sampled functions, running or sleeping",
+        ["thread", "function", "percent of the thread's time"],
+        rows,
     )

@@ -74,20 +74,22 @@ async def guard(_folder: Path, *, quick: bool, say: Callable[[str], None]) -> Se
         )
     section.failed += find_regressions(found, committed)
     rows: list[list[Cell]] = []
-    for name, ours in found.items():
-        for what, count in ours.items():
+    for name, counts in found.items():
+        for what, count in counts.items():
             before = committed.get(name, {}).get(what)
             rows.append([_CASE_TITLES[name], what, count, before, count / before if before else None])
-    section.tables.append(Table("Counts", ["for each", "", "now", "committed", "now / committed"], rows))
+    section.tables.append(
+        Table("Counts", ["operation", "counter", "measured", "baseline", "measured / baseline"], rows)
+    )
     return section
 
 
 def find_regressions(found: Counts, committed: Counts) -> list[str]:
     """Return a description of each count that has grown by more than the tolerance."""
     return [
-        f"{_CASE_TITLES[name]}: {what} {count:,.5g}, committed {committed[name][what]:,.5g}"
-        for name, ours in found.items()
-        for what, count in ours.items()
+        f"{_CASE_TITLES[name]}: {what} {count:,.5g}, baseline {committed[name][what]:,.5g}"
+        for name, counts in found.items()
+        for what, count in counts.items()
         if what in committed.get(name, {}) and count > committed[name][what] * TOLERANCE
     ]
 
@@ -97,10 +99,10 @@ async def measure_counts(*, instructions: bool, say: Callable[[str], None]) -> d
     found = cast("dict[str, dict[str, float]]", json.loads(await _run()))
     if instructions:
         for name in CASES:  # valgrind would also count the threads that run guests
-            ours = found[name]
+            counts = found[name]
             few, many = [await _count_instructions(name, runs) for runs in (1, 3)]
-            ours["instructions"] = (many - few) / 2 / RUNS_PER_COUNT
-            say(f"{CASES[name][0]}: {ours['instructions']:,.0f} instructions")
+            counts["instructions"] = (many - few) / 2 / RUNS_PER_COUNT
+            say(f"{CASES[name][0]}: {counts['instructions']:,.0f} instructions")
     return found
 
 
@@ -139,9 +141,9 @@ def _write(*, quick: bool) -> None:
     known[interpreter_description()] = {
         name: {
             **{what: count for what, count in before.get(name, {}).items() if what == "instructions"},
-            **{what: round(count, 3) for what, count in ours.items()},
+            **{what: round(count, 3) for what, count in counts.items()},
         }
-        for name, ours in found.items()
+        for name, counts in found.items()
     }
     BASELINE_PATH.write_text(json.dumps(known, indent=1, sort_keys=True) + "\n", encoding="utf-8")
 

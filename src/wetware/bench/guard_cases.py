@@ -278,11 +278,11 @@ def _node_case(name: str) -> Case:
 
 
 CASES: Final[dict[str, tuple[str, Case]]] = {
-    "message": ("a message, written and read", _message_case),
-    "call": ("a call, one after the other", _call_case),
+    "message": ("a message, encoded and decoded", _message_case),
+    "call": ("a sequential call", _call_case),
     "calls": ("a call over a socket, 200 in flight", _concurrent_calls_case),
     "process": ("a process in the table", _process_table_case),
-    "membership": ("a tick of eight nodes that watch each other", _membership_case),
+    "membership": ("a membership tick of eight nodes", _membership_case),
     "topic": ("a published message, two nodes", _topic_case),
     "raft": ("a Raft entry, three members", _raft_case),
     "log": ("a durable entry", _durable_log_case),

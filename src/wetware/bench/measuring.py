@@ -1,10 +1,10 @@
-"""Helpers for all measurements: interleaving, medians, processor affinity and machine details.
+"""Helpers for all measurements: interleaving, medians, CPU affinity and machine details.
 
 Invariants:
 
 1. The variants under comparison alternate in each round, so that a load spike affects all of them equally.
    A ratio is the median of the per-round ratios.
-2. Any setting changed for a measurement (processor affinity) is restored afterwards, even on failure.
+2. Any setting changed for a measurement (CPU affinity) is restored afterwards, even on failure.
 """
 
 from __future__ import annotations
@@ -46,9 +46,9 @@ def percentile(values: Iterable[float], share: float) -> float:
     return ordered[min(len(ordered) - 1, int(len(ordered) * share))]
 
 
-def ratio(ours: Sequence[float], theirs: Sequence[float]) -> float:
+def ratio(first: Sequence[float], second: Sequence[float]) -> float:
     """Return the median of the per-round ratios of two interleaved measurements."""
-    return median([one / other for one, other in zip(ours, theirs, strict=True)])
+    return median([one / other for one, other in zip(first, second, strict=True)])
 
 
 def run_interleaved(ways: Mapping[str, Callable[[], T]], rounds: int) -> dict[str, list[T]]:
@@ -77,13 +77,13 @@ def _run_order(names: Iterable[str], rounds: int) -> Iterator[str]:
 
 
 def available_cpus() -> list[int]:
-    """Return the ids of the processors that this process may use."""
+    """Return the ids of the CPUs that this process may use."""
     return sorted(os.sched_getaffinity(0))
 
 
 @contextlib.contextmanager
 def pinned_to_cpus(count: int, pids: Sequence[int] = ()) -> Iterator[None]:
-    """Restrict all threads of this process, and of the processes in `pids`, to `count` processors."""
+    """Restrict all threads of this process, and of the processes in `pids`, to `count` CPUs."""
     usual = set(available_cpus())
     try:
         _set_affinity([os.getpid(), *pids], set(sorted(usual)[:count]))

@@ -42,9 +42,9 @@ KERNELS: Final = {  # name: description, size for compiled languages, size for P
 _KERNEL_SIZE_OVERRIDES: Final = {("Go", "json"): 60}  # its library uses reflection
 _LIMITS: Final = Limits(memory=1 << 30)
 _NODE_VARIANTS: Final[dict[str, tuple[bool, Literal["shared", "process"]]]] = {
-    "here": (False, "shared"),
-    "here, ww start": (True, "shared"),
-    "here, isolated": (False, "process"),
+    "wetware": (False, "shared"),
+    "wetware, ww start": (True, "shared"),
+    "wetware, isolated": (False, "process"),
 }
 """The node variants: whether the node is a `ww start` process, and where its processes run."""
 
@@ -56,11 +56,11 @@ async def compare_with_native(folder: Path, *, quick: bool, say: Callable[[str],
     rounds, part = (2, 4) if quick else (7, 1)
     section = Section(
         "native",
-        "Against native",
+        "Comparison with native code",
         "The same six programs natively, in plain wasmtime and as processes on a node: CPU time excluding "
         "startup. SHA-256 is handwritten in C, Go and Rust, and from the library in Python. JSON is "
         "read and written with the standard library in Go and Python.",
-        {"rounds": rounds, "native processors": "any of their kind"},
+        {"rounds": rounds, "native processors": "any CPU of this architecture"},
     )
     programs = await asyncio.to_thread(build, [language.name for language in LANGUAGES], folder)
     async with Node() as library, Node(command=True) as started:
@@ -74,17 +74,17 @@ async def compare_with_native(folder: Path, *, quick: bool, say: Callable[[str],
             try:
                 loaded = [(node, await node.load(program.guest)) for node in (library, started)]
             except WetwareError as error:
-                section.left_out.append(f"{program.language}, here: {error}")
+                section.left_out.append(f"{program.language}, wetware: {error}")
                 continue
             ways = _variant_runners(program, loaded)
-            rows, beside = await _compare_with_native(program.language, ways, rounds, part, say)
-            columns = ["", *(f"{name}, ms" for name in ways), *(f"{name} / native" for name in beside)]
-            section.tables.append(Table(f"{program.language}: processor time", columns, rows))
-            for name in bars.keys() & beside.keys():
-                bars[name][program.language] = list(enumerate(beside[name]))
+            rows, relative = await _compare_with_native(program.language, ways, rounds, part, say)
+            columns = ["", *(f"{name}, ms" for name in ways), *(f"{name} / native" for name in relative)]
+            section.tables.append(Table(f"{program.language}: CPU time", columns, rows))
+            for name in bars.keys() & relative.keys():
+                bars[name][program.language] = list(enumerate(relative[name]))
     names = [about for about, *_ in KERNELS.values()]
     section.charts += [
-        Chart(f"Beside native code: {name}", "", "times as long", series, names, 1.0)
+        Chart(f"Relative to native code: {name}", "", "times as long", series, names, 1.0)
         for name, series in bars.items()
     ]
     return section
@@ -97,8 +97,8 @@ def _variant_runners(program: Program, loaded: Sequence[tuple[Node, Loaded]]) ->
     if program.guest is not None and program.guest.suffix == ".wasm":
         ways["wasmtime"] = _wasmtime_variant(program.guest)
     ways |= {
-        name: partial(_run_on_node, *loaded[ours], isolation)
-        for name, (ours, isolation) in _NODE_VARIANTS.items()
+        name: partial(_run_on_node, *loaded[is_command], isolation)
+        for name, (is_command, isolation) in _NODE_VARIANTS.items()
     }
     return ways
 
@@ -108,7 +108,7 @@ async def _compare_with_native(
 ) -> tuple[list[list[Cell]], dict[str, list[float]]]:
     """Return one table row per program, and the run time of each variant relative to native code."""
     rows: list[list[Cell]] = []
-    beside: dict[str, list[float]] = {name: [] for name in ways if "native" in ways and name != "native"}
+    relative: dict[str, list[float]] = {name: [] for name in ways if "native" in ways and name != "native"}
     for kernel, (about, compiled, python, least) in KERNELS.items():
         full = _KERNEL_SIZE_OVERRIDES.get((language, kernel), python if language == "Python" else compiled)
         size = full // (2 if kernel == "matrix" and part > 1 else part)
@@ -122,15 +122,15 @@ async def _compare_with_native(
                 results.add(result)
         if len(results) != 1:
             raise LocalError(f"{language}, {about}: the results differ: {', '.join(sorted(results))}")
-        for name, ratios in beside.items():
+        for name, ratios in relative.items():
             ratios.append(ratio(times[name], times["native"]))
         row: list[Cell] = [median(taken) * 1000 for taken in times.values()]
-        rows.append([about, *row, *(ratios[-1] for ratios in beside.values())])
-        told = [f"{name} {ratios[-1]:.3g} times native" for name, ratios in beside.items()]
-        say(f"{language}, {about}: {'; '.join(told) or 'done'}")
-    if beside:
-        rows.append(["median", *([None] * len(ways)), *(median(ratios) for ratios in beside.values())])
-    return rows, beside
+        rows.append([about, *row, *(ratios[-1] for ratios in relative.values())])
+        summary = [f"{name} {ratios[-1]:.3g} times native" for name, ratios in relative.items()]
+        say(f"{language}, {about}: {'; '.join(summary) or 'done'}")
+    if relative:
+        rows.append(["median", *([None] * len(ways)), *(median(ratios) for ratios in relative.values())])
+    return rows, relative
 
 
 async def _run_native(command: Sequence[str], kernel: str, size: int) -> tuple[float, str]:

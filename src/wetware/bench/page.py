@@ -23,6 +23,13 @@ th, td { padding: .15rem .8rem .15rem 0; text-align: left; border-bottom: 1px so
 td.number { text-align: right; font-variant-numeric: tabular-nums; } img { max-width: 100%; }
 .note { color: #666; } .failed { color: #b00; }
 """
+_FACT_LABELS: Final = {
+    "processor": "CPU model",
+    "processors": "CPUs",
+    "native processors": "native target",
+    "loop turns": "loop iterations",
+}
+"""Labels for the JSON keys that are unclear as headings. The keys stay, because programs read them."""
 
 
 def page(machine: Mapping[str, object], sections: Sequence[Section]) -> str:
@@ -39,7 +46,7 @@ def page(machine: Mapping[str, object], sections: Sequence[Section]) -> str:
         parts.append(_text(disturbed, "failed"))
     pictures = {id(chart): render_svg(chart) for section in sections for chart in section.charts}
     if None in pictures.values():
-        parts.append(f'<p class="note">For figures: <code>{escape(install_command("matplotlib"))}</code></p>')
+        parts.append(f'<p class="note">For charts: <code>{escape(install_command("matplotlib"))}</code></p>')
     for section in sections:
         parts += [f'<h2 id="{escape(section.name)}">{escape(section.title)}</h2>', _text(section.about)]
         parts += [_text(f"Failed: {what}", "failed") for what in section.failed]
@@ -48,7 +55,7 @@ def page(machine: Mapping[str, object], sections: Sequence[Section]) -> str:
                 data = base64.b64encode(picture.encode()).decode()
                 parts.append(f'<img alt="{escape(chart.title)}" src="data:image/svg+xml;base64,{data}">')
         parts += [_render_table(table) for table in section.tables]
-        parts += [_text(f"Left out: {what}", "note") for what in section.left_out]
+        parts += [_text(f"Skipped: {what}", "note") for what in section.left_out]
         parts.append(f"<details><summary>Settings</summary>{_render_facts_table(section.settings)}</details>")
     return "\n".join([*parts, "</html>", ""])
 
@@ -58,7 +65,10 @@ def _text(text: str, kind: str = "") -> str:
 
 
 def _render_facts_table(facts: Mapping[str, object]) -> str:
-    rows = (f"<tr><th>{escape(name)}<td>{escape(str(value))}" for name, value in facts.items())
+    rows = (
+        f"<tr><th>{escape(_FACT_LABELS.get(name, name))}<td>{escape(str(value))}"
+        for name, value in facts.items()
+    )
     return f"<table>{''.join(rows)}</table>"
 
 

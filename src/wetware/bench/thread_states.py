@@ -2,7 +2,7 @@
 
 Invariants:
 
-1. Time running and time waiting for a processor are totals kept by Linux. The remaining time is divided by
+1. Time running and time waiting for a CPU are totals kept by Linux. The remaining time is divided by
    sampling which system call a thread sleeps in.
 2. A thread that waits for the GIL sleeps on an address in the interpreter's static data. A thread that waits
    for any other lock, or for a queue, sleeps on a heap address.
@@ -21,13 +21,13 @@ from typing import Final
 __all__ = ["STATES", "ThreadTimes", "Threads", "python_runtime_address"]
 
 STATES: Final = (
-    "processor",
-    "waits for one",
-    "interpreter's lock",
+    "running",
+    "waiting for a CPU",
+    "GIL",
     "locks and queues",
-    "loop",
-    "files",
-    "else",
+    "polling",
+    "file I/O",
+    "other",
 )
 
 _SYSTEM_CALL_NUMBERS: Final = {  # system call numbers: futex, the polling calls, and writes that reach a disk
@@ -52,7 +52,7 @@ class ThreadTimes:
 
         The period lasted `seconds`, and `looks` is the number of samples taken in it.
         """
-        awake = {"processor": self.running / seconds, "waits for one": self.delayed / seconds}
+        awake = {"running": self.running / seconds, "waiting for a CPU": self.delayed / seconds}
         left = max(self.seen / looks - sum(awake.values()), 0.0)
         asleep = self.asleep.total() or 1
         return awake | {state: left * self.asleep[state] / asleep for state in STATES[2:]}
@@ -92,8 +92,8 @@ class Threads:
         number = int(call[0])
         if number in self._futexes:
             inside = 0 <= int(call[1], 16) - self._runtime < _MAX_PY_RUNTIME_BYTES if self._runtime else False
-            return "interpreter's lock" if inside else "locks and queues"
-        return "loop" if number in self._polls else "files" if number in self._files else "else"
+            return "GIL" if inside else "locks and queues"
+        return "polling" if number in self._polls else "file I/O" if number in self._files else "other"
 
 
 def python_runtime_address(pid: int) -> int:

@@ -1,0 +1,74 @@
+"""Benchmark what large imports cost in a snippet, and in `ww run` before and after it caches their bytecode.
+
+    python benchmarks/imports.py [snippets] [programs] [--json FILE] [--quick]
+
+All figures are CPU time. The packages are downloaded from PyPI on first use, which is not measured.
+"""
+
+import asyncio
+import resource
+import subprocess
+import sys
+import tempfile
+import uuid
+from pathlib import Path
+
+from report import Report, median, options  # first, because it selects the package
+
+# isort: split
+import wetware
+
+SYMPY, JINJA = "sympy==1.14.0", "jinja2==3.1.6"
+SNIPPETS = {
+    "`1`": ("1", {}),
+    '`import sympy`, with `packages=["sympy"]`': ("import sympy", {"packages": [SYMPY]}),
+    'the same, with `imports=["sympy"]`': ("import sympy", {"packages": [SYMPY], "imports": ["sympy"]}),
+}
+PROGRAMS = {"sympy 1.14": (SYMPY, "sympy"), "jinja2 3.1": (JINJA, "jinja2")}
+LIMITS = wetware.Limits(memory="512MiB", deadline="10m")
+
+
+async def snippets(report, rounds):
+    async with wetware.Node() as node:
+        for name, (source, needs) in SNIPPETS.items():
+            await node.prepare(**needs)
+            results = [await node.run(source, limits=LIMITS, **needs) for _ in range(1 + rounds)]
+            assert all(result.ok for result in results), results[0].stderr
+            report.add(f"snippet: {name}", median([result.cpu for result in results[1:]]) * 1000, "ms")
+
+
+def cpu_seconds_of_run(script):
+    """Return the CPU time of `ww run`, including its subprocesses."""
+    before = resource.getrusage(resource.RUSAGE_CHILDREN)
+    subprocess.run([sys.executable, "-m", "wetware", "run", str(script)], check=True)
+    after = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
+
+
+def programs(report, rounds):
+    with tempfile.TemporaryDirectory() as folder:
+        script = Path(folder, "program.py")
+        for name, (requirement, module) in PROGRAMS.items():
+            header = f'# /// script\n# dependencies = ["{requirement}"]\n# ///\n'
+            script.write_text(header)
+            cpu_seconds_of_run(script)  # installs the package
+            # Without the random comment, the bytecode from an earlier benchmark would be found in the cache.
+            script.write_text(f"{header}import {module}  # {uuid.uuid4()}\n")
+            first, *later = [cpu_seconds_of_run(script) for _ in range(1 + rounds)]
+            report.add(f"first run: {name}", first, "s")
+            report.add(f"later runs: {name}", median(later), "s")
+
+
+def main():
+    chosen = options(__doc__.splitlines()[0], ["snippets", "programs"])
+    report = Report("imports")
+    rounds = 1 if chosen.quick else 5
+    if "snippets" in chosen.parts:
+        asyncio.run(snippets(report, rounds))
+    if "programs" in chosen.parts:
+        programs(report, rounds)
+    report.finish(chosen.json)
+
+
+if __name__ == "__main__":
+    main()
