@@ -57,7 +57,7 @@ def package():
 
 
 @pytest.mark.nightly
-def test_the_compiled_modules_are_used(package):
+def test_importing_from_the_compiled_build_loads_native_modules_instead_of_python_source(package):
     names = [f"wetware.{module.removesuffix('.py').replace('/', '.')}" for module in MODULES]
     program = f"""if True:
         import importlib

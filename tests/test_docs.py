@@ -60,7 +60,7 @@ def shell(tmp_path):
 
 
 @pytest.mark.parametrize(("language", "code"), RUNNABLE)
-def test_runnable_example_succeeds(language, code, shell):
+def test_each_runnable_example_in_the_documentation_succeeds(language, code, shell):
     command = {
         "python": [sys.executable, "-W", "error", "-c", code],
         "sh": ["sh", "-eu", "-c", code],
@@ -72,7 +72,7 @@ def test_runnable_example_succeeds(language, code, shell):
     assert "Traceback" not in done.stderr
 
 
-def test_python_and_shell_examples_are_found():
+def test_documentation_contains_runnable_examples_in_both_python_and_shell():
     assert {"python", "sh"} <= {param.values[0] for param in RUNNABLE}
 
 
@@ -142,7 +142,7 @@ def page(name):
 def test_quickstart_examples_run_in_one_session(shell):
     examples = [found[3] for found in FENCE.finditer(page("quickstart.md"))]
     assert len(examples) >= 5
-    test_runnable_example_succeeds("python", "\n".join(examples), shell)
+    test_each_runnable_example_in_the_documentation_succeeds("python", "\n".join(examples), shell)
 
 
 def test_api_reference_lists_every_public_name():

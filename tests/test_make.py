@@ -47,7 +47,7 @@ def test_invalid_command_line_is_refused(make, line, capsys):
 
 
 @pytest.mark.parametrize(("processors", "at_a_time"), [(1, None), (2, "4"), (64, "4")])
-def test_parallelism_follows_the_cpu_count(make, processors, at_a_time):
+def test_tests_run_in_four_processes_unless_the_machine_has_only_one_cpu(make, processors, at_a_time):
     chosen = make.side_by_side(processors)
     assert chosen == ([] if at_a_time is None else ["-n", at_a_time, "--dist", "loadfile"])
 
@@ -74,7 +74,7 @@ def test_demo_requirements_read_from_pyproject_include_the_compilers(make):
     assert any("ziglang" in need for need in rest)
 
 
-def test_finished_setup_is_not_repeated(make):
+def test_setup_is_skipped_if_an_earlier_setup_installed_everything_needed(make):
     made = make.stamp_of(PYPROJECT, "dev", ["pip"])
     assert make.is_done(made, make.stamp_of(PYPROJECT, "dev", []))
     assert make.is_done(made, make.stamp_of(PYPROJECT, "demo", [])), (
@@ -161,10 +161,10 @@ def test_error_for_a_failed_step_names_the_step_and_a_remedy(make):
 
 def test_slow_suites_are_discovered_by_name(make, tmp_path):
     (tmp_path / "raft").mkdir()
-    (tmp_path / "raft" / "test_simulation.py").write_text("@pytest.mark.slow\ndef test_placeholder(): ...")
-    (tmp_path / "raft" / "test_log.py").write_text("def test_placeholder(slow_fixture): ...")
+    (tmp_path / "raft" / "test_simulation.py").write_text("@pytest.mark.slow\ndef test_is_slow(): ...")
+    (tmp_path / "raft" / "test_log.py").write_text("def test_is_not_slow(slow_fixture): ...")
     (tmp_path / "quick").mkdir()
-    (tmp_path / "quick" / "test_log.py").write_text("def test_placeholder(): ...")
+    (tmp_path / "quick" / "test_log.py").write_text("def test_is_not_slow(): ...")
     (tmp_path / "test_soak.py").write_text("pytestmark = pytest.mark.nightly")
     assert make.slow_suites(tmp_path) == {"raft": tmp_path / "raft", "soak": tmp_path / "test_soak.py"}
 
@@ -173,27 +173,27 @@ MARKED_TESTS = """
 import pytest
 from pytest import mark, param
 
-def test_without_a_mark(): ...
+def test_without_a_mark_is_deselected(): ...
 
 @mark.slow
-def test_marked_as_slow(): ...
+def test_marked_as_slow_is_selected(): ...
 
 @mark.nightly
-def test_marked_as_nightly(): ...
+def test_marked_as_nightly_is_deselected(): ...
 
 @mark.slow
 @mark.parametrize("nodes", [3, 5, param(50, marks=mark.nightly)])
 @mark.parametrize("seed", [7, 8])
-def test_marked_as_slow_with_several_seeds(seed, nodes): ...
+def test_marked_as_slow_runs_only_with_its_first_seed(seed, nodes): ...
 
 @mark.parametrize("seed", [0, param(1, marks=mark.slow), param(2, marks=mark.slow)])
-def test_with_some_seeds_marked_as_slow(seed): ...
+def test_with_some_seeds_marked_as_slow_runs_the_first_of_them(seed): ...
 
 @pytest.fixture(params=["shared", param("process", marks=[mark.slow, mark.one_case])])
 def node(): ...
 
 @mark.parametrize("word", ["a", "b"])
-def test_with_and_without_process_isolation(node, word): ...
+def test_with_process_isolation_runs_only_its_first_case(node, word): ...
 """
 
 
@@ -207,11 +207,11 @@ def test_integration_suite_selects_each_slow_test_without_its_redundant_variants
     command = [sys.executable, "-m", "pytest", "--collect-only", "-q", "--disable-warnings"]
     output = subprocess.check_output(command, cwd=tmp_path, env=env, text=True, timeout=60)
     assert [line.partition("::")[2] for line in output.splitlines() if "::" in line] == [
-        "test_marked_as_slow",
-        "test_marked_as_slow_with_several_seeds[7-3]",
-        "test_marked_as_slow_with_several_seeds[7-5]",
-        "test_with_some_seeds_marked_as_slow[1]",
-        "test_with_and_without_process_isolation[process-a]",
+        "test_marked_as_slow_is_selected",
+        "test_marked_as_slow_runs_only_with_its_first_seed[7-3]",
+        "test_marked_as_slow_runs_only_with_its_first_seed[7-5]",
+        "test_with_some_seeds_marked_as_slow_runs_the_first_of_them[1]",
+        "test_with_process_isolation_runs_only_its_first_case[process-a]",
     ]
 
 

@@ -14,7 +14,9 @@ async def queues(monitor, **query):
     return [(row["owner"], row["name"]) for row in rows]
 
 
-async def test_operator_sees_all_accounts_and_others_only_their_own(tmp_path):
+async def test_monitoring_shows_all_queues_to_an_operator_and_only_their_own_queues_to_other_accounts(
+    tmp_path,
+):
     entries = {"root": 'grant = "all"', "ada": TENANT, "clerk": 'grant = ["jobs", "accounts"]'}
     async with tenant_cluster(tmp_path, 2, **entries, viewer='grant = ["view"]') as cluster:
         root, ada, clerk, viewer = [await cluster.login(name) for name in (*entries, "viewer")]

@@ -4,7 +4,7 @@ from wetware.base.deadline import POLL_INTERVAL_SECONDS, Deadline
 from wetware.base.stopwatch import Stopwatch
 
 
-def test_excluded_time_does_not_count_toward_the_deadline():
+def test_time_during_which_the_stopwatch_runs_does_not_count_toward_the_deadline():
     now = [100.0]
     watch = Stopwatch(lambda: now[0])
     watch.start()

@@ -32,7 +32,7 @@ def test_fast_decoder_returns_none_for_requests_it_does_not_support(other):
 
 
 @pytest.mark.parametrize("source", ["", 'print("é")\n', "\ud800\0\\", '","name":"<snippet>"'])
-def test_fast_encoding_of_a_follow_up_snippet_request_can_be_decoded_as_plain_data(source):
+def test_hand_optimized_encoding_of_a_session_snippet_is_accepted_by_the_general_decoder(source):
     content = snippet_request.encode_persistent_request(source, "<snippet 2>")
     expected = {"source": source, "name": "<snippet 2>", "stdin": b"", "values": {}, "files": {}}
     assert plain_data.decode(content) == snippet_request.decode(content.decode()) == expected

@@ -302,18 +302,18 @@ def run(inputs, seed):
             raise
 
 
-def test_fuzz_inputs_that_once_found_bugs_are_handled():
+def test_connection_survives_the_fuzzed_messages_that_once_found_bugs():
     # an unknown message of several segments, echoed with a table of four thousand million capabilities
     attack(random.Random(9561613983959384306))
 
 
-def test_three_thousand_fuzzed_inputs_are_handled():
+def test_connection_survives_three_thousand_fuzzed_messages():
     run(3_000, seed=7)
 
 
 @pytest.mark.nightly
 @pytest.mark.timeout(3600)
-def test_a_million_fuzzed_inputs_are_handled():
+def test_connection_survives_a_million_fuzzed_messages():
     run(1_000_000, seed=None)
 
 

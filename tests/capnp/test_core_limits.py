@@ -60,7 +60,7 @@ def test_cancelled_calls_count_toward_the_limit_while_their_handlers_run():
     assert link.connection("b").answers.running <= 10
 
 
-def test_the_bytes_of_waiting_calls_are_bounded():
+def test_total_size_of_waiting_calls_is_limited():
     link, _a, b, root = limited(call_bytes_in=100_000)
     answers = [root.send(INTERFACE, 0, content(text="x" * 30_000)) for _ in range(10)]
     link.settle()

@@ -28,7 +28,7 @@ def chain(vat, length):
     return target, answers
 
 
-def test_long_promise_chain_breaks_without_recursion():
+def test_error_propagates_along_a_long_promise_chain_without_overflowing_the_stack():
     vat = SimVat("a")
     target, answers = chain(vat, 3_000)
     target.resolve(BrokenCap(FailedError("it broke")))
@@ -110,7 +110,7 @@ def test_finishing_a_call_a_second_time_changes_nothing():
     assert answer.failure is None
 
 
-def test_repeatedly_raised_error_retains_no_traceback():
+def test_error_stored_in_a_broken_capability_keeps_no_traceback_after_repeated_calls():
     broken = BrokenCap(FailedError("gone"))
     for _ in range(3):
         with pytest.raises(FailedError):

@@ -35,7 +35,7 @@ def test_simulation_passes_with_seeds_that_once_found_bugs():
     run([9034], 150)
 
 
-def test_long_simulation_passes():
+def test_simulation_passes_with_1500_steps():
     run([0], 1500)
 
 

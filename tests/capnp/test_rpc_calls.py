@@ -101,7 +101,7 @@ async def test_capability_is_released_by_calling_release_or_by_leaving_a_with_bl
         echo.ping(n=1)
 
 
-async def test_releases_by_the_garbage_collector_are_counted():
+async def test_connection_counts_the_capabilities_that_the_garbage_collector_releases():
     mine, theirs = pair(Lab())
     echo = mine.bootstrap(Echo)
     ring = [(await echo.child(name="x")).child]

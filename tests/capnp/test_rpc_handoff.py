@@ -249,7 +249,7 @@ def test_handoff_can_be_accepted_only_once_and_only_by_the_named_recipient():
 
 
 @pytest.mark.parametrize("giver", "bc")
-def test_revoking_any_giver_revokes_the_capability_and_those_derived_from_it(giver):
+def test_revoking_any_vat_in_a_chain_of_handoffs_revokes_the_capability_and_those_derived_from_it(giver):
     world = World("abcd")
     cap = world.give("c", "d", world.give("b", "c", world.root("b", "a")))
     result = say(cap, "").pipeline((0,))
@@ -324,7 +324,7 @@ def test_membrane_nesting_depth_is_limited():
 
 
 @pytest.mark.parametrize("contact", [b"", bytes(16), bytes(17), bytes(16) + b"\xffab", bytes(300)])
-def test_invalid_host_address_falls_back_to_proxying_through_the_giver(contact):
+def test_handoff_with_an_invalid_host_address_falls_back_to_proxying_the_calls(contact):
     world = World()
     vine = world.connection("b", "c").exports.describe(world["b"].object("vine"))[1]
     world.log.clear()
@@ -384,12 +384,12 @@ def simulate(seeds, steps):
     return handoffs
 
 
-def test_handoff_simulation_passes():
+def test_handoff_simulation_passes_with_12_seeds():
     assert simulate(range(12), 200) > 50
 
 
 @pytest.mark.slow
-def test_handoff_simulation_passes_with_more_seeds():
+def test_handoff_simulation_passes_with_88_further_seeds():
     assert simulate(range(12, 100), 300) > 1000
 
 

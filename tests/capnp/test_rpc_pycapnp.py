@@ -233,7 +233,7 @@ def test_pycapnp_client_can_exchange_calls_and_capabilities_with_our_server():
     with_their_client(test)
 
 
-def test_call_order_holds_across_resolution_for_a_pycapnp_client():
+def test_calls_of_a_pycapnp_client_keep_their_order_when_a_promise_resolves():
     async def test(echo, lab, connection):
         for waits in (0, 1, 5, 20):
             me = lab_pycapnp.Lab()

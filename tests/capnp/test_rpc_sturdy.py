@@ -49,7 +49,7 @@ def test_repr_and_str_do_not_reveal_tokens_or_keys():
     assert len({ref, SturdyRef(ref.reveal())}) == 1
 
 
-async def test_named_token_survives_a_restart():
+async def test_sturdy_reference_to_a_named_object_can_be_restored_after_a_restart():
     lab = Lab()
     first = SturdyRefs(Sealer(KEY), {b"lab": lab}.get)
     token = first.save(b"lab").reveal()

@@ -192,7 +192,7 @@ async def test_sequential_calls_take_one_loop_iteration_on_each_side(tmp_path, m
 
 
 @pytest.mark.interpreted  # replaces a method
-async def test_call_can_be_written_before_the_loop_iteration_ends(tmp_path):
+async def test_unbatched_call_is_written_immediately_instead_of_at_the_end_of_the_loop_iteration(tmp_path):
     async with connected("unix", Lab(), tmp_path) as (mine, _):
         echo = mine.bootstrap(Echo)
         await echo.ping(n=0)

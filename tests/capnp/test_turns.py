@@ -98,7 +98,9 @@ def test_callback_scheduled_outside_a_read_runs_in_the_next_iteration(loop, turn
     assert done == [1]
 
 
-def test_event_loop_callback_that_is_already_ready_runs_before_the_callbacks_of_a_read(loop, turns):
+def test_callback_already_queued_in_the_event_loop_runs_before_callbacks_scheduled_by_a_socket_read(
+    loop, turns
+):
     done = []
     loop.call_soon(lambda: done.append("another"))
     read(turns, lambda: done.append(1))
@@ -125,7 +127,7 @@ def last_read(turns, *ready):
     turns.run_callbacks()
 
 
-def test_tasks_woken_by_the_last_read_run_in_the_same_iteration(loop, turns):
+def test_tasks_woken_by_the_last_socket_read_of_a_loop_iteration_run_in_that_iteration(loop, turns):
     done = []
 
     def called():

@@ -364,7 +364,7 @@ class TestCapabilities:
         assert made.pointers.cap._hook is hooks[3]
         assert read.cap._hook is hooks[0]
 
-    def test_capabilities_work_in_lists_and_unions(self):
+    def test_capabilities_can_be_stored_in_lists_and_unions(self):
         hooks = [FakeHook(str(i)) for i in range(3)]
         lists = e.Lists.new(labs=[e.Lab(h) for h in hooks])
         assert [lab._hook for lab in lists.labs] == hooks
@@ -410,7 +410,7 @@ class TestCopies:
         again = e.NewVersion.read(bytes(frame(message)))
         assert (again.a, again.text, again.b, again.more, again.point.x) == (1, "t", 2, "m", 3)
 
-    def test_builder_can_be_read_in_place(self):
+    def test_builder_can_be_viewed_as_a_reader_without_copying_its_bytes(self):
         made = e.Person.new(name="Ada", phones=[{"number": "1"}])
         read = made._m.as_reader().root(e.Person)
         assert (read.name, read.phones[0].number) == ("Ada", "1")

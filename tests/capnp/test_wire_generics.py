@@ -74,7 +74,7 @@ def test_unbound_parameter_is_an_any_pointer_with_the_same_encoding():
     assert reread(bound).text.value == "u"
 
 
-def test_bound_interfaces_take_typed_parameters():
+def test_method_of_a_generic_interface_accepts_only_the_type_that_its_parameter_is_bound_to():
     hook = Recorder()
     sender = e.Bound.new(sender=e.Sender(hook)).sender
     assert type(sender) is e.Sender_of_Data
@@ -98,7 +98,7 @@ def test_subinterface_of_a_bound_interface_inherits_its_types():
     assert e.Texts.METHODS[e.Texts._id, 0].results is e.Box_of_Point
 
 
-async def test_bound_server_receives_and_returns_typed_values():
+async def test_server_of_a_generic_interface_receives_and_returns_values_of_the_bound_type():
     class Texts(e.Texts.Server):
         async def put(self, *, value, context):
             self.got = value

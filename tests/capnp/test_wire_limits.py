@@ -124,7 +124,7 @@ def test_rereading_a_field_uses_little_traversal_budget():
     assert before - message.budget < 2 * 131_100 + 2 * 500 * 2100
 
 
-def test_indexing_a_list_in_a_loop_stays_within_the_limit():
+def test_indexing_a_list_in_a_loop_stays_within_the_traversal_limit():
     message = read_message(bytes(frame(e.Lists.new(points=[{"x": i} for i in range(5000)]))))
     lists = message.root(e.Lists)
     assert sum(lists.points[i].x for i in range(len(lists.points))) == 5000 * 4999 // 2
@@ -137,7 +137,7 @@ def test_reading_a_large_field_thousands_of_times_exceeds_the_traversal_limit():
         sum(len(root.data) for _ in range(10_000))
 
 
-def test_large_message_can_be_read_once_despite_a_small_traversal_limit():
+def test_message_larger_than_the_traversal_limit_can_still_be_read_once():
     limits = Limits(traversal_words=1000, message_bytes=1 << 30)
     message = read_message(bytes(frame(e.Pointers.new(data=bytes(1 << 20)))), limits=limits)
     assert len(message.root(e.Pointers).data) == 1 << 20

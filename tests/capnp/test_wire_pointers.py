@@ -234,7 +234,7 @@ def test_missing_or_unaligned_segments_raise_decode_error():
         MessageReader([])
 
 
-def test_builder_output_matches_the_specification():
+def test_bytes_of_a_built_struct_match_the_encoding_specification():
     message = MessageBuilder()
     pair = message.init_root(PairBuilder)
     pair._set_text(0, "hi")

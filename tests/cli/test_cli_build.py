@@ -86,7 +86,7 @@ def test_a_native_package_is_refused_and_nothing_is_written(ww, app, tmp_path):
     assert sorted(path.name for path in tmp_path.iterdir()) == ["app"]
 
 
-def test_inspect_lists_the_contents_of_an_archive(ww, app, tmp_path):
+def test_ww_inspect_lists_the_packages_and_files_of_a_python_archive(ww, app, tmp_path):
     made = json.loads(ww("build", "--json", "app", cwd=tmp_path).stdout)
     seen = json.loads(ww("inspect", "--json", tmp_path / "app.pyz").stdout)
     assert (seen["kind"], seen["packages"], seen["cid"]) == ("Python program", ["tiny 1.0"], made["cid"])

@@ -26,7 +26,7 @@ class Thing(BytecodeCache_Server):
 Thing.__abstractmethods__ = frozenset()
 
 
-def test_results_of_ww_cap_have_the_expected_output_and_exit_codes(capsys):
+def test_ww_cap_formats_its_results_and_exits_with_a_code_that_depends_on_the_capability_state(capsys):
     show(CapabilityList([Entry("a", 3, "live"), Entry("b\x1b[31m", 4, "lost")]), as_json=False)
     rows = [line.split() for line in capsys.readouterr().out.splitlines()]
     assert rows[-2:] == [["a", "3", "live"], [r"b\x1b[31m", "4", "lost"]]

@@ -81,7 +81,7 @@ def test_clock_set_in_the_past_is_reported(monkeypatch):
     assert run_check("clock").state == "wrong"
 
 
-def test_missing_compilers_do_not_fail_the_check(monkeypatch):
+def test_ww_doctor_exits_with_0_even_if_compilers_are_missing(monkeypatch):
     monkeypatch.setattr("wetware.cli.toolchains.find_go", lambda: None)
     monkeypatch.setattr("wetware.cli.toolchains.find_zig", list)
     found = [run_check("Go"), run_check("C and Zig")]

@@ -28,7 +28,7 @@ def test_malformed_cid_is_a_usage_error():
 
 
 @pytest.mark.slow
-def test_stored_program_runs_by_cid(fleet):
+def test_program_that_a_node_has_stored_can_be_run_by_its_cid(fleet):
     fleet.start()
     started = fleet.ww("cluster", "run", "--json", HELLO, code=0)
     cid = json.loads(started.stderr.splitlines()[-1])["cid"]

@@ -56,7 +56,7 @@ def test_capabilities_are_unchanged_without_a_leash_file():
         ("[http", "invalid TOML"),
     ],
 )
-def test_invalid_rules_are_rejected(rules, text, problem):
+def test_leash_file_with_invalid_rules_is_rejected(rules, text, problem):
     with pytest.raises((click.UsageError, LocalError), match=problem):
         apply_leash_file(Http("example.org"), None, rules(text))
 

@@ -69,7 +69,7 @@ def test_arguments_after_the_file_go_to_the_program(requests, words):
 @pytest.mark.parametrize(
     "words", [["prog.wasm"], ["dir/x.py", "--help", "--", ""], ["..", "a"], ["no such file"], ["z" * 59]]
 )
-def test_fast_path_builds_the_same_request_as_the_full_parser(requests, words):
+def test_fast_argument_parser_builds_the_same_run_request_as_the_full_parser(requests, words):
     requests.result = result(7)
     assert run_fast_path(["run", *words]) == run_command_line(["run", *words]) == 7
     plain, parsed = requests

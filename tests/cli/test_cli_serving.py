@@ -37,7 +37,7 @@ def test_serving_is_off_by_default():
     assert given() is None
 
 
-def test_options_configure_the_server(tmp_path):
+def test_serve_options_set_the_address_process_count_tls_files_and_limits(tmp_path):
     certificate, key = b"-----BEGIN CERTIFICATE-----", b"-----BEGIN PRIVATE KEY-----"
     (tmp_path / "cert").write_bytes(certificate)
     (tmp_path / "key").write_bytes(key)

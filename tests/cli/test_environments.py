@@ -247,7 +247,7 @@ def test_private_directory_has_mode_700_for_any_umask(tmp_path, mask):
     assert made.stat().st_mode & 0o777 == made.parent.stat().st_mode & 0o777 == 0o700
 
 
-def test_unsafe_directory_error_includes_the_remedy(tmp_path):
+def test_error_for_a_directory_that_other_users_can_access_suggests_chmod(tmp_path):
     above, own = tmp_path / "a b", tmp_path / "a b" / "own"
     own.mkdir(parents=True, mode=0o700)
     above.chmod(0o777)

@@ -40,7 +40,7 @@ async def called(client, source):
     return (await client.call_tool("run_python", {"source": source})).structured_content
 
 
-async def test_user_denies_a_call_and_revokes_the_leash_in_the_browser(tmp_path):
+async def test_user_can_deny_a_call_of_an_agent_and_revoke_its_access_in_the_browser(tmp_path):
     sent = tmp_path / "sent"
     (tmp_path / "tools.py").write_text(TOOLS.format(sent=str(sent)))
     (tmp_path / "rules.toml").write_text(RULES)

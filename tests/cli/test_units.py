@@ -25,7 +25,7 @@ from wetware.base.units import format_duration, format_size, parse_duration, par
         ("1TiB", 2**40),
     ],
 )
-def test_size_is_parsed(text, size):
+def test_size_text_is_converted_to_bytes(text, size):
     assert parse_size(text) == size
 
 
@@ -61,7 +61,7 @@ def test_huge_size_is_rejected():
         ("1 hour, 2 minutes", 3720),
     ],
 )
-def test_duration_is_parsed(text, seconds):
+def test_duration_text_is_converted_to_seconds(text, seconds):
     assert parse_duration(text) == pytest.approx(seconds)
 
 
@@ -116,5 +116,5 @@ def test_size_just_below_a_unit_rounds_up_to_it():
     ("seconds", "text"),
     [(85e-6, "85 us"), (0.0123, "12.3 ms"), (4.54, "4.5 s"), (125, "2 m 5 s"), (7320, "2 h 2 m")],
 )
-def test_duration_is_formatted(seconds, text):
+def test_duration_is_formatted_with_a_suitable_unit(seconds, text):
     assert format_duration(seconds) == text

@@ -127,7 +127,7 @@ async def test_processes_started_at_the_same_time_are_spread_evenly_over_the_nod
     assert +nodes.placed() == {"a": 3, "b": 3, "c": 3}
 
 
-async def test_spawn_fails_when_no_node_is_reachable_or_matches():
+async def test_spawn_fails_if_no_node_is_reachable_or_no_node_matches_the_conditions():
     nodes = Nodes(a=BrokenError("asleep"), b=BrokenError("gone"))
     with pytest.raises(BrokenError, match="could not run on any of 2 nodes: a: asleep; b: gone"):
         await Roaming(nodes, b"")()

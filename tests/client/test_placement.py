@@ -28,7 +28,7 @@ def names(nodes):
     return [node.host for node in nodes]
 
 
-def test_conditions_select_matching_nodes():
+def test_only_nodes_that_match_every_placement_condition_are_selected():
     assert names(matching(NODES, [])) == ["anna", "bert", "carl"]
     assert names(matching(NODES, ["gpu=yes"])) == ["anna", "bert"]
     assert names(matching(NODES, ["gpu=yes", "disk=b*"])) == ["bert"]

@@ -180,7 +180,7 @@ async def test_looking_up_a_process_by_name_requires_the_full_peer_id_of_its_nod
                 await client.process(name)
 
 
-def test_member_addresses_are_filtered_and_bounded():
+def test_unusable_member_addresses_are_ignored_and_at_most_four_are_kept():
     meta = [
         "gpu=yes",
         *("ww.addr=127.0.0.1:1", "ww.addr=10.0.0.7:2", "ww.addr=[fd00::7]:3"),

@@ -78,7 +78,7 @@ async def test_spawn_under_an_ended_parent_fails(there, here):
     assert here.ps() == []
 
 
-async def test_numbered_option_puts_the_pid_ppid_and_cid_before_the_arguments(there, c_program):
+async def test_spawn_can_prepend_the_pid_ppid_and_cid_to_the_program_arguments(there, c_program):
     """The name is only for display, and is not passed as an argument."""
     program = c_program("env_args").read_bytes()
     process = await there.spawn(program, name="crawler", args=["a"], numbered=True, stdout="pipe")
@@ -193,7 +193,7 @@ async def test_killing_a_parent_kills_its_child(there):
     assert await child.monitor() == Killed(by=parent.pid)
 
 
-async def test_ppid_from_a_remote_caller_is_not_trusted(there, here):
+async def test_parent_pid_supplied_by_a_remote_caller_is_ignored(there, here):
     """A remote caller's ppid may refer to a process on its own node."""
     stranger = await here.spawn(SLEEP)
     bytecode = wat_to_wasm(SLEEP)
@@ -263,7 +263,7 @@ async def test_large_program_is_uploaded_in_chunks(there, here):
     assert here.bytecode.has(Cid.of(big))
 
 
-async def test_prepare_uploads_and_compiles_a_program(there, here):
+async def test_preparing_a_program_uploads_and_compiles_it_without_spawning_it(there, here):
     await there.prepare(EXIT_7)
     cid = Cid.of(wat_to_wasm(EXIT_7))
     assert here.bytecode.has(cid)
@@ -413,7 +413,9 @@ async def test_processes_of_a_disconnected_client_are_killed_unless_they_are_det
     assert [row.pid for row in here.ps()] == [detached.pid]
 
 
-async def test_process_does_not_keep_itself_alive_through_its_executor(cluster, here):
+async def test_process_is_killed_when_its_client_disconnects_even_if_it_holds_the_executor_that_spawned_it(
+    cluster, here
+):
     """The process received the executor that spawned it, and an executor keeps its processes alive."""
     accepts = b"""(import "wasi_snapshot_preview1" "sock_accept" (func (param i32 i32 i32) (result i32)))"""
     talks = SLEEP.replace(b"(memory", accepts + b"(memory", 1)  # so it keeps its session
@@ -424,7 +426,9 @@ async def test_process_does_not_keep_itself_alive_through_its_executor(cluster, 
         assert await process.monitor() == Killed()
 
 
-async def test_process_lives_while_its_session_or_capability_is_held(cluster, here):
+async def test_process_keeps_running_while_the_client_holds_its_session_or_its_process_capability(
+    cluster, here
+):
     client = await cluster.client()
     held = await client.node.spawn(SLEEP)
     forgotten = here.find((await client.node.spawn(SLEEP)).pid)
@@ -520,7 +524,7 @@ async def test_account_process_limit_counts_all_sessions_and_descendants(cluster
     await again.spawn(SLEEP)
 
 
-async def test_revocation_kills_detached_processes(cluster, here):
+async def test_revoking_an_account_kills_its_detached_processes(cluster, here):
     """This holds even if the sessions that spawned them are gone."""
     client = await cluster.client()
     process = await client.node.spawn(SLEEP, detached=True)

@@ -30,7 +30,7 @@ async def run(node, program, *words, **dirs):
     return code, (await process.stdout.read()).decode().strip()
 
 
-async def test_remote_program_reads_an_uploaded_directory_read_only(tmp_path, data, c_program):
+async def test_remote_program_can_read_but_not_modify_an_uploaded_directory(tmp_path, data, c_program):
     files = c_program("files")
     async with blob_nodes(tmp_path, 1) as world:
         there = await world.client()

@@ -15,7 +15,7 @@ TRANSCRIPTS = sorted((Path(__file__).parent / "transcripts").glob("*.txt"))
 
 
 @pytest.mark.parametrize("path", TRANSCRIPTS, ids=lambda path: path.stem)
-def test_transcript_matches_recorded_output(path):
+def test_replaying_each_supervision_transcript_gives_its_recorded_output(path):
     now = replay(path)
     if os.environ.get("WW_REWRITE"):
         path.write_text(now)

@@ -127,7 +127,7 @@ def fuzz(name, data):
 
 
 @pytest.mark.parametrize("name", PARSERS)
-def test_valid_input_is_accepted(name):
+def test_each_parser_accepts_the_valid_samples_that_fuzzing_starts_from(name):
     parse, good = PARSERS[name]
     for content in good:
         parse(content)

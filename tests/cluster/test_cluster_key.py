@@ -12,7 +12,7 @@ A, B = ClusterKey(bytes(range(32))), ClusterKey(bytes(range(1, 33)))
 N1, N2 = bytes(24), bytes(range(24))
 
 
-def test_sealed_bytes_open_only_with_the_key():
+def test_encrypted_bytes_can_be_decrypted_only_unmodified_and_with_the_same_cluster_key():
     sealed = KeyRing([A]).seal("gossip", b"hello", N1)
     assert b"hello" not in sealed
     assert len(sealed) == 5 + SEAL_OVERHEAD_BYTES
@@ -94,7 +94,7 @@ def test_derived_keys_differ_by_purpose():
     assert A.id != B.id
 
 
-def test_key_ring_for_a_reply_contains_only_the_key_that_sealed_the_request():
+def test_reply_is_encrypted_only_with_the_cluster_key_that_encrypted_the_request():
     ring = KeyRing([A, B])
     assert ring.ring_for_sealed(KeyRing([B]).seal("gossip", b"x", N1)).keys == (B,)
     assert ring.ring_for_sealed(KeyRing([A]).seal("gossip", b"x", N1)).keys == (A,)

@@ -120,7 +120,7 @@ def test_one_way_partition_removes_only_the_cut_off_node(seed):
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_one_broken_link_removes_no_member(seed):
+def test_no_member_is_removed_if_only_two_nodes_cannot_reach_each_other(seed):
     """Two nodes cannot reach each other, and indirect probes through the others keep both alive."""
     world = SimulatedCluster(seed, loss=0.05)
     peers = [world.start(number) for number in range(6)]
@@ -211,13 +211,13 @@ def overload(seed, count, cost, seconds):
 
 
 @pytest.mark.parametrize(("count", "cost"), [(3, 0.1), (10, 0.05), (20, 0.05)])
-def test_overload_removes_no_member(count, cost):
+def test_no_member_is_removed_during_a_minute_of_overload(count, cost):
     overload(count, count, cost, 60)
 
 
 @pytest.mark.nightly
 @pytest.mark.parametrize("seed", range(10))
-def test_long_overload_removes_no_member(seed):
+def test_no_member_is_removed_during_ten_minutes_of_overload(seed):
     chance = random.Random(seed)
     overload(seed, chance.randint(10, 50), chance.uniform(0.02, 0.08), 600)
 

@@ -106,5 +106,5 @@ def test_transcript_matches_recorded_output(path):
     assert text == path.read_text()
 
 
-def test_recorded_transcripts_exist():
+def test_transcript_folder_has_at_least_six_files_to_replay():
     assert len(FILES) >= 6

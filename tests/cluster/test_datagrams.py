@@ -163,7 +163,7 @@ def test_replay_window_handles_the_maximum_counter():
     assert not window.accept((1 << 64) - 1)
 
 
-def test_session_and_window_tables_are_bounded(monkeypatch):
+def test_number_of_tracked_sessions_and_replay_windows_is_limited(monkeypatch):
     monkeypatch.setattr("wetware.cluster.core.datagrams._MAX_REPLAY_WINDOWS", 10)
     bert = end(BERT, 22)
     for session in range(1, 50):

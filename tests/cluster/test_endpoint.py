@@ -90,14 +90,16 @@ def test_multicast_group_is_joined_on_each_new_network_interface(monkeypatch):
     assert joined == [1, 2, 2]
 
 
-async def test_star_binds_all_addresses_and_ipv6_is_advertised_with_the_bound_port(bound):
+async def test_asterisk_as_host_binds_all_addresses_and_the_advertised_ipv6_address_gets_the_bound_port(
+    bound,
+):
     endpoint = await bound(parse_address("*:0"), parse_address("fd00:10:244::5", default_port=0))
     assert endpoint.address.is_wildcard
     assert endpoint.dual_stack == (await bound(None)).dual_stack
     assert endpoint.advertised_addresses() == [Address("fd00:10:244::5", endpoint.address.port)]
 
 
-async def test_own_ipv6_address_with_a_port_needs_brackets(bound, monkeypatch):
+async def test_advertised_ipv6_address_with_a_port_is_rejected_unless_it_has_brackets(bound, monkeypatch):
     monkeypatch.setattr(module, "own_addresses", lambda: {"fd00:10:244::5"})
     with pytest.raises(LocalError, match=r"write \[fd00:10:244::5\]:7000"):
         await bound(Address("127.0.0.1", 0), parse_address("fd00:10:244::5:7000", default_port=0))

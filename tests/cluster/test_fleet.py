@@ -368,7 +368,7 @@ def test_junk_traffic_does_not_disturb_the_cluster(fleet):
         assert len(node.told("joined")) <= 1  # only the other node
 
 
-def test_idle_connections_do_not_block_members(fleet):
+def test_members_can_connect_despite_many_idle_unauthenticated_connections(fleet):
     """Silent unauthenticated connections are dropped, and members can connect throughout."""
     node = fleet.start()
     host, _, port = node.address.rpartition(":")

@@ -150,7 +150,7 @@ def test_observer_forwards_an_outdated_death_notice_only_once():
     assert old not in [b for beats in passed_on for b, _ in beats]
 
 
-def test_node_emits_a_superseded_event_when_another_node_uses_its_key():
+def test_node_reports_it_when_another_node_with_the_same_key_has_a_newer_epoch():
     made = core(1)
     told = []
     for epoch in (5, 10, 20):
@@ -202,7 +202,7 @@ def test_work_caused_by_probe_requests_is_bounded():
     assert len(made._indirect_probes) <= MAX_PROBE_SUBJECTS * 16
 
 
-def test_table_and_tombstones_are_bounded():
+def test_number_of_routing_table_entries_and_tombstones_is_limited():
     made = core(table=Table(max_records=10))
     for n in range(100, 300):
         made.receive(peer(n), News(((beat(n), 0.0),), spread=True), 0.1)
@@ -214,7 +214,7 @@ def test_table_and_tombstones_are_bounded():
     assert ME in made.table
 
 
-def test_message_sizes_are_bounded():
+def test_number_of_members_and_heartbeats_in_one_gossip_message_is_limited():
     made = core(*range(100, 900))
     out = made.receive(peer(100), Digest((0,) * BUCKET_COUNT), 0.1)
     ((_, known),) = sent(out, BucketMembers)

@@ -75,7 +75,7 @@ def test_received_ttl_is_clamped():
         assert read_heartbeat(signed_as(ttl=ttl)).unverified_content.ttl == held
 
 
-def test_signature_for_another_use_is_rejected():
+def test_heartbeat_is_rejected_if_it_was_signed_for_another_purpose_or_with_another_key():
     other = NodeKey(bytes(32))
     for wrong in (
         signed_as(use=EnvelopePurpose("ww.auth", b"\xde\xeb")),

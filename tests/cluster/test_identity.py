@@ -94,7 +94,7 @@ def test_invalid_peer_id_is_rejected(text):
         PeerId.parse(text)
 
 
-def test_signature_is_bound_to_its_domain():
+def test_signature_is_valid_only_for_its_own_key_domain_string_and_message_parts():
     key, other = ephemeral_key(), ephemeral_key()
     signature = key.sign("ww.one", b"a", b"bc")
     key.peer.verify(signature, "ww.one", b"a", b"bc")

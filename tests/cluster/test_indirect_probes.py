@@ -34,7 +34,7 @@ def test_requester_of_an_indirect_probe_is_notified_only_once():
     assert inquiries.take_waiters(A, 1.5) == []
 
 
-def test_pending_requests_are_bounded():
+def test_number_of_pending_probe_requests_is_limited():
     inquiries = IndirectProbes(4)
     took = [inquiries.wait(peer(n), peer(1000 + m), 1.0) for n in range(300) for m in range(6)]
     assert took.count(True) == len(inquiries) == MAX_PROBE_SUBJECTS * 4

@@ -209,7 +209,7 @@ async def test_man_in_the_middle_fails_the_tls_handshake():
 
 
 @pytest.mark.nightly
-async def test_random_bytes_are_rejected():
+async def test_corrupted_hello_is_rejected_and_the_listener_keeps_accepting_valid_peers():
     chance = random.Random(11)
     async with start_listener() as (listener, address, came):
         for _ in range(500):

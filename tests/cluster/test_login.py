@@ -59,7 +59,7 @@ def test_man_in_the_middle_is_detected():
         AccountSigner(ACCOUNT, to_rogue).sign(login.challenge)
 
 
-def test_wrong_signer_nonce_or_channel_is_rejected():
+def test_login_is_rejected_if_it_is_signed_with_the_wrong_key_or_for_another_nonce_or_connection():
     good = begin()
     signed = AccountSigner(ACCOUNT, channel(ACCOUNT, NODE)).sign(good.challenge)
 

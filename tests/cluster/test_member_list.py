@@ -34,7 +34,7 @@ def agrees(made):
     assert made._reported_dead <= others
 
 
-def test_structures_stay_consistent_under_random_events():
+def test_member_list_stays_internally_consistent_under_random_events():
     chance = random.Random(3)
     made = member_list()
     for step in range(3000):

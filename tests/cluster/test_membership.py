@@ -332,7 +332,7 @@ def test_gossip_is_split_to_fit_packets_without_loss():
     assert len(_encode_packets(me, News(((large, 0.0),) * 3))) == 3
 
 
-async def test_idle_node_is_not_woken_by_datagrams(place):
+async def test_idle_node_does_not_wake_up_for_each_incoming_datagram(place):
     """While idle, the node does not wake for datagrams. Once active, it reads them immediately."""
     one = await place.start(**alone(settings=NO_FAILURE_DETECTION))
     other = await place.start(**alone(peers=[one.address]))

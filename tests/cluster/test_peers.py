@@ -185,7 +185,7 @@ async def test_old_connections_to_a_node_are_closed_when_it_restarts(tmp_path, p
     assert not any(isinstance(event, Left) for event in events)
 
 
-async def test_connections_per_key_are_limited(place, monkeypatch):
+async def test_number_of_connections_per_peer_key_is_limited(place, monkeypatch):
     monkeypatch.setattr("wetware.cluster.net.peers.MAX_CONNECTIONS_PER_PEER", 3)
     one = await place.start()
     key, ring = ephemeral_key(), KeyRing([place.runtime.key()])

@@ -25,7 +25,7 @@ def test_invalid_names_and_leashes_are_rejected(text, problem):
         Policy.parse(f"[accounts.{ephemeral_key().peer}]\n{text}")
 
 
-def test_account_is_matched_by_name_or_peer_id():
+def test_policy_identifies_an_account_by_its_name_or_its_peer_id():
     ada, bob = ephemeral_key().peer, ephemeral_key().peer
     policy = Policy.parse(f'[login]\npolicy = "allow"\ngrant = "all"\n[accounts.{ada}]\nname = "ada"')
     assert [policy.has_name(who, "ada") for who in (ada, bob)] == [True, False]
@@ -34,7 +34,7 @@ def test_account_is_matched_by_name_or_peer_id():
     assert [Policy.allow_all().has_name(who, str(ada)) for who in (ada, bob)] == [True, False]
 
 
-def test_login_policy_named_only_admits_just_the_listed_accounts():
+def test_policy_that_admits_only_listed_accounts_rejects_all_others():
     policy = Policy.parse(f"""
         [login]
         policy = "only"
@@ -50,7 +50,7 @@ def test_login_policy_named_only_admits_just_the_listed_accounts():
         policy.decide(C)
 
 
-def test_login_policy_named_allow_admits_every_account_that_is_not_denied():
+def test_policy_in_allow_mode_admits_every_account_that_is_not_denied():
     policy = Policy.parse(f"""
         [login]
         policy = "allow"

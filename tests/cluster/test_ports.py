@@ -56,7 +56,7 @@ async def test_host_name_is_resolved_to_a_numeric_address():
         await resolve_address(Address("no-such-name.invalid", 5))
 
 
-def test_wildcard_expands_to_reachable_addresses():
+def test_wildcard_listen_address_expands_to_the_reachable_addresses_of_the_machine():
     """The wildcard is never advertised, and loopback only if there is no other address."""
     for wildcard in ("0.0.0.0", "::"):
         hosts = reachable_hosts(wildcard)

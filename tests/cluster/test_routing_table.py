@@ -51,7 +51,7 @@ def test_records_expire_after_their_ttl():
     assert table.advance(200) == []
 
 
-def test_refreshed_record_never_expires():
+def test_record_does_not_expire_while_it_is_refreshed_within_its_ttl():
     """The record has a TTL of 100 ms, and is refreshed every 50 ms."""
     table = Table()
     for step in range(400):
@@ -78,7 +78,7 @@ def test_expiry_is_counted_from_when_the_heartbeat_was_first_received():
     assert table.get(peer(3)).heard == 100  # future times are clamped to now
 
 
-def test_time_does_not_run_backwards():
+def test_routing_table_ignores_timestamps_earlier_than_its_current_time():
     table = Table()
     table.upsert(beat(1, 1, ttl=1000), 100)
     table.advance(-1e9)

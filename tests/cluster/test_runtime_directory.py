@@ -111,7 +111,9 @@ def test_deleted_entry_is_rewritten_on_refresh(directory):
         {"started": "1e999"},
     ],
 )
-def test_invalid_files_are_ignored(directory, register, change, monkeypatch):
+def test_malformed_node_entries_in_the_runtime_directory_are_ignored(
+    directory, register, change, monkeypatch
+):
     monkeypatch.setattr("wetware.cluster.net.runtime_directory.is_locked", lambda file: True)
     good = json.loads(register(entry(1))._path.read_text())
     changed = {**good, **change}

@@ -138,7 +138,7 @@ async def test_iterating_over_a_view_fails_if_the_handler_raises_an_error(world)
         await view.iter(handler=Failing(), selector=ALL)
 
 
-async def test_slow_handler_applies_backpressure():
+async def test_iteration_over_a_view_pauses_while_the_handler_is_slow():
     """At most one stream window is in flight, for any table size."""
     async with asyncio.timeout(60):
         table = Table()

@@ -41,7 +41,7 @@ def test_signature_of_a_repeated_heartbeat_is_verified_only_once(monkeypatch):
     assert made.table.get(OTHER.peer).beat == beat
 
 
-def test_modified_heartbeat_is_verified_again():
+def test_modified_copy_of_a_cached_heartbeat_is_rejected_as_forged():
     made, checked = core(), VerifiedHeartbeatCache()
     beat = KeyGossipSigner(OTHER, server=2, host="h").beat(5, 1, 10_000)
     read_gossip(said(beat), made, checked)
@@ -63,7 +63,7 @@ def test_cache_evicts_the_oldest_entries():
     assert [checked.get(beat.signed) for beat in beats] == [None] * 3 + beats[3:]
 
 
-def test_cache_size_follows_the_cluster_size():
+def test_heartbeat_cache_shrinks_to_fit_a_small_cluster():
     """Otherwise a node in a cluster of three would keep growing until it held 4096 heartbeats."""
     checked = VerifiedHeartbeatCache()
     voice = KeyGossipSigner(OTHER, server=2, host="h")

@@ -63,7 +63,7 @@ def test_program_runs_on_both_an_old_and_a_new_node(cluster, user, at):
 
 
 @pytest.mark.parametrize(("user", "at"), WAYS)
-def test_nodes_and_processes_are_listed(cluster, user, at):
+def test_old_and_new_clients_list_the_nodes_and_processes_of_a_mixed_cluster(cluster, user, at):
     users, nodes = cluster
     ask = ["--json", "--peer", nodes[at].address]
     everywhere = {node.peer for node in nodes.values()}

@@ -91,7 +91,9 @@ def served(module):
 
 @pytest.mark.parametrize("client_is_old", [True, False])
 @pytest.mark.parametrize("server_is_old", [True, False])
-async def test_old_generated_interfaces_are_served_and_called(modules, client_is_old, server_is_old):
+async def test_clients_and_servers_from_old_and_new_generated_modules_can_call_each_other(
+    modules, client_is_old, server_is_old
+):
     old, new = modules("lab_capnp"), modules("lab_capnp", ROOT)
     ours, theirs = old if client_is_old else new, old if server_is_old else new
     async with Vat(served(theirs)) as there, Vat() as here:

@@ -60,7 +60,7 @@ def test_old_session_is_found_by_name(written, tmp_path, monkeypatch):
     assert str(kept.find("ada").cid) == json.loads((written / "name.json").read_text())["cid"]
 
 
-def test_host_functions_of_the_old_interpreter_keep_their_types(written):
+def test_host_functions_imported_by_an_old_interpreter_still_exist_with_the_same_types(written):
     before, today = (dict(FUNCTION.findall(path.read_text())) for path in (written / "guest.wit", TODAY))
     assert len(before) > 20
     for name, kind in before.items():

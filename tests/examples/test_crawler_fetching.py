@@ -78,7 +78,7 @@ async def test_compression_bomb_uses_bounded_memory(web, fetcher):
     assert most < BUFFERS
 
 
-async def test_redirects_are_bounded(web, fetcher):
+async def test_redirects_are_not_followed_for_pages_and_are_limited_in_number_for_robots_txt(web, fetcher):
     async def further(asked):
         return 302, {"Location": asked.target + "x"}, b""
 

@@ -59,7 +59,7 @@ def test_a_silent_worker_loses_its_lease():
     assert list(state.queues[NO_WORKER]) == ["a.test"]
 
 
-def test_each_worker_claims_a_fair_share():
+def test_each_worker_can_claim_only_its_fair_share_of_the_web_hosts():
     state = frontier()
     state.report(Report(1, results=[Result(0, 200, links=[f"http://{name}.test/" for name in "bcdef"])]))
     assert len(state.claimable(1)) == len(state.claimable(2)) == 3

@@ -227,7 +227,7 @@ def test_crawl_is_complete_when_workers_die(seed):
 
 
 @pytest.mark.parametrize("seed", [20, 43])
-def test_backed_up_results_are_committed_if_a_worker_dies_right_after_an_interruption(seed):
+def test_copied_results_of_a_worker_are_committed_if_it_dies_right_after_losing_a_connection(seed):
     """Seed 20 sends backups during the grace period; seed 43 spreads them over two workers."""
     survive(seed, pages=400)
 

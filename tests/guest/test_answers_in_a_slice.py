@@ -71,7 +71,7 @@ async def begun(node, tmp_path, asked, *, forever=False, **options):
     )
 
 
-async def test_call_is_answered_within_the_time_slice_of_its_caller(node, tmp_path):
+async def test_host_answers_a_call_before_the_time_slice_of_the_calling_guest_ends(node, tmp_path):
     asked = Asked()
     process = await begun(node, tmp_path, asked)
     async with asyncio.timeout(CAP):
@@ -79,7 +79,7 @@ async def test_call_is_answered_within_the_time_slice_of_its_caller(node, tmp_pa
     assert asked.within == 5
 
 
-async def test_scheduler_state_is_restored_after_one_guest_is_spawned_while_another_is_running(
+async def test_spawning_a_guest_during_the_time_slice_of_another_guest_restores_the_scheduler_state(
     node, tmp_path
 ):
     """The thread's current fiber and the preemption ticks are restored afterwards."""

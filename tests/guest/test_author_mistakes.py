@@ -90,7 +90,7 @@ def test_native_code_is_refused_at_build_time(tmp_path):
     )
 
 
-def test_native_code_gets_a_hint_at_run_time(python):
+def test_importing_a_native_module_at_run_time_fails_with_a_hint(python):
     assert python(
         {"__main__.py": "import fast._c", "fast/__init__.py": "", "fast/_c.cpython-314.so": ""}
     ) == ("hint: fast/_c.cpython-314.so is native machine code, which a guest cannot load: use pure Python")
@@ -239,7 +239,7 @@ def test_unrelated_failure_gets_no_grant_hint(wat_program):
     assert ww("run", wat_program("exit_7")).stderr == ""
 
 
-def test_grant_to_a_program_without_io_imports_is_refused(wat_program):
+def test_granting_a_capability_is_refused_if_the_program_imports_no_read_or_write_function(wat_program):
     done = ww("run", "--grant", "executor", wat_program("exit_0"))
     assert done.returncode != 0
     assert (
@@ -369,7 +369,7 @@ WRONG = {
 
 
 @pytest.mark.parametrize("text", WRONG)
-def test_module_built_for_another_host_is_explained(tmp_path, text):
+def test_error_for_a_module_built_for_another_wasm_host_says_why_it_cannot_run(tmp_path, text):
     (tmp_path / "x.wasm").write_bytes(wasmtime.wat2wasm(text))
     done = ww("run", tmp_path / "x.wasm")
     assert done.returncode == 126

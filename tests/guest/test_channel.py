@@ -69,7 +69,7 @@ async def test_bytes_sent_before_the_guest_reads_are_buffered(node, channel_c, h
     assert end.received == b"hello\nearly"
 
 
-async def test_process_exit_ends_its_stream(node, channel_c, host):
+async def test_host_sees_eof_on_the_channel_when_the_process_ends(node, channel_c, host):
     process = await spawn(node, channel_c, "deaf", stdin="pipe")
     end = host(process)
     assert await end.take(5) == b"deaf\n"
@@ -111,7 +111,7 @@ async def test_write_after_the_host_closes_fails_with_epipe(node, channel_c, hos
         process.channel.feed(b"more")
 
 
-async def test_a_standard_stream_can_be_replaced_by_the_channel(node, channel_c, host):
+async def test_guest_can_redirect_a_standard_stream_to_the_rpc_channel(node, channel_c, host):
     process = await spawn(node, channel_c, "dup")
     end = host(process)
     await end.end()
@@ -192,7 +192,7 @@ async def test_host_that_is_blocked_on_a_full_channel_continues_when_the_guest_r
 # --- the descriptors ---
 
 
-async def test_kind_of_rpc_channel_that_a_module_gets_depends_on_whether_it_imports_sock_accept(
+async def test_module_gets_a_listening_rpc_socket_if_it_imports_sock_accept_and_a_connected_one_otherwise(
     node, channel_c, c_program
 ):
     """A module that imports `sock_accept` gets a listener, and others a stream. An option overrides this."""
@@ -204,7 +204,7 @@ async def test_kind_of_rpc_channel_that_a_module_gets_depends_on_whether_it_impo
 
 
 @pytest.mark.parametrize(("channel", "socket"), [("stream", "1"), ("listener", "1")])
-async def test_descriptor_3_is_a_socket_and_directories_begin_at_4(
+async def test_rpc_channel_is_a_socket_on_descriptor_3_and_granted_directories_start_at_descriptor_4(
     node, channel_c, tmp_path, channel, socket
 ):
     (tmp_path / "file").write_text("content\n")
@@ -285,7 +285,7 @@ async def test_go_guest_finds_a_granted_directory_whose_descriptor_follows_the_c
 # --- hostile guests ---
 
 
-async def test_flooding_guest_is_bounded_and_killable(node, channel_c):
+async def test_guest_that_floods_an_unread_channel_blocks_and_can_be_killed(node, channel_c):
     """The host never reads."""
     processes = [await spawn(node, channel_c, "flood", FOR_EVER) for _ in range(20)]
     for process in processes:

@@ -328,7 +328,7 @@ async def test_requesting_more_random_bytes_than_fit_in_memory_traps(node):
     assert "exceeds limit" in reason.message
 
 
-async def test_large_random_request_succeeds(node):
+async def test_component_can_request_60_megabytes_of_random_bytes(node):
     core = """(import "host" "random" (func $random (param i64 i32)))
         (import "host" "memory" (memory 1))
         (func (export "run") (result i32)

@@ -96,7 +96,7 @@ async def test_merging_the_modules_of_a_component_preserves_its_result(node):
         assert await process.monitor() == Exited(0)
 
 
-async def test_component_used_by_these_tests_traps_if_it_computes_a_wrong_result(node):
+async def test_sample_component_traps_on_a_wrong_result_so_that_the_other_tests_can_fail(node):
     wrong = linked(("(i32.const 41)", "(i32.const 40)"))
     process = await node.spawn(fuse(wrong))
     assert (await process.monitor()).kind == "trapped"

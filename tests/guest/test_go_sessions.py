@@ -97,7 +97,7 @@ async def test_guest_written_for_the_go_implementation_runs_unchanged(node, sess
     ]
 
 
-async def test_empty_session_has_no_capabilities(run):
+async def test_guest_without_grants_gets_a_session_without_capabilities(run):
     assert (await lines_of(await run("pattern")))[1:] == ["session false false false"]
 
 
@@ -142,7 +142,7 @@ async def test_child_capability_can_be_attenuated_and_revoked(run):
 
 
 # --- services ---
-async def test_guest_uses_the_capability_store_and_channels(run, node):
+async def test_go_guest_can_get_channels_from_the_capability_store_and_exchange_values_over_them(run, node):
     questions, answers = Channel.make(str, 2), Channel.make(str)
     await node.cap_store.set("questions", questions.capability)
     await node.cap_store.set("answers", answers.capability)
@@ -178,7 +178,7 @@ async def test_guest_uses_the_key_value_store(run, tmp_path):
 
 
 # --- links and monitors ---
-async def test_guest_uses_links_and_monitors(run):
+async def test_go_guest_can_monitor_its_children_and_ends_with_a_linked_process(run):
     process = await run("family", executor=True)
     lines = (await process.stdout.read()).decode().splitlines()
     assert lines == [
@@ -250,7 +250,7 @@ async def test_unresponsive_handler_does_not_block_other_guests(run, node):
     assert await deaf.monitor() == Killed()
 
 
-async def test_pause_suspends_a_guest_that_has_no_event_handler(run):
+async def test_guest_without_a_pause_handler_is_suspended_immediately_when_it_is_paused(run):
     process = await run("sleep")
     process.pause()
     assert process.info().state == "paused"

@@ -91,7 +91,7 @@ async def test_host_performs_tls_for_the_https_requests_of_a_guest(node, web, tm
 
 
 @python_guest
-async def test_tls_wrapped_socket_works_only_for_https(node, web, echo, tmp_path):
+async def test_wrapping_a_socket_in_tls_is_supported_only_for_https_requests(node, web, echo, tmp_path):
     serves, trusts = certificate(tmp_path, "secure.test")
     async with WebServer(web.answers, tls=serves) as secure:
         http = Http(f"secure.test={secure.at}", tls=trusts)
@@ -114,7 +114,7 @@ async def test_sockets_reach_only_granted_addresses(node, echo):
 
 
 @python_guest
-async def test_asyncio_streams_work(node, web, echo):
+async def test_guest_can_exchange_data_with_a_granted_host_through_asyncio_streams(node, web, echo):
     lines = await run(
         node, PROGRAMS / "network.py", "streams", http=f"site.test={web.at}", tcp=f"echo.test:7={echo}"
     )
@@ -153,7 +153,7 @@ async def test_redis_client_talks_to_a_real_server(node, redis_server, tmp_path)
 
 
 @pytest.mark.slow
-async def test_go_guest_uses_http_and_tcp(node, go_module, web, echo):
+async def test_go_guest_can_make_http_requests_and_open_tcp_connections(node, go_module, web, echo):
     from wetware import Limits
 
     lines = await run(

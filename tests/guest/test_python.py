@@ -67,7 +67,7 @@ print(sum(isinstance(each, Witness) for each in gc.get_objects()))
     assert await run(source) == (Exited(0), "0\n", "")
 
 
-async def test_standard_streams_work(run):
+async def test_guest_can_read_stdin_and_write_to_stdout_and_stderr(run):
     source = "import sys; print(sys.stdin.read().upper()); print('warn', file=sys.stderr)"
     assert await run(source, stdin="é\n".encode()) == (Exited(0), "É\n\n", "warn\n")
 
@@ -153,7 +153,7 @@ async def test_standard_library_is_importable(run):
     assert await run(source) == (Exited(0), "[]\n", "")
 
 
-async def test_sdk_is_importable(run):
+async def test_guest_can_import_the_wetware_sdk(run):
     source = "import wetware.guest.channel, wetware.errors, wetware.capnp; print('all')"
     assert await run(source) == (Exited(0), "all\n", "")
 
@@ -382,7 +382,7 @@ async def test_guest_gets_a_broken_pipe_error_when_the_host_closes_the_channel(r
     assert await process.stdout.read() == b"broken\n"
 
 
-async def test_flooding_guest_is_throttled_and_killable(run):
+async def test_guest_that_floods_an_unread_channel_blocks_and_can_be_killed(run):
     source = """
         from wetware.guest import host
         while True:
@@ -601,7 +601,7 @@ async def test_paths_outside_a_grant_are_inaccessible(run, tmp_path):
     ]
 
 
-async def test_open_files_are_limited(run, tmp_path):
+async def test_number_of_open_files_is_limited(run, tmp_path):
     source = textwrap.dedent(FILES) + "files = [open(f'/data/{i}', 'w') for i in range(100)]"
     grant = Dir(tmp_path, "/data", writable=True)
     reason, _, said = await run(source, dirs=[grant], limits=Limits(descriptors=20))

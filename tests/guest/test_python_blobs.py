@@ -18,7 +18,7 @@ TIMEOUT_SECONDS = 280.0
 """Timeout in seconds. It is long because the interpreter may have to be built first."""
 
 
-async def test_guest_stores_blobs(tmp_path):
+async def test_guest_can_upload_blobs_and_give_its_children_access_to_them(tmp_path):
     data = write_files(tmp_path / "data", {"a.txt": b"some", "deep/b.txt": b"more"})
     (tmp_path / "large").write_bytes(bytes(range(256)) * 8192)
     async with asyncio.timeout(TIMEOUT_SECONDS), Node(runners=1, blob_dir=tmp_path / "blobs") as node:

@@ -115,7 +115,7 @@ async def test_compromised_process_cannot_poison_the_code_cache(compiled):
     assert compiled[-1] == b"print('good')\n"
 
 
-async def test_only_large_programs_are_precompiled_and_precompiling_uses_no_pid(compiled):
+async def test_bytecode_compilation_runs_only_for_large_programs_and_does_not_use_up_a_pid(compiled):
     async with Node() as node:
         process = await node.spawn(program({"__main__.py": "import padding"}))
         assert await process.wait() == 0

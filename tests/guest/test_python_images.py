@@ -26,7 +26,7 @@ async def test_each_process_has_its_own_arguments_and_environment(run_python):
     assert len(drawn) == TIMES
 
 
-async def test_changes_do_not_leak_to_later_processes(run_python):
+async def test_changes_that_a_process_makes_to_a_module_are_invisible_to_later_processes(run_python):
     source = """
     import json, sys
     assert not hasattr(json, "changed"), json.changed
@@ -38,7 +38,7 @@ async def test_changes_do_not_leak_to_later_processes(run_python):
         assert await run_python(source, str(number)) == (Exited(0), "4000\n", "")
 
 
-async def test_warnings_and_errors_are_reported_on_every_run(run_python):
+async def test_syntax_warnings_and_errors_are_reported_every_time_the_same_program_runs(run_python):
     for _ in range(TIMES):
         reason, said, warned = await run_python("print(1 is 1)")
         assert (reason, said) == (Exited(0), "True\n")

@@ -201,7 +201,7 @@ async def test_busy_guest_can_be_paused(node, monkeypatch, why):
     process.kill()
 
 
-async def test_guest_that_handles_the_pause_event_is_not_forcibly_suspended(node, monkeypatch):
+async def test_guest_that_pauses_itself_on_the_pause_event_is_not_suspended_by_the_node(node, monkeypatch):
     monkeypatch.setattr(guest_connection, "PAUSE_GRACE_SECONDS", CAP)
     process = await node.spawn(PROGRAMS / "family.py", args=["worker"], stdout="capture")
     async with asyncio.timeout(CAP):

@@ -90,7 +90,7 @@ async def test_a_tls_context_can_be_set_up(run_python):
     assert await run_python(source) == (Exited(0), "CERT_REQUIRED True TLSv1_2\nCERT_NONE TLSv1_3\n", "")
 
 
-async def test_simple_ctypes_values_work(run_python):
+async def test_ctypes_stub_supports_integer_types_sizeof_and_structure_declarations(run_python):
     source = """
         import ctypes as c
         print(c.c_int32(2**31).value, c.c_uint8(-1).value, c.sizeof(c.c_uint64), c.sizeof(c.c_char * 5))
@@ -101,7 +101,7 @@ async def test_simple_ctypes_values_work(run_python):
     assert await run_python(source) == (Exited(0), "-2147483648 255 8 5\nLP_Header None\n", "")
 
 
-async def test_cmd_module_reads_lines(run_python):
+async def test_cmd_module_reads_commands_from_stdin_with_the_readline_stub(run_python):
     source = """
         import cmd, readline
         class Shell(cmd.Cmd):

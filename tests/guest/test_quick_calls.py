@@ -201,7 +201,9 @@ print(found.st_mtime_ns)
 """
 
 
-async def test_python_program_writes_binary_files(node, tmp_path):
+async def test_binary_file_written_by_a_python_program_has_the_exact_bytes_and_modification_time(
+    node, tmp_path
+):
     program = tmp_path / "files.py"
     program.write_text(FILES)
     folder = tmp_path / "folder"

@@ -129,7 +129,7 @@ assert os.environ.pop("HOME") == "/"
         assert len(site.asked) == 1
 
 
-async def test_monotonic_clock_starts_at_zero_when_the_run_starts(node):
+async def test_monotonic_clock_of_a_prestarted_interpreter_excludes_the_time_before_the_run(node):
     await warm_up(node)
     before = time.monotonic()
     passed = (await node.run("import time\ntime.monotonic()")).value

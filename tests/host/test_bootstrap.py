@@ -92,7 +92,7 @@ async def test_capability_is_returned_immediately_if_the_process_has_already_pro
     assert await process.capability() == await process.capability(CapStore)
 
 
-async def test_all_waiters_get_the_capability(talking):
+async def test_every_waiting_caller_gets_the_capability_when_the_process_provides_it(talking):
     process = await talking()
     tasks = await waiting(process, 3)
     offered = client(Store())
@@ -176,7 +176,9 @@ async def test_bootstrap_call_waits_for_the_capability(node, talking, over_the_w
     assert (await (await asked)._as(CapStore).get(id="x")).cap
 
 
-async def test_bootstrap_call_fails_with_the_exit_reason(node, talking, over_the_wire):
+async def test_remote_wait_for_a_capability_fails_with_the_exit_reason_when_the_process_is_killed(
+    node, talking, over_the_wire
+):
     process = await talking()
     facade = over_the_wire(ProcessFacade(ExecutorFacade(node.guests, None), process), ProcessClientKind)
     asked = asyncio.ensure_future(capability_of(facade))

@@ -138,9 +138,7 @@ async def test_exec_passes_arguments_like_the_go_implementation(world):
     assert (await cached.wait()).exit_code == 0
 
 
-async def test_exec_method_starts_a_program_only_after_the_previous_one_has_logged_in_or_ended(
-    world, monkeypatch
-):
+async def test_exec_waits_until_the_previously_started_program_has_logged_in_or_ended(world, monkeypatch):
     """The next program starts once the previous one has its session or has ended."""
     monkeypatch.setattr(executor_capability, "MAX_SESSION_POLLS", 1 << 30)
     root, view = await world.root()
@@ -160,7 +158,7 @@ async def test_exec_method_starts_a_program_only_after_the_previous_one_has_logg
     assert pid in await pids(view)
 
 
-async def test_numbered_option_puts_the_pid_ppid_and_cid_before_the_arguments(world):
+async def test_spawn_can_prepend_the_pid_ppid_and_cid_to_the_program_arguments(world):
     program = await world.node.load(PRINT_ARGS)
     process = world.executor.start(
         {"program": program, "name": "n", "args": ["x"], "stdout": "capture", "numbered": True}
@@ -181,7 +179,7 @@ async def test_missing_or_invalid_program_is_refused(world):
     assert await pids(world.whole) == []
 
 
-async def test_bytecode_cache_supports_put_has_and_get(world):
+async def test_program_stored_in_the_bytecode_cache_can_be_found_and_read_by_its_cid(world):
     cache = (await world.whole.bytecode_cache()).cache
     cid = bytes((await cache.put(bytecode=b"anything")).cid)
     assert (await cache.has(cid=cid)).has
@@ -280,7 +278,7 @@ async def test_slow_compilation_does_not_delay_other_calls(world, monkeypatch):
     await (await slow).kill()
 
 
-async def test_ended_process_is_no_longer_listed_when_wait_returns(world):
+async def test_process_is_already_removed_from_the_process_list_when_waiting_for_it_returns(world):
     for _ in range(50):
         process = await spawn(world.whole, EXIT_7)
         assert (await process.wait()).exit_code == 7
@@ -360,7 +358,7 @@ async def test_link_to_a_foreign_or_null_capability_fails(world):
 
 
 # --- the session is a guest's only authority ---
-async def test_subtree_executor_reaches_only_its_root_and_descendants(world):
+async def test_executor_limited_to_a_process_subtree_cannot_see_or_link_to_processes_outside_it(world):
     root, view = await world.root()
     stranger = await world.node.spawn(SLEEP)
     child = await spawn(view, SLEEP)
@@ -533,7 +531,7 @@ async def test_session_is_released_when_its_guest_exits(world, c_program):
         assert process.connection is None or len(process.connection.session.extra) == 0
 
 
-async def test_offering_a_session_notifies_the_host_if_the_guest_has_already_written_to_the_channel(
+async def test_host_is_notified_of_a_channel_write_even_if_it_subscribes_after_the_guest_wrote(
     world, c_program
 ):
     process = await world.node.spawn(c_program("hostile"), args=["half"], raw=True)

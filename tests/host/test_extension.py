@@ -119,7 +119,7 @@ async def test_extensions_start_in_order_and_stop_in_reverse(tmp_path):
     assert events == ["a joins", "b joins", "b leaves", "a leaves", "b closes", "a closes"]
 
 
-async def test_session_created_by_an_introduction_lacks_the_peering_approval_and_backup_capabilities(
+async def test_session_opened_on_behalf_of_an_account_has_no_capabilities_for_peering_approvals_or_backups(
     tmp_path,
 ):
     async with started(tmp_path) as (_, cluster, _):

@@ -109,7 +109,9 @@ async def test_object_exported_by_a_program_still_works_after_the_giver_disconne
 
 
 @pytest.mark.slow
-async def test_unmodified_go_guests_call_each_other_after_the_giver_disconnects(cluster, go_module):
+async def test_go_guests_on_two_nodes_can_still_call_each_other_after_the_client_that_connected_them_leaves(
+    cluster, go_module
+):
     program = go_module("tests/guests/go/sessions")
     options = {"stdout": "capture", "stderr": "capture", "limits": Limits(memory=1 << 30)}
     provider = await cluster.nodes[0].spawn(program, args=["provide"], **options)
@@ -196,7 +198,9 @@ async def test_membrane_added_by_the_giver_can_still_revoke_the_passed_capabilit
         assert not await works(cap)
 
 
-async def test_capabilities_for_processes_and_sessions_are_proxied_and_break_when_the_client_leaves(cluster):
+async def test_process_and_session_capabilities_are_never_handed_off_and_break_when_the_client_disconnects(
+    cluster,
+):
     program = await inbox(cluster, 1)
     async with login(cluster, "ada", 0) as host, login(cluster, "ada", 1) as recipient:
         process = await host.spawn(SLEEPER)
@@ -270,7 +274,7 @@ async def test_object_exported_by_a_client_is_proxied_by_the_node_instead_of_han
         assert await works(cap)
 
 
-async def test_handoff_falls_back_if_the_recipient_may_not_log_in_at_the_host(cluster):
+async def test_calls_are_proxied_if_the_recipient_of_a_handoff_may_not_log_in_to_the_host_node(cluster):
     policy = cluster.policy()
     policy.accounts = {**policy.accounts, cluster.clusters[1].me: None}
     cluster.clusters[0].use_policy(policy)

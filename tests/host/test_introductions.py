@@ -99,7 +99,7 @@ async def test_introduction_waits_until_the_process_offers_its_capability(cluste
     assert list(store.kept) == ["x"]
 
 
-async def test_introduction_does_not_keep_the_process_alive(cluster):
+async def test_introducing_a_process_to_another_node_does_not_keep_the_process_alive(cluster):
     clients = [await cluster.client(at) for at in range(2)]
     one, _ = await offering(cluster, 0, clients[0])
     kept = await clients[1].node.introduce(one, CapStore)

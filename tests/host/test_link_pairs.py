@@ -27,7 +27,7 @@ def linked():
     return pairs
 
 
-def test_coordinator_emits_the_expected_actions_for_link_and_unlink():
+def test_link_request_creates_the_link_and_unlink_request_removes_both_of_its_ends():
     pairs = LinkCoordinator()
     assert pairs.request("ab", 1, linked=True) == [CreateLink("ab", 1)]
     assert pairs.on_step_done("ab") == [CompleteRequest(1)]
@@ -73,7 +73,7 @@ def test_refused_link_leaves_no_state():
     assert len(pairs) == 0
 
 
-def test_refused_unlink_leaves_the_pair_linked():
+def test_two_processes_stay_linked_if_the_request_to_unlink_them_is_refused():
     pairs = linked()
     assert pairs.request("ab", 1, linked=False) == [RemoveLink("ab")]
     assert pairs.on_step_refused("ab", WRONG) == [CompleteRequest(1, WRONG)]
@@ -107,7 +107,7 @@ def test_process_exit_removes_the_link_state():
     assert len(pairs) == 0
 
 
-def test_link_step_in_progress_is_completed_even_if_all_link_requests_are_withdrawn():
+def test_link_creation_in_progress_is_completed_even_if_every_caller_withdraws_its_request():
     pairs = LinkCoordinator()
     pairs.request("ab", 1, linked=True)
     pairs.request("ab", 2, linked=False)
@@ -118,7 +118,7 @@ def test_link_step_in_progress_is_completed_even_if_all_link_requests_are_withdr
     assert pairs.request("ab", 4, linked=True) == [CompleteRequest(4)]
 
 
-def test_completing_a_step_that_was_never_started_is_an_internal_error():
+def test_completing_a_link_operation_that_was_never_started_is_an_internal_error():
     for pairs in (LinkCoordinator(), linked()):
         with pytest.raises(InternalError, match="no step is in progress"):
             pairs.on_step_done("ab")

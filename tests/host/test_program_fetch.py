@@ -185,7 +185,7 @@ async def test_oversized_program_is_refused():
         await Fetcher(max_bytes=len(CONTENT) - 1).fetch(NAME, client(Kept()))
 
 
-async def test_concurrent_lookups_are_limited():
+async def test_number_of_concurrent_program_lookups_is_limited():
     fetcher = Fetcher()
     fetcher.cluster_peers = others = Others(*[None] * 100)
     with pytest.raises(NotFoundAnywhereError, match="and 92 more"):
@@ -193,7 +193,7 @@ async def test_concurrent_lookups_are_limited():
     assert others.most == MAX_CONCURRENT_QUERIES
 
 
-async def test_concurrent_transfers_share_a_memory_budget():
+async def test_concurrent_program_downloads_together_stay_within_the_memory_budget():
     programs = [random.Random(seed).randbytes(8 * PIECE_BYTES) for seed in range(6)]
     fetcher = Fetcher(max_kept=17 * PIECE_BYTES)
     most = 0

@@ -92,7 +92,9 @@ async def test_derived_capability_resumes_after_reconnection(two):
     assert list(gift.kept) == ["x"]
 
 
-async def test_in_flight_call_fails_with_unknown_outcome(two):
+async def test_call_in_flight_when_the_connection_is_cut_fails_with_an_error_that_it_may_have_taken_effect(
+    two,
+):
     one, other = two.programs
     held = one.kept["other"]._as(CapStore)
     call = asyncio.ensure_future(held.set(id="wait", cap=None))

@@ -8,7 +8,7 @@ from wetware.cluster.keys.key_file import ephemeral_key
 SPIN = b'(module (func (export "_start") (loop (br 0))))'
 
 
-async def test_local_and_remote_nodes_offer_the_same_api_for_the_store_blobs_and_processes(tmp_path):
+async def test_local_and_remote_nodes_offer_the_same_api_for_keys_blobs_and_processes(tmp_path):
     async with wetware.Node(data=tmp_path / "data") as node, NodeFactory(tmp_path) as place:
         await place.start(node)
         async with wetware.connect(runtime=place.runtime, key=ephemeral_key()) as client:

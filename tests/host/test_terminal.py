@@ -116,7 +116,7 @@ async def test_wrong_or_missing_signer_is_rejected(place):
         assert session.exec
 
 
-async def test_rogue_node_cannot_relay_a_login(tmp_path, place):
+async def test_malicious_node_cannot_impersonate_an_account_by_relaying_a_login_challenge(tmp_path, place):
     """A cluster node that an account logs in to tries to impersonate the account at another node."""
     node, rogue = await place.start(), await place.start()
     await all_see_all([node, rogue])
@@ -155,7 +155,7 @@ async def test_login_times_out_without_a_signature(place, monkeypatch):
             await terminal.login(account=Silent())
 
 
-async def test_pending_logins_per_connection_are_limited(place):
+async def test_number_of_pending_logins_per_connection_is_limited(place):
     node = await place.start()
     gate = asyncio.Event()
 

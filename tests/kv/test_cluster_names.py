@@ -130,7 +130,7 @@ async def test_name_is_reported_as_lost_when_its_provider_or_the_node_of_its_pro
     await second.end()
 
 
-async def test_name_is_set_again_after_its_lease_expires(stores):
+async def test_name_of_a_live_provider_is_registered_again_after_its_lease_expires(stores):
     """End the lease as a partition would, while the provider stays alive."""
     anna, cleo = stores["anna"], stores["cleo"]
     await anna.set("cluster/stamp", Stamp(b"anna"))
@@ -144,7 +144,7 @@ async def test_name_is_set_again_after_its_lease_expires(stores):
     assert await signature_from(cleo) == b"anna"
 
 
-async def test_cluster_names_fail_without_a_store(tmp_path):
+async def test_setting_a_cluster_wide_name_fails_in_a_cluster_without_a_store(tmp_path):
     nodes = Nodes(tmp_path)
     [_] = await nodes.start("anna", data=False)
     try:

@@ -49,7 +49,7 @@ async def enable_login(engine, name, password):
     await auth.AuthEnable(rpc.AuthEnableRequest())
 
 
-async def test_client_certificate_and_login_give_access(guarded):
+async def test_etcd_store_is_usable_with_a_client_certificate_and_a_password(guarded):
     port, files = guarded
     root = engine_at(f"etcd://127.0.0.1:{port}{files}")
     await enable_login(root, "ada", "p@ss:word")

@@ -6,7 +6,7 @@ from wetware.errors import LocalError
 from wetware.kv.etcd import EtcdAddress
 
 
-def test_etcd_address_is_parsed_with_default_ports_and_a_bracket_in_the_password():
+def test_etcd_address_may_omit_ports_and_contain_a_bracket_in_its_password():
     place = EtcdAddress.parse("etcd://ada:p[w%3F@[::1],etcd-1,10.0.0.1:7/?ca=a@b.pem")
     assert place[:3] == (("[::1]:2379", "etcd-1:2379", "10.0.0.1:7"), ("ada", "p[w?"), ("a@b.pem", "", ""))
 

@@ -150,7 +150,7 @@ async def test_etcd_engine_keeps_working_after_its_token_expires_and_its_watch_f
 
 
 @pytest.mark.timeout(1200)  # it runs ten test files, each test with its own timeout
-async def test_store_and_work_test_suites_pass_on_etcd(tmp_path):
+async def test_tests_of_the_key_value_store_and_of_durable_work_also_pass_on_etcd(tmp_path):
     async with etcd_cluster(tmp_path) as etcd:
         process = await asyncio.create_subprocess_exec(
             *(sys.executable, "-m", "pytest", "-q", "-x", "--tb=short", "-p", "no:cacheprovider"),

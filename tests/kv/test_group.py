@@ -115,7 +115,7 @@ class Group:
         self.silent.pop(copy.member, None)
 
 
-def test_group_grows_to_three_voters():
+def test_group_has_one_voter_until_the_third_node_joins_and_then_three():
     group = Group("anna")
     group.settle()
     assert (group.voters, group.learners) == ([1], [])

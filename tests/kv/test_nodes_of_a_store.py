@@ -167,7 +167,7 @@ def test_node_not_admitted_by_the_policy_does_not_join_the_store(monkeypatch, ca
     assert "node1 takes no part in the store" in caplog.text
 
 
-def test_referenced_blob_must_reach_a_majority_of_the_voters(monkeypatch):
+def test_referencing_a_blob_fails_unless_it_can_be_copied_to_a_majority_of_the_voters(monkeypatch):
     async def run(world):
         await world.hosts[0].store.commit(write("k"))
         await world.until(lambda: sum(host.store.own.is_voter for host in world.hosts) == 3)

@@ -153,7 +153,7 @@ def test_member_removal_is_refused_if_it_would_lose_the_quorum(monkeypatch):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(2))
-def test_random_operator_actions_survive_crashes_and_partitions(monkeypatch, seed):
+def test_store_stays_consistent_under_random_operator_actions_crashes_and_partitions(monkeypatch, seed):
     simulate_operator(monkeypatch, seed, hosts=3, voters=3)
 
 

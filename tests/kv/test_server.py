@@ -118,7 +118,7 @@ async def test_revoking_an_account_ends_its_leases_and_handles(service, store):
         assert await keys(store) == ["b"]
 
 
-async def test_leases_of_an_account_are_bounded(service, monkeypatch):
+async def test_number_of_leases_is_limited_per_account(service, monkeypatch):
     monkeypatch.setitem(service._quotas._account_limits, "leases of the store", 2)
     store = Store(service.handle("ada"))
     async with store.lease(), store.lease():

@@ -127,11 +127,11 @@ def run(seeds, monkeypatch, steps=2000):
     return total
 
 
-def test_simulation_covers_delivered_compacted_and_lagging_watches(monkeypatch):
+def test_simulation_includes_watches_that_get_events_hit_compaction_and_fall_behind(monkeypatch):
     assert all(run(range(12), monkeypatch).values()), "each case must occur"
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("first", range(100, 500, 20))
-def test_simulation_passes_with_many_seeds(monkeypatch, first):
+def test_store_simulation_passes_with_400_seeds(monkeypatch, first):
     run(range(first, first + 20), monkeypatch, steps=5000)

@@ -93,7 +93,7 @@ async def test_key_no_longer_counts_toward_the_limit_after_its_lease_ends(servic
     await ada.put("b", b"x" * 9000)
 
 
-async def test_limited_account_writes_at_most_64_keys_per_transaction(services):
+async def test_account_with_a_quota_can_write_at_most_64_keys_per_transaction(services):
     ada = granted(services[0], "ada")
     await ada.commit(put=dict.fromkeys(map(str, range(64)), "x"))
     with pytest.raises(LimitError, match="at most 64 keys"):

@@ -147,7 +147,7 @@ class TestAPersonDecides:
             await local_approval_requests().changed()
         return found[0]
 
-    async def test_call_waits_for_approval_after_the_threshold(self):
+    async def test_call_beyond_the_call_limit_waits_for_approval(self):
         shop = Shop()
         held = leash(shop, most={"email": 2}, ask="ada")
         for _ in range(2):
@@ -161,7 +161,7 @@ class TestAPersonDecides:
             assert await waiting == result
         assert len(shop.sent) == 3
 
-    async def test_approval_applies_to_the_next_identical_call(self):
+    async def test_approval_of_a_cancelled_call_applies_to_the_next_identical_call(self):
         shop = Shop()
         held = leash(shop, ask=True)
         waiting = asyncio.ensure_future(call(held.client, "email", "ada"))
@@ -274,7 +274,7 @@ def test_refused_calls_never_reach_the_target(only, most, asks, calls):
     asyncio.run(play())
 
 
-async def test_executor_can_be_leashed():
+async def test_leash_on_an_executor_restricts_and_records_its_calls():
     async with Cluster() as cluster:
         there, calls = (await cluster.client()).node, []
         held = leash(there.executor, only=["spawn"], most=1, record=calls.append)
@@ -312,7 +312,7 @@ async def test_time_spent_waiting_for_approval_does_not_count_toward_a_remote_de
         assert (await process.monitor()).which == "deadline"
 
 
-async def test_leash_expires():
+async def test_calls_through_a_leash_fail_after_its_expiry_time():
     held = leash(Shop, until=0.01)
     client = held.client
     await until(lambda: held._membrane.revoked is not None)

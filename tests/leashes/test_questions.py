@@ -49,7 +49,7 @@ async def given_up(waiting):
         await waiting
 
 
-def test_request_formats_as_one_printable_line():
+def test_approval_request_is_formatted_as_one_line_without_control_characters():
     assert str(Question("1", "", "me", "refund?\x1b[2J")) == "refund? [2J"
     assert str(Question("1", "", "me", "email", ("ada",), {"text": "…"})) == "email('ada', text=…)"
     request = {"method": "POST", "url": "http://a.test/", "headers": [], "body": b"x"}
@@ -93,7 +93,7 @@ async def test_repeating_a_cancelled_call_reuses_its_approval_request(questions)
     assert await waiting == "no"
 
 
-async def test_open_requests_are_bounded(questions):
+async def test_number_of_open_approval_requests_is_limited(questions):
     first = await asked(questions, "0")
     waiting = [await asked(questions, str(number)) for number in range(1, MAX_PENDING_PER_REQUESTER)]
     with pytest.raises(LimitError, match="16 approval requests are already waiting"):
@@ -134,7 +134,7 @@ class Broken:
         await asyncio.Event().wait()
 
 
-async def test_failing_source_does_not_hide_other_sources(questions):
+async def test_approval_requests_of_reachable_nodes_are_listed_even_if_another_node_fails(questions):
     waiting = await asked(questions, "refund?")
     several = MergedSource(lambda: {"anna": Broken(), "bert": questions})
     (question,) = await several.list()

@@ -123,7 +123,7 @@ def test_gemm_matches_numpy(blas, prefix):
         assert np.isfinite(result.base).sum() == m * n
 
 
-def test_gemm_with_zero_beta_overwrites_nan_and_infinity_affects_only_its_own_row(blas):
+def test_gemm_with_zero_beta_overwrites_nans_in_the_result_and_confines_an_infinite_input_to_its_row(blas):
     a, result = np.ones((13, 13), order="F"), np.full((13, 13), np.nan, order="F")
     a[12, 12] = np.inf
     fortran(blas, "dgemm", "N", "N", 13, 13, 13, 1.0, a, 13, np.ones((13, 13)), 13, 0.0, result, 13)

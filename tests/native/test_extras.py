@@ -77,7 +77,7 @@ def test_the_base_group_is_always_built_and_unknown_groups_are_rejected():
         packing.chosen_groups(["plot"], recipes)
 
 
-def test_a_large_group_is_split_into_wheels_below_the_limit(tmp_path):
+def test_large_package_group_is_split_into_several_wheels_below_the_size_limit(tmp_path):
     files = {f"wetware_data/code/{number}": random.Random(number).randbytes(40_000) for number in range(5)}
     paths = packing.write_group(tmp_path, "science", files, max_bytes=110_000)
     assert [path.name.split("-")[0] for path in paths] == [
@@ -137,7 +137,7 @@ def test_error_for_a_native_package_names_the_extra_that_provides_it(uninstalled
     assert str(error).startswith("pandas>=2 has native code: wetware[data] has it for the sandbox: ")
 
 
-def test_error_for_sklearn_names_scikit_learn(uninstalled, tmp_path):
+def test_error_for_the_requirement_sklearn_suggests_scikit_learn(uninstalled, tmp_path):
     error = fetch._error_for_pip_failure("No matching distribution found for sklearn", [], tmp_path, [])
     assert "ask for the package scikit-learn" in str(error)
 

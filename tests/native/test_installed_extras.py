@@ -36,7 +36,7 @@ def run(source, **options):
 
 
 @pytest.mark.parametrize("package", EXTRAS)
-def test_each_package_resolves_without_pip_and_imports(package):
+def test_each_package_of_the_extras_can_be_resolved_without_pip_and_then_imported(package):
     require(package)
     assert data_package.resolve([package]) is not None
     run(f"import {MODULES.get(package, package)}", packages=[package])
@@ -81,7 +81,7 @@ def test_pandas_reads_compressed_files():
     assert run(source, packages=["pandas"], files=files).value == [3, 3]
 
 
-def test_lxml_parses_validates_and_transforms():
+def test_lxml_can_parse_validate_and_transform_documents_in_the_sandbox():
     require("lxml")
     source = """
 import os

@@ -68,7 +68,7 @@ def test_an_invalid_recipe_is_rejected_with_the_reason(tmp_path, text, message):
         read_recipe(write(tmp_path, {"recipe.toml": text}))
 
 
-def test_dependencies_come_first_and_cycles_are_rejected(tmp_path):
+def test_recipes_are_ordered_after_their_dependencies_and_dependency_cycles_are_rejected(tmp_path):
     needs = {"a": ["b", "c"], "b": ["c"], "c": [], "d": ["e"], "e": ["d"], "f": ["g"]}
     write(tmp_path, {f"{name}/recipe.toml": f"{HEAD}needs = {needs[name]}\n{SOURCE}" for name in needs})
     recipes = read_recipes(tmp_path)
@@ -88,7 +88,9 @@ def test_a_download_with_another_hash_is_rejected_and_deleted(tmp_path):
     assert not (tmp_path / "a-1.tar.gz").exists()
 
 
-def test_the_debian_mirror_comes_from_the_variable_or_from_apt(tmp_path, monkeypatch):
+def test_debian_mirror_is_taken_from_an_environment_variable_or_else_from_the_apt_sources(
+    tmp_path, monkeypatch
+):
     monkeypatch.setattr(downloads, "APT", tmp_path)
     monkeypatch.delenv("WW_DEBIAN_MIRROR", raising=False)
     write(tmp_path, {"sources.list": "# deb http://a.test/debian x\ndeb http://a.test/debian-security x\n"})

@@ -37,7 +37,7 @@ async def command_node():
         ("unreachable", Trapped("unreachable instruction executed")),
     ],
 )
-async def test_exit_reasons_are_reported(command_node, body, reason):
+async def test_node_with_guard_pages_reports_the_expected_exit_reasons(command_node, body, reason):
     process = await command_node.spawn((START % body).encode())
     assert await process.monitor() == reason
 
@@ -61,7 +61,7 @@ async def test_memory_grows_only_to_its_limit(command_node):
     assert await process.monitor() == Exited(0)
 
 
-async def test_native_code_is_cached_separately_for_a_node_in_command_mode(tmp_path):
+async def test_native_code_is_cached_separately_for_nodes_with_and_without_guard_pages(tmp_path):
     for command in (False, True, False, True):
         async with Node(command=command, cache_dir=tmp_path / "cache") as node:
             assert await (await node.spawn((START % "").encode())).wait() == 0
@@ -69,7 +69,7 @@ async def test_native_code_is_cached_separately_for_a_node_in_command_mode(tmp_p
     assert len(list((tmp_path / "cache").glob("*.cwasm"))) == 2
 
 
-async def test_isolated_component_runs(tmp_path):
+async def test_node_with_guard_pages_can_run_a_component_with_process_isolation(tmp_path):
     """The worker process uses the native code that the node has compiled."""
     async with Node(command=True, cache_dir=tmp_path / "cache") as node:
         assert await (await node.spawn(COMPONENT, isolation="process")).wait() == 0

@@ -366,7 +366,7 @@ async def test_exception_in_the_block_closes_the_node():
     assert processes[0].reason.kind == "shutdown"
 
 
-async def test_cancellation_closes_the_node():
+async def test_cancelling_the_task_that_opened_a_node_closes_the_node():
     processes = []
 
     async def main():

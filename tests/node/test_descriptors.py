@@ -99,7 +99,7 @@ async def test_closed_descriptor_number_is_reused(run, tmp_path):
     assert (tmp_path / "file").read_text() == "text"
 
 
-async def test_renumber_to_an_unused_descriptor_is_ebadf(run):
+async def test_renumbering_onto_an_unused_descriptor_returns_ebadf(run):
     for dirs in (False, True):
         steps = [(abi.EBADF, "fd_renumber", 1, 40), (0, "fd_renumber", 1, 1), writing(1)]
         assert await run(*steps, dirs=dirs) == (Exited(0), b"text")
@@ -108,7 +108,7 @@ async def test_renumber_to_an_unused_descriptor_is_ebadf(run):
 # --- descriptor 3 ---
 
 
-async def test_descriptor_3_is_ebadf_without_grants(run):
+async def test_calls_on_descriptor_3_return_ebadf_if_nothing_is_granted(run):
     steps = [
         (abi.EBADF, "fd_prestat_get", 3, 1024),
         stat_of(3, abi.EBADF),

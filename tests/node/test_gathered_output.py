@@ -117,7 +117,7 @@ async def test_write_to_a_closed_descriptor_fails(node):
     assert await ended(node, body) == (Exited(0), b"line\n" * 9)
 
 
-async def test_two_streams_keep_their_order(node, tmp_path):
+async def test_alternating_writes_to_stdout_and_stderr_each_reach_the_right_stream(node, tmp_path):
     body = """(call $lines (i32.const 8) (i32.const 1)) (call $lines (i32.const 2) (i32.const 2))
         (call $lines (i32.const 2) (i32.const 1))"""
     process = await node.spawn(writer(body), stdout="capture", stderr=tmp_path / "errors")
@@ -126,7 +126,7 @@ async def test_two_streams_keep_their_order(node, tmp_path):
     assert (tmp_path / "errors").read_bytes() == b"line\n" * 2
 
 
-async def test_output_limit_is_exact(node):
+async def test_buffered_output_is_truncated_exactly_at_the_output_limit(node):
     reason, said = await ended(node, "(call $lines (i32.const 1000) (i32.const 1))", limits=Limits(output=52))
     assert isinstance(reason, Limit)
     assert said == (b"line\n" * 11)[:52]
@@ -150,7 +150,7 @@ async def test_write_error_is_reported_to_the_guest(tmp_path, monkeypatch, then,
         assert await process.monitor() == reason
 
 
-async def test_guest_tampering_with_the_buffer_cannot_exceed_its_size(node):
+async def test_guest_that_corrupts_its_output_buffer_cannot_make_the_host_read_beyond_that_buffer(node):
     """Before it is prepared, such a module references a memory that it does not declare."""
     wrong = """(module
         (import "wasi_snapshot_preview1" "fd_write" (func $write (param i32 i32 i32 i32) (result i32)))

@@ -288,7 +288,7 @@ async def test_special_file_is_refused_without_hanging(files, shared, kind, monk
     await responsive()
 
 
-async def test_devices_are_refused(files):
+async def test_device_files_in_a_granted_directory_cannot_be_read(files):
     for name in ("zero", "null", "tty", "full"):
         code, said = await files("read", f"/dev/{name}", dirs=[Dir("/dev", "/dev")])
         assert (code, said[:5]) == (1, "error")
@@ -303,7 +303,7 @@ async def test_stdio_works_when_directories_are_granted(node, c_program, shared)
 
 
 @pytest.mark.slow
-async def test_go_reads_and_writes_files(node, go_program, shared):
+async def test_go_program_can_read_and_write_files_in_a_granted_directory(node, go_program, shared):
     process = await node.spawn(
         go_program("files"),
         args=["/data"],
@@ -319,7 +319,7 @@ async def test_go_reads_and_writes_files(node, go_program, shared):
 # --- descriptors ---
 
 
-async def test_open_descriptors_are_limited(files, shared):
+async def test_number_of_open_descriptors_is_limited(files, shared):
     dirs = [Dir(shared, "/data")]
     limits = Limits(descriptors=10)  # the three standard streams, the directory, and six more
     assert await files("open", "/data/file", "6", dirs=dirs, limits=limits) == (0, "opened 6\n")
@@ -403,7 +403,7 @@ async def test_native_code_cache_cannot_be_granted(tmp_path, c_program):
                 await node.spawn(program, args=["list", "/x"], dirs=[Dir(path, "/x", writable=True)])
 
 
-async def test_concurrent_starts_with_directories_succeed(node, c_program, shared):
+async def test_many_processes_with_granted_directories_can_start_concurrently(node, c_program, shared):
     """Each process must get all its host functions, even when several threads start them at once."""
     program = await node.load(c_program("files"))
     dirs = [Dir(shared, "/data")]

@@ -29,7 +29,9 @@ def libc():
     return library
 
 
-async def test_freed_memory_is_trimmed_after_a_burst(node, libc, monkeypatch):
+async def test_freed_heap_memory_is_returned_to_the_operating_system_after_a_process_ends(
+    node, libc, monkeypatch
+):
     monkeypatch.setattr(heap, "TRIM_DELAY_SECONDS", 0.0)
     blocks = [libc.malloc(BLOCK) for _ in range(COUNT)]
     last = libc.malloc(BLOCK)  # allocated above them, and not freed

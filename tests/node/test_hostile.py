@@ -168,7 +168,7 @@ async def test_read_or_write_whose_result_overwrites_its_iovec_does_not_harm_the
 
 
 @pytest.mark.parametrize("seed", range(20))
-async def test_closing_and_renumbering_stdio_is_contained(node, seed, tmp_path):
+async def test_randomly_closing_and_renumbering_standard_streams_does_not_harm_the_node(node, seed, tmp_path):
     rng = random.Random(seed)
     numbers = [0, 1, 2, 3, 4, 5, 100, 2**31, 2**32 - 1, abi.ACCEPTED_CONNECTION]
     calls = []

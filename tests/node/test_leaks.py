@@ -194,7 +194,7 @@ async def test_unreferenced_programs_are_freed():
         Footprint().assert_no_more_than(before, megabytes=30)
 
 
-async def test_repeated_nodes_do_not_leak():
+async def test_repeatedly_opening_and_closing_a_node_leaks_no_memory_or_threads():
     async def one():
         async with Node(runners=2) as node:
             await ends(node, exiting(0))
@@ -249,7 +249,7 @@ async def test_closed_node_and_its_objects_are_collected():
     assert [reference() for reference in references if reference() is not None] == []
 
 
-def test_gc_at_every_allocation_is_safe():
+def test_node_keeps_working_if_the_garbage_collector_runs_at_every_allocation():
     """This includes collections during host calls, on a fiber's stack."""
     done = run_python(
         """

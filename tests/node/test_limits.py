@@ -57,7 +57,9 @@ async def test_growing_past_the_declared_maximum_is_not_reported_as_the_memory_l
 
 
 @pytest.mark.parametrize(("mode", "kind"), [("abort", Limit), ("exit", Limit), ("survive", Exited)])
-async def test_a_c_program_runs_out_of_memory(node, c_program, mode, kind):
+async def test_c_program_ends_at_the_memory_limit_unless_it_handles_the_failed_allocation(
+    node, c_program, mode, kind
+):
     reason = await end_of(node, c_program("alloc"), Limits(memory=32 * MIB), args=["64", mode])
     assert isinstance(reason, kind), reason
     if kind is Limit:
@@ -89,7 +91,7 @@ async def test_declared_minimum_memory_is_checked_at_spawn(node):
 
 
 @pytest.mark.parametrize("memory", [0, 1, PAGE - 1])
-async def test_memory_limit_below_one_page_admits_only_programs_that_have_no_linear_memory(node, memory):
+async def test_only_programs_without_linear_memory_can_run_under_a_memory_limit_below_one_page(node, memory):
     assert await end_of(node, EMPTY, Limits(memory=memory)) == Exited(0)
     with pytest.raises(LimitError):
         await node.spawn(guest(""), limits=Limits(memory=memory))
@@ -206,7 +208,7 @@ async def test_children_limit_is_enforced(node):
         assert (await child.monitor()) == Killed(by=parent.pid)
 
 
-async def test_zero_children_limit_refuses_any_child(node):
+async def test_process_whose_children_limit_is_zero_cannot_spawn_a_child(node):
     parent = await node.spawn(SLEEPING, limits=Limits(children=0))
     with pytest.raises(LimitError):
         await node.spawn(SLEEPING, parent=parent)
@@ -298,7 +300,7 @@ async def test_process_uses_no_more_memory_maps_than_it_is_charged_for(node):
             await process.wait()
 
 
-async def test_refused_spawn_closes_its_streams(node):
+async def test_refused_spawn_leaves_no_tasks_behind_for_its_standard_streams(node):
     parent = await node.spawn(SLEEPING, limits=Limits(children=0))
     before = len(asyncio.all_tasks())
     for _ in range(50):
@@ -328,7 +330,9 @@ async def test_exit_reason_is_the_first_limit_reached(node):
     assert reasons <= {"cpu", "deadline"}
 
 
-async def test_node_is_clean_after_many_processes_hit_limits(node, wat_program):
+async def test_node_stays_responsive_and_has_no_leftover_processes_after_many_processes_hit_limits(
+    node, wat_program
+):
     programs = [await node.load(program) for program in (SPIN, FLOODING, YIELDING)]
     programs.append(await node.load(wat_program("alloc")))
     limits = Limits(cpu=0.005, memory=MIB)

@@ -175,7 +175,7 @@ async def test_guest_that_polls_for_replies_is_moved_to_the_event_loop_thread(no
     assert await process.monitor() == Killed()
 
 
-async def test_reading_a_reply_byte_by_byte_counts_as_draining_the_buffer_once():
+async def test_guest_that_reads_a_reply_byte_by_byte_is_counted_as_having_read_one_reply():
     """Otherwise a guest's compute time would be divided by its number of reads, and look short."""
     reader = Reader(asyncio.get_running_loop())
     reader.put(bytes(30))
@@ -240,7 +240,7 @@ async def test_event_loop_stays_responsive_while_many_guests_run_on_it(node):
         await asyncio.gather(*tasks)
 
 
-async def test_only_short_running_processes_start_on_the_event_loop(node):
+async def test_process_starts_on_the_event_loop_thread_only_if_its_program_is_known_to_run_briefly(node):
     loop_thread = node._parts[2]._scheduler.loop_thread
     program = SimpleNamespace(brief=True, first_ns=APART.tiny, reads_first=False)
     fiber = SimpleNamespace(program=program, suspended=False, has_files=False, store=0)

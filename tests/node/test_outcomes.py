@@ -181,7 +181,7 @@ async def test_non_function_start_export_is_refused(node):
     assert isinstance(await first_problem(node, program), MissingStartError)
 
 
-async def test_unknown_import_is_named(node, wat_program):
+async def test_error_for_an_unknown_import_names_the_import(node, wat_program):
     problem = await first_problem(node, wat_program("unknown_import"))
     assert isinstance(problem, UnknownImportError)
     assert "env.launch_missiles" in str(problem)
@@ -221,7 +221,7 @@ async def test_directory_and_fifo_are_not_runnable(node, tmp_path):
             await node.spawn(path)
 
 
-async def test_unreadable_file_raises_unreadable_error(node, tmp_path):
+async def test_spawning_a_path_that_cannot_be_opened_raises_unreadable_error(node, tmp_path):
     path = tmp_path / ("x" * 300)
     with pytest.raises(UnreadableError):
         await node.spawn(path)

@@ -35,7 +35,7 @@ def modules_after(statement):
     return sorted(ast.literal_eval(told.stdout))
 
 
-def test_import_loads_no_other_modules():
+def test_importing_wetware_loads_only_the_package_and_its_table_of_moved_modules():
     assert modules_after("import wetware") == ["wetware", "wetware._moved"]
 
 

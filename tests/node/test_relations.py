@@ -119,7 +119,7 @@ async def test_process_spawned_with_an_unknown_parent_becomes_a_child_of_pid_1(n
         await process.wait()
 
 
-async def test_find_returns_only_live_guest_processes(node):
+async def test_looking_up_a_pid_returns_a_process_only_if_it_is_a_live_guest(node):
     process = await node.spawn(SLEEPING)
     assert node.find(process.pid) is process
     assert node.find(1) is None

@@ -239,5 +239,5 @@ async def test_random_operations_leak_no_resources_of_the_node(seed, tmp_path):
 
 @pytest.mark.nightly
 @pytest.mark.parametrize("seed", range(100, 140))
-async def test_long_random_sequence_leaves_the_node_clean(seed, tmp_path):
+async def test_long_sequence_of_random_operations_leaks_no_resources_of_the_node(seed, tmp_path):
     await live(seed, 1500, tmp_path)

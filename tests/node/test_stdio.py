@@ -341,7 +341,7 @@ async def test_piped_stdin_accepts_writes_until_closed(node, c_program):
     assert await process.wait() == 0
 
 
-async def test_stdin_writer_blocks_on_a_slow_guest(node):
+async def test_writing_to_the_stdin_of_a_guest_blocks_while_the_guest_does_not_read(node):
     process = await node.spawn(SLEEPING, stdin="pipe")
     await process.stdin.write(b"x" * INPUT_BUFFER_BYTES)
     writers = [asyncio.create_task(process.stdin.write(b"x" * (INPUT_BUFFER_BYTES + 1))) for _ in range(3)]
@@ -380,7 +380,7 @@ async def test_a_guest_that_closes_its_stdin_breaks_the_pipe(node):
 # --- descriptors of the guest ---
 
 
-async def test_write_to_closed_stdout_is_ebadf(node):
+async def test_writing_to_a_closed_stdout_returns_ebadf(node):
     program = guest(
         """(drop (call $fd_close (i32.const 1)))
         (call $proc_exit (call $fd_write (i32.const 1) (i32.const 0) (i32.const 0) (i32.const 8)))""",

@@ -64,20 +64,20 @@ async def test_sleep_lasts_at_least_the_requested_time(node):
     assert time.monotonic_ns() - begun >= 30_000_000
 
 
-async def test_a_c_program_sleeps(node, c_program):
+async def test_c_program_continues_after_sleeping(node, c_program):
     process = await node.spawn(c_program("sleep"), args=["20", "3"], stdout="capture")
     assert await process.wait() == 0
     assert await process.stdout.read() == b"asleep\nawake\n"
 
 
 @pytest.mark.slow
-async def test_a_go_program_sleeps_in_many_goroutines(node, go_program):
+async def test_go_program_with_many_sleeping_goroutines_exits_normally(node, go_program):
     process = await node.spawn(go_program("sleep"), stdout="capture", limits=Limits(memory=1 << 30))
     assert await process.wait() == 0
 
 
 @pytest.mark.parametrize("nanoseconds", [0, 1])
-async def test_zero_sleep_returns(node, nanoseconds):
+async def test_sleep_of_zero_or_one_nanosecond_completes(node, nanoseconds):
     assert await code_of(node, sleeping(nanoseconds)) == 0
 
 
@@ -129,7 +129,7 @@ async def test_polling_a_cpu_clock_or_an_unknown_clock_returns_einval(node):
         assert await code_of(node, program) == abi.EINVAL
 
 
-async def test_poll_returns_the_earliest_clock(node):
+async def test_polling_two_timers_returns_only_the_one_that_expires_first(node):
     far, near = "(i64.const 3600000000000)", "(i64.const 1000000)"
     program = polling(
         clock_subscription(0, MONOTONIC, far, absolute=False, userdata=1)
@@ -182,7 +182,7 @@ async def test_a_c_program_polls_its_stdin(node, c_program, milliseconds, conten
     assert await process.stdout.read() == f"polling\n{said}\n".encode()
 
 
-async def test_poll_of_an_invalid_descriptor_is_ebadf(node):
+async def test_polling_an_invalid_descriptor_returns_ebadf(node):
     for tag, fd in ((1, 1), (1, 5), (2, 0), (2, 5), (1, 2**32 - 1), (9, 0)):
         program = polling(stream_subscription(0, tag, fd), 1, answer("(i32.load16_u (i32.const 520))"))
         assert await code_of(node, program) == abi.EBADF
@@ -329,7 +329,7 @@ async def test_distant_deadline_has_no_effect(node):
         assert await code_of(node, sleeping(1_000_000), limits=Limits(deadline=deadline)) == 0
 
 
-async def test_deadline_applies_to_the_start_function(node, wat_program):
+async def test_deadline_ends_a_process_that_loops_in_its_wasm_start_function(node, wat_program):
     process = await node.spawn(wat_program("spin_start"), limits=Limits(deadline=0.02))
     assert (await process.monitor()).which == "deadline"
 

@@ -53,7 +53,7 @@ class Work:
         assert len(self.ends) == count
 
 
-async def test_slow_reader_applies_backpressure():
+async def test_map_starts_no_further_items_while_its_results_are_not_read():
     work = Work()
     results = map_concurrently(range(1000), work, at_once=3, ordered=False)
     first = asyncio.ensure_future(anext(results))

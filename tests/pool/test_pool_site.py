@@ -61,7 +61,7 @@ async def test_site_keeps_its_address_when_the_serving_node_dies(tmp_path):
             await asyncio.sleep(0.01)
 
 
-async def test_site_serves_on_a_single_node(tmp_path):
+async def test_pool_of_a_standalone_node_can_serve_a_web_application(tmp_path):
     printed, program = [], plugin(tmp_path / "plugin")
     async with Node() as node:
         async with await node.pool().serve(program, replicas=2, on_output=printed.append) as site:

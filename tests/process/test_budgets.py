@@ -59,7 +59,7 @@ def test_spawn_is_refused_if_the_budget_of_the_new_process_allows_zero_processes
     assert len(table) == 0
 
 
-def test_choosing_another_parent_does_not_escape_a_budget():
+def test_spawn_counts_against_the_budget_of_the_caller_whichever_parent_it_specifies():
     """A spawn counts once against the caller's budget, whichever parent it names."""
     table, budget, others = ProcessTable(), Budget(processes=3), Budget(processes=9)
     asker, other = spawn(table, budget=budget), spawn(table, budget=others)

@@ -96,7 +96,7 @@ def test_exit_reason_can_be_formatted_as_text_and_as_json(reason, text, data):
     assert json.loads(json.dumps(reason.to_dict())) == data
 
 
-def test_limit_text_includes_units():
+def test_message_for_an_exceeded_limit_shows_the_values_with_units():
     assert (
         str(Limit("memory", 67_174_400, 67_108_864)) == "reached its memory limit of 64 MiB (used 64.1 MiB)"
     )

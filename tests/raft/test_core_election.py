@@ -608,7 +608,7 @@ def test_stale_leader_is_told_about_the_higher_term(settings, kind):
     assert (answer.type, answer.to, answer.term, answer.index) == (T.APP_RESP, 2, 5, 0)
 
 
-def test_stuck_candidate_rejoins_on_the_next_leader_message():
+def test_candidate_that_raised_its_term_during_a_partition_rejoins_the_group_afterwards():
     group = Group(1, 2, 3, check_quorum=True)
     group.elect(1)
     group.cut(3)

@@ -31,7 +31,7 @@ def test_uncommitted_data_is_bounded():
     node.raw.propose(b"12345678")
 
 
-def test_uncommitted_limit_is_exact_to_the_byte():
+def test_proposal_is_refused_if_it_exceeds_the_limit_on_uncommitted_data_by_one_byte():
     node = Node(max_uncommitted_size=1)
     node.lead()
     node.raw.propose(b"1")
@@ -100,7 +100,7 @@ def test_an_entry_larger_than_a_message_is_sent_alone():
     assert [len(message.entries) for message in appends] == [1, 1]
 
 
-def test_appends_are_split_across_storage_and_the_unstable_tail():
+def test_one_append_message_can_contain_both_stored_and_not_yet_stored_entries():
     node = Node(storage=storage_with((1, 1, 1), term=1), max_size_per_message=24 * 2)
     node.lead()
     node.step(T.APP_RESP, 2, index=3, reject=True, reject_hint=0)
@@ -368,7 +368,7 @@ def test_paused_follower_is_sent_its_missing_entries_when_the_leader_announces_a
     assert appends(node) == [(3, 1)]
 
 
-def test_announcing_a_commit_updates_a_paused_follower_even_if_that_takes_several_appends():
+def test_commit_announcement_sends_a_paused_follower_all_its_missing_entries_even_in_several_messages():
     node = holding(3, max_size_per_message=1)
     for _ in range(3):
         for _ in range(3):

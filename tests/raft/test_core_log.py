@@ -67,7 +67,7 @@ def test_up_to_date_check_compares_the_term_before_the_index(index, term, expect
         (3, (1, 2), 0),
     ],
 )
-def test_first_differing_entry_is_found(first, terms, position):
+def test_log_finds_the_first_incoming_entry_that_it_does_not_already_have(first, terms, position):
     assert log_with((1, 2), (3,))._first_new_entry(entries(first, *terms)) == position
 
 
@@ -270,7 +270,7 @@ def test_no_committed_entry_is_delivered_until_a_pending_snapshot_is_applied():
     assert [entry.index for entry in log.next_committed_entries(allow_unstable=True)] == [6]
 
 
-def test_accepting_uncommitted_entries_for_applying_is_an_internal_error():
+def test_marking_uncommitted_entries_as_being_applied_is_an_internal_error():
     log = log_with((1, 1))
     log.commit_to(1)
     with pytest.raises(InternalError):

@@ -422,7 +422,7 @@ def test_votes_are_requested_from_both_joint_configurations():
     assert node.raw.role is Role.LEADER
 
 
-def test_check_quorum_requires_both_joint_configurations():
+def test_leader_in_joint_consensus_steps_down_unless_it_hears_from_a_majority_of_both_configurations():
     joint = ConfState((1, 4, 5), (1, 2, 3))
     node = Node(storage=storage_with(conf_state=joint), check_quorum=True)
     node.lead(2, 4)

@@ -69,12 +69,12 @@ def naive_vote(halves, votes):
 
 
 @given(VOTERS, INDEXES)
-def test_majority_index_matches_the_model(voters, indexes):
+def test_index_acknowledged_by_a_majority_matches_a_naive_implementation(voters, indexes):
     assert majority_index(voters, lambda voter: indexes.get(voter, 0)) == naive_index([voters], indexes)
 
 
 @given(VOTERS, VOTERS, INDEXES)
-def test_joint_index_matches_the_model(incoming, outgoing, indexes):
+def test_quorum_index_in_joint_consensus_matches_a_naive_implementation(incoming, outgoing, indexes):
     def index_of(voter):
         return indexes.get(voter, 0)
 
@@ -85,12 +85,12 @@ def test_joint_index_matches_the_model(incoming, outgoing, indexes):
 
 
 @given(VOTERS, VOTES)
-def test_majority_vote_matches_the_model(voters, votes):
+def test_majority_vote_result_matches_a_naive_implementation(voters, votes):
     assert majority_vote(voters, votes) is naive_vote([voters], votes)
 
 
 @given(VOTERS, VOTERS, VOTES)
-def test_joint_vote_matches_the_model(incoming, outgoing, votes):
+def test_vote_result_in_joint_consensus_matches_a_naive_implementation(incoming, outgoing, votes):
     assert joint_vote(incoming, outgoing, votes) is naive_vote([incoming, outgoing], votes)
     assert joint_vote(outgoing, incoming, votes) is naive_vote([incoming, outgoing], votes)
 
@@ -143,7 +143,7 @@ def test_conf_change_with_the_maximum_number_of_changes_round_trips():
 
 
 @pytest.mark.parametrize("data", [b"\0", b"\0\0", b"\0\0\1", b"\0\0\1\x09" + b"\0" * 8, b"\x09\0\0"])
-def test_malformed_change_is_refused(data):
+def test_decoding_a_malformed_membership_change_raises_protocol_error(data):
     with pytest.raises(ProtocolError):
         ConfChange.decode(data)
 
@@ -308,7 +308,7 @@ def test_probing_starts_at_index_1_if_no_entry_is_known_to_match():
     assert one.next == 1
 
 
-def test_probing_that_follows_a_snapshot_begins_at_the_entry_after_the_snapshot():
+def test_after_sending_a_snapshot_the_leader_probes_the_follower_at_the_next_index():
     one = progress()
     one.become_snapshot(20)
     assert (one.state, one.next, one.pending_snapshot, one.sent_commit) == (FlowState.SNAPSHOT, 21, 20, 20)
@@ -320,7 +320,7 @@ def test_probing_that_follows_a_snapshot_begins_at_the_entry_after_the_snapshot(
     assert one.next == 31
 
 
-def test_replicate_state_starts_after_the_match_index():
+def test_entering_the_replicate_state_sets_the_next_index_to_one_past_the_match_index():
     one = progress(flow_paused=True)
     one.become_replicate()
     assert (one.state, one.next, one.flow_paused) == (FlowState.REPLICATE, 4, False)

@@ -112,7 +112,7 @@ def test_ready_batch_with_only_a_vote_must_be_synced():
     assert (ready.hard_state, ready.must_sync) == (HardState(3, 3, 0), True)
 
 
-def test_ready_batch_with_only_entries_must_be_synced():
+def test_ready_batch_with_new_entries_requires_a_sync_even_if_the_hard_state_is_unchanged():
     node = Node()
     node.lead()
     node.raw.propose(b"x")
@@ -120,7 +120,7 @@ def test_ready_batch_with_only_entries_must_be_synced():
     assert (ready.hard_state, ready.must_sync) == (None, True)
 
 
-def test_nothing_is_delivered_twice():
+def test_entries_and_messages_of_a_ready_batch_do_not_reappear_in_the_next_batch():
     node = Node()
     node.lead()
     node.acknowledge(2, 3)
@@ -256,7 +256,7 @@ def test_own_vote_is_counted_after_the_append_thread_has_stored_it():
     assert node.raw.role is Role.LEADER
 
 
-def test_appends_are_sent_before_the_local_write():
+def test_leader_sends_new_entries_to_followers_before_it_has_stored_them_itself():
     node = async_leader()
     append, _, rest = parts(node.raw.ready())
     assert [message.type for message in rest] == [T.APP, T.APP]
@@ -287,7 +287,7 @@ def test_only_stored_entries_are_delivered_for_applying():
     assert node.raw.applied == 1
 
 
-def test_several_writes_may_be_in_flight():
+def test_several_storage_writes_can_be_pending_at_the_same_time():
     node = async_leader()
     node.acknowledge(2, 3)
     writes = []

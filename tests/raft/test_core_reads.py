@@ -82,7 +82,7 @@ def test_response_to_one_heartbeat_confirms_all_earlier_reads_in_order():
     assert [state.context for state in node.read_states] == [b"a", b"b", b"c"]
 
 
-def test_concurrent_reads_share_a_round():
+def test_concurrent_reads_are_confirmed_by_the_same_round_of_heartbeats():
     node = established()
     for name in (b"a", b"b", b"c"):
         node.raw.read_index(name)
@@ -172,7 +172,7 @@ def test_single_voter_answers_reads_only_after_its_first_entry():
     assert node.handle().read_states == [ReadState(3, b"s")]
 
 
-def test_single_voter_answers_learner_reads():
+def test_leader_that_is_the_only_voter_answers_the_read_requests_of_a_learner():
     node = Node(voters=(1,), learners=(2,))
     node.raw.campaign()
     node.work()
@@ -251,7 +251,7 @@ def test_read_index_message_must_contain_exactly_one_request():
         follower.step(T.READ_INDEX_RESP, 2, index=3)
 
 
-def test_waiting_reads_are_bounded():
+def test_number_of_waiting_reads_is_limited():
     node = established(max_pending_reads=2)
     node.raw.read_index(b"a")
     node.raw.read_index(b"b")
@@ -345,7 +345,7 @@ def test_read_without_a_lease_waits_for_a_heartbeat_round():
     assert node.read_states == [ReadState(1, b"r")]
 
 
-def test_a_lease_needs_a_majority():
+def test_leader_gets_a_read_lease_only_after_a_majority_of_voters_answers_its_heartbeat():
     node = Node(voters=(1, 2, 3, 4, 5), learners=(6,), **LEASE)
     node.lead()
     node.acknowledge(2, 3)
@@ -393,14 +393,14 @@ def test_lease_cannot_exceed_the_election_timeout():
         Config(id=1, read_mode=ReadMode.LEASE, check_quorum=False)
 
 
-def test_with_lease_reads_a_follower_ignores_a_request_to_forget_its_leader():
+def test_follower_ignores_a_request_to_forget_its_leader_if_read_leases_are_enabled():
     node = Node(**LEASE)
     node.step(T.HEARTBEAT, 2, term=1)
     node.raw.forget_leader()
     assert node.raw.lead == 2
 
 
-def test_with_lease_reads_a_follower_ignores_a_request_to_campaign():
+def test_follower_ignores_a_request_to_campaign_if_read_leases_are_enabled():
     node = Node(**LEASE)
     node.step(T.HEARTBEAT, 2, term=1)
     node.raw.campaign()
@@ -409,7 +409,7 @@ def test_with_lease_reads_a_follower_ignores_a_request_to_campaign():
     assert node.raw.role is Role.CANDIDATE
 
 
-def test_with_lease_reads_a_restarted_node_waits_one_election_timeout_before_voting():
+def test_restarted_node_waits_one_election_timeout_before_voting_if_read_leases_are_enabled():
     """The node has forgotten its leader, whose lease may depend on the node not voting."""
     node = Node(**LEASE)
     node.step(T.HEARTBEAT, 2, term=1)
@@ -426,13 +426,13 @@ def test_with_lease_reads_a_restarted_node_waits_one_election_timeout_before_vot
     assert not again.sent(T.VOTE_RESP)[-1].reject
 
 
-def test_with_lease_reads_a_new_node_votes_immediately():
+def test_new_node_votes_immediately_even_if_read_leases_are_enabled():
     node = Node(**LEASE)
     node.step(T.VOTE, 3, term=2)
     assert not node.sent(T.VOTE_RESP)[0].reject
 
 
-def test_without_lease_reads_a_restarted_node_votes_immediately():
+def test_restarted_node_votes_immediately_if_read_leases_are_disabled():
     node = Node(check_quorum=True)
     node.step(T.HEARTBEAT, 2, term=1)
     node.work()
@@ -441,7 +441,7 @@ def test_without_lease_reads_a_restarted_node_votes_immediately():
     assert not again.sent(T.VOTE_RESP)[0].reject
 
 
-def test_with_lease_reads_the_heartbeat_response_waits_until_the_term_is_stored():
+def test_heartbeat_is_answered_only_after_its_term_is_stored_if_read_leases_are_enabled():
     node = Node(**LEASE, async_storage_writes=True)
     node.step(T.HEARTBEAT, 2, term=3)
     ready = node.raw.ready()

@@ -412,7 +412,7 @@ def test_forwarded_proposal_has_term_0_and_names_its_original_sender():
     assert (message.to, message.from_) == (2, 3)
 
 
-def test_a_forwarded_message_is_a_copy():
+def test_forwarding_a_proposal_does_not_modify_the_original_message():
     node = Node()
     node.step(T.HEARTBEAT, 2, term=4)
     mine = Message(T.PROP, to=1, from_=3, entries=[Entry(data=b"y")])
@@ -442,7 +442,7 @@ def test_an_empty_proposal_is_refused():
         node.raw.propose()
 
 
-def test_data_of_zero_bytes_can_be_proposed():
+def test_entry_with_empty_data_can_be_proposed():
     group = Group(1, 2, 3)
     group.elect(1).raw.propose(b"")
     group.settle()

@@ -40,7 +40,7 @@ def test_follower_behind_the_compacted_log_gets_a_snapshot():
     assert (progress.state, progress.pending_snapshot, progress.next) == (FlowState.SNAPSHOT, 11, 12)
 
 
-def test_only_heartbeats_are_sent_during_a_snapshot():
+def test_follower_that_is_receiving_a_snapshot_is_sent_heartbeats_but_no_entries():
     node = compacted(11)
     needs_snapshot(node)
     node.work()

@@ -190,7 +190,7 @@ def test_unsynced_batch_is_rewritten_on_open():
     assert shown, "the kernel never showed the batch: the test shows nothing"
 
 
-def test_an_interrupted_compaction_is_finished():
+def test_log_is_intact_when_it_is_reopened_after_a_crash_during_compaction():
     """Removed files may come back in any combination."""
     left = set()
     for seed in range(80):

@@ -432,7 +432,7 @@ def test_closed_log_raises_closed_error(fs):
 @pytest.mark.parametrize(
     "sizes", [{"segment_size": 100}, {"segment_size": 1 << 40}, {"total_size": -1}, {"cache_size": -1}]
 )
-def test_invalid_sizes_are_refused(sizes):
+def test_log_configuration_with_an_invalid_segment_total_or_cache_size_is_refused(sizes):
     with pytest.raises(LocalError):
         LogConfig(**sizes)
 

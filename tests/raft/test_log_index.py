@@ -19,7 +19,7 @@ def cached(index):
     return [number for number in range(index.first, index.last + 1) if index.cached(number) is not None]
 
 
-def test_index_returns_term_position_and_size():
+def test_entry_index_returns_the_term_the_file_location_and_the_size_of_each_entry():
     index = EntryIndex(4, 2, cache_size=0)
     fill(index, 5, 30, term=3)
     assert (index.first, index.last) == (5, 30)

@@ -89,7 +89,7 @@ def test_record_left_over_from_an_earlier_write_is_not_read(other):
     assert read(data)[0] == []
 
 
-def test_later_batch_is_found_at_any_offset_after_damage():
+def test_intact_batch_that_follows_a_damaged_one_is_found_regardless_of_the_length_of_the_damage():
     first, _, crc = batch(b"damaged")
     second, _, _ = batch(b"acknowledged after it", offset=len(first), prev=crc, number=1)
     for length in (1, 10, len(first)):

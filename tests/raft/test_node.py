@@ -142,7 +142,7 @@ async def lose(leader, written, group):
     group.heal()
 
 
-async def test_puts_apply_once_across_repeated_leader_loss():
+async def test_each_put_is_applied_exactly_once_even_if_the_leader_is_lost_repeatedly():
     class Counter(ItemMap):
         """Counts how often each key is put."""
 
@@ -283,7 +283,7 @@ async def test_shutdown_during_apply_is_not_reported_as_a_rejected_command():
     assert node.member.applied < node.member.core.committed
 
 
-async def test_state_machine_may_be_async():
+async def test_methods_of_the_state_machine_can_be_coroutines():
     class Slow(ItemMap):
         async def apply(self, item):
             await asyncio.sleep(0)
@@ -505,7 +505,7 @@ async def test_put_raises_overloaded_error_if_it_is_too_large_or_too_many_are_wa
         assert await node.put(b"a", b"c") == b""
 
 
-async def test_node_cannot_start_twice_or_with_a_founder_list_that_omits_it():
+async def test_starting_a_member_fails_if_it_is_already_started_or_is_missing_from_the_initial_members():
     group = Group()
     with pytest.raises(LocalError, match="founders"):
         await group.start(1, founders=(2, 3))

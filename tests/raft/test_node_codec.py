@@ -146,7 +146,7 @@ def test_snapshot_round_trips():
             decode_snapshot_header(encode_snapshot_header(message), 1)
 
 
-def test_item_survives_encoding_and_malformed_bytes_are_refused():
+def test_key_value_item_round_trips_through_its_encoding_and_malformed_bytes_are_refused():
     for item in (Item(b"", b""), Item(b"key", b""), Item(b"", b"value"), Item(b"k" * 300, b"v" * 5)):
         assert decode_item(encode_item(item)) == item
     for junk in (b"", b"abc", b"\x05\0\0\0abcd"):

@@ -57,7 +57,7 @@ class Doors:
             await vat.close()
 
 
-async def test_group_works_with_authenticated_peers(tmp_path):
+async def test_writes_joins_and_leadership_transfers_succeed_when_peers_are_authenticated(tmp_path):
     doors = Doors(tmp_path, (1, 2, 3, 4))
     try:
         for one in (1, 2, 3):

@@ -46,7 +46,7 @@ def answers(told):
     return {token: answer.result for token, answer in told}
 
 
-def test_first_put_opens_a_session_before_its_command_is_proposed():
+def test_client_session_is_opened_before_the_first_put_is_proposed():
     log = Log()
     log.proposals.put("a", b"1", 9)
     first = log.take()
@@ -138,7 +138,7 @@ def test_timed_out_command_is_not_applied_after_a_later_command():
     assert log.executed == [b"0", b"2"]
 
 
-def test_follower_repeats_an_unapplied_proposal_with_backoff_but_a_leader_does_not():
+def test_proposal_that_is_not_yet_applied_is_resent_with_backoff_by_a_follower_but_not_by_the_leader():
     log = Log()
     log.proposals.put("a", b"1", 99)
     assert len(log.take(0)) == 1
@@ -211,7 +211,7 @@ def test_retried_command_fails_with_outcome_unknown_if_its_session_expired():
     assert (token, type(error)) == ("b", OutcomeUnknownError)
 
 
-def test_pending_proposals_are_bounded():
+def test_number_and_total_size_of_pending_proposals_are_limited():
     log = Log(max_waiting=3, max_bytes=100)
     for number in range(3):
         log.proposals.put(number, b"x" * 10, 9)

@@ -76,7 +76,7 @@ def test_read_can_time_out_while_queued_awaiting_confirmation_or_waiting_to_be_a
     assert len(reads) == 0
 
 
-def test_pending_reads_are_bounded():
+def test_number_of_pending_reads_is_limited():
     reads = queue(max_waiting=2)
     reads.enqueue("a", 9)
     reads.enqueue("b", 9)

@@ -205,7 +205,7 @@ async def test_client_capability_allows_only_put_get_and_status(tmp_path):
                 await call
 
 
-async def test_session_commands_apply_once_through_any_member(tmp_path):
+async def test_command_of_a_client_session_is_applied_once_even_if_it_is_resent_to_another_member(tmp_path):
     class Counter(ItemMap):
         def apply(self, item):
             if item.value == b"bad":

@@ -98,7 +98,7 @@ def test_slow_commit_threshold_adapts_to_the_typical_latency():
     assert leader.thrifty.late == MAX_COMMIT_TIMEOUT_SECONDS
 
 
-def test_latency_comparison_keeps_the_faster_follower_and_pauses_the_slower_one():
+def test_leader_pauses_replication_to_the_follower_with_the_higher_latency():
     leader = Leader()
     leader.try_out(3)
     leader.look(PROBE_INTERVAL_SECONDS)

@@ -33,7 +33,7 @@ def test_only_small_log_writes_run_on_the_event_loop_thread() -> None:
     assert not pace.can_write_inline(float("inf"))
 
 
-def test_one_slow_write_moves_later_writes_to_the_thread() -> None:
+def test_after_one_slow_write_the_following_writes_run_on_the_io_thread() -> None:
     pace = settled()
     pace.record_duration(SLOW)
     assert not pace.can_write_inline(100)

@@ -79,7 +79,7 @@ def test_snapshot_is_not_merged_with_other_appends_into_one_write():
     assert places(waiting.next()) == [(2, 10)]
 
 
-def test_non_append_operations_keep_their_order():
+def test_snapshot_operations_and_appends_leave_the_write_queue_in_the_order_they_were_added():
     waiting = queue(append((1, 5)))
     waiting.add(AdoptSnapshot(file=None))
     waiting.append(append((1, 6)))

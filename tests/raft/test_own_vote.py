@@ -45,7 +45,7 @@ def test_candidate_does_not_lead_before_its_vote_is_stored():
     assert node.role is Role.LEADER
 
 
-def test_own_vote_and_one_other_vote_win_the_election():
+def test_candidate_in_a_group_of_three_wins_with_its_own_stored_vote_and_one_other():
     node, write = candidate()
     for response in write.responses:
         node.step(response)

@@ -93,7 +93,7 @@ def test_client_acknowledges_a_result_only_after_it_has_received_all_earlier_one
     assert {replica.apply(data[n]).verdict for n in (1, 2, 3)} == {Verdict.STALE}
 
 
-def test_unacknowledged_results_are_bounded():
+def test_number_of_unacknowledged_results_is_limited():
     replica = Replica(max_results=3)
     client = ClientSession(replica.apply(open_session()).session)
     verdicts = [replica.apply(client.encode(client.next(), b"x")).verdict for _ in range(5)]

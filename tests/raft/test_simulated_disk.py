@@ -142,7 +142,7 @@ def test_injected_fault_can_be_delayed_by_a_number_of_operations():
     file.sync()
 
 
-def test_second_lock_is_refused():
+def test_disk_cannot_be_locked_again_until_the_first_lock_is_released():
     fs = disk()
     lock = fs.lock()
     with pytest.raises(LogLockedError):

@@ -70,7 +70,7 @@ def test_simulation_passes_with_many_seeds(first):
 
 @pytest.mark.nightly
 @pytest.mark.parametrize("seed", range(5000, 5020))
-def test_long_simulation_passes(seed):
+def test_simulation_passes_with_30000_steps(seed):
     simulate(seed, 30_000)
 
 
@@ -99,7 +99,7 @@ def test_same_seed_gives_the_same_simulation_trace_in_another_process():
     assert seen == {f"{[simulate(seed, 800).trace for seed in (3, 4)]}\n"}
 
 
-def test_simulation_accepts_options():
+def test_simulation_can_be_configured_to_run_five_voters():
     result = Simulation(1, 1500, options=Options(voters=5, calm=5000)).run()
     assert result.count["operations"] > 20
 

@@ -213,7 +213,7 @@ async def test_expressions_give_the_same_results_as_on_a_64_bit_machine(node, pa
     [("numpy", HUGE_ARRAYS, ""), ("pandas", HUGE_TABLES, TABLE)],
     ids=["numpy", "pandas"],
 )
-async def test_result_of_2_gib_or_more_raises_an_error_of_both_kinds_with_a_remedy(
+async def test_result_of_2_gib_or_more_raises_an_error_that_is_both_a_memory_error_and_a_value_error(
     node, package, expressions, setup
 ):
     found = await evaluate(node, package, [f"kinds_of_error({text!r})" for text in expressions], setup)

@@ -46,7 +46,7 @@ async def test_call_returns_its_result_and_is_counted(node, isolation, connects)
     assert usage.bytes > 0
 
 
-async def test_concurrent_calls_overlap(node):
+async def test_two_host_function_calls_of_one_snippet_can_be_in_progress_at_the_same_time(node):
     gate = Gate()
     source = "import asyncio\nawait asyncio.gather(wait(), release())"
     result = await node.run(source, capabilities={"wait": gate, "release": gate.opened.set})

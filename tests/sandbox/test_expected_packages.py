@@ -27,9 +27,11 @@ openpyxl.load_workbook("a.xlsx").active["A1"].value == 7""",
     "plotly": "import plotly.graph_objects as go; 'plotly' in go.Figure(go.Bar(y=[1]))._repr_html_()",
     "pytest": """
 import pytest
-open("test_a.py", "w").write("def test_a(tmp_path): assert (tmp_path / 'a').write_text('b') == 1")
-open("test_b.py", "w").write("def test_b(capfd): print(1); assert capfd.readouterr().out.strip() == '1'")
-open("test_c.py", "w").write("def test_c(): assert False")
+open("test_a.py", "w").write(
+    "def test_tmp_path_is_writable(tmp_path): assert (tmp_path / 'a').write_text('b') == 1")
+open("test_b.py", "w").write(
+    "def test_printed_text_is_captured(capfd): print(1); assert capfd.readouterr().out.strip() == '1'")
+open("test_c.py", "w").write("def test_false_assertion_fails(): assert False")
 pytest.main(["-q", "test_a.py", "test_b.py"]) == 0 and pytest.main(["-q", "test_c.py"]) == 1""",
     "matplotlib": "import matplotlib.pyplot as plt; plt.plot([1, 2])[0].get_ydata()[1] == 2",
     "pillow": "from PIL import Image; Image.new('L', (2, 3)).rotate(90, expand=True).size == (3, 2)",

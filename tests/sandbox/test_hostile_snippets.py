@@ -99,7 +99,7 @@ async def test_all_hostile_snippets_end_as_expected(node, targets, expected):
     assert (await node.run("1")).value == 1
 
 
-async def test_forged_reply_is_ignored(node):
+async def test_malformed_result_that_a_snippet_forges_on_stdout_is_ignored(node):
     forged = """
 import gc, os
 token = next(o._token for o in gc.get_objects() if type(o).__name__ == "SnippetRunner")

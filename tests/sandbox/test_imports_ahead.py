@@ -36,7 +36,7 @@ def test_invalid_module_names_are_rejected(names):
         encode_imports_file(names)
 
 
-def test_import_list_of_an_untrusted_archive_is_validated():
+def test_archive_with_an_invalid_list_of_modules_to_preload_is_rejected():
     assert read_imports_file(b"b\na") == b"a\nb"
     for content in (b"../x", b"\xff", "\n".join(f"m{number}" for number in range(300)).encode()):
         with pytest.raises(BundleError, match="imports file is invalid"):
@@ -109,7 +109,9 @@ open("/data/x").read() + open(os.path.dirname(plain.__file__) + "/plain.txt").re
             )
             assert result.value == [name != "holds", seen, ["a"]], result.stderr
 
-    async def test_number_of_cached_import_images_is_limited(self, node, kept, monkeypatch):
+    async def test_number_of_cached_memory_images_with_preloaded_modules_is_limited(
+        self, node, kept, monkeypatch
+    ):
         monkeypatch.setattr(preloading, "MAX_IMAGES", 2)
         for name in ("decimal", "sqlite3", "xml"):
             await node.prepare(imports=[name])

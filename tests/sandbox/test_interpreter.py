@@ -104,7 +104,7 @@ async def test_snippet_is_interrupted_cleanly_if_its_task_is_cancelled_in_every_
         assert (await python.run("x >= 1")).value is True
 
 
-async def test_request_is_sent_completely_despite_cancellation(node, patient):
+async def test_interpreter_stays_usable_if_a_snippet_times_out_while_its_input_is_being_sent(node, patient):
     async with node.interpreter() as python:
         await python.run("x = 1")
         await python.run("1", values={"much": bytes(20 << 20)}, timeout=0.001)

@@ -24,7 +24,7 @@ async def node(tmp_path):
         assert running.ps() == [], "something was left running"
 
 
-async def test_idle_session_is_saved_and_resumed(node):
+async def test_named_session_is_saved_when_idle_and_resumed_by_the_next_snippet(node):
     async with node.interpreter(keep="ada", idle="50ms", values={"x": 1}) as python:
         for number in range(2, 5):
             assert (await python.run("x += 1; x")).value == number

@@ -95,7 +95,7 @@ async def test_tool_result_says_when_the_python_session_has_ended(node, end):
         assert "session" not in await called(client, "1", session="a")
 
 
-async def test_oldest_session_is_evicted_at_the_limit(node, monkeypatch):
+async def test_least_recently_used_session_is_evicted_when_the_session_limit_is_reached(node, monkeypatch):
     monkeypatch.setattr(mcp_server, "MAX_SESSIONS", 1)
     async with Client(mcp_server.server(node)) as client:
         await called(client, "x = 1", session="a")

@@ -59,7 +59,7 @@ def test_name_saved_by_a_version_without_the_index_still_finds_its_session(store
     assert kept.find("fork").cid == cid
 
 
-def test_sessions_can_be_removed_if_the_index_cannot_be_written(store, session, monkeypatch):
+def test_sessions_can_be_removed_even_if_the_name_index_cannot_be_written(store, session, monkeypatch):
     def full(*_):
         raise OSError(28, "No space left on device")
 

@@ -75,7 +75,9 @@ except MemoryError: print("handled")
 
 
 @pytest.mark.parametrize("more", [{}, {"isolation": "process"}], ids=["shared", "isolated"])
-async def test_write_through_a_failed_allocation_ends_the_process(node, tmp_path, more):
+async def test_native_code_that_writes_through_the_null_result_of_a_failed_allocation_ends_the_process(
+    node, tmp_path, more
+):
     native_wheel(tmp_path, "careless", CARELESS_MODULE)
     more = {"packages": ["careless", tmp_path], **more}
     buffering = "for _ in range(9): print(flush=True)\n"

@@ -24,7 +24,7 @@ def draws(seed):
 
 
 @POOLS
-async def test_seeding_in_a_worker_affects_only_that_worker(node, pool):
+async def test_seeding_the_random_module_in_a_pool_worker_affects_only_that_worker(node, pool):
     source = f"""{PRELUDE}
 def draws(seed):
     if seed is not None:
@@ -68,7 +68,9 @@ seen"""
     assert (await node.run(source)).value == ["/", "/tmp"]
 
 
-async def test_session_with_an_idle_pool_resumes_with_the_state_of_the_main_program(node):
+async def test_resumed_session_has_the_directory_and_random_state_of_the_main_program_not_of_a_pool_worker(
+    node,
+):
     source = f"""{PRELUDE}
 def disturb():
     random.seed(1)
@@ -90,7 +92,7 @@ pool.submit(disturb).result()"""
     data_package.folder() is None, reason="wetware-data is not installed: python3 make.py data"
 )
 @pytest.mark.parametrize("imported", ["import numpy.random", ""], ids=["before the pool", "by a worker"])
-async def test_each_worker_has_its_own_numpy_generator(node, imported):
+async def test_each_pool_worker_has_its_own_numpy_random_state(node, imported):
     source = f"""{PRELUDE}{imported}
 def draws(generator):
     return [[generator.normal(), int(generator.binomial(99, 0.4)), step()][:2] for _ in range(3)]

@@ -50,12 +50,12 @@ async def test_submodule_is_not_an_attribute_until_it_is_imported(node):
     assert await value(node, source) == [False, False]
 
 
-async def test_imported_module_uses_a_function_that_the_program_replaced_earlier(node):
+async def test_importing_a_preloaded_module_respects_an_earlier_monkeypatch_of_a_function_that_it_uses(node):
     source = "import time\ntime.monotonic = fake = lambda: 5\nimport queue\nqueue.time is fake"
     assert await value(node, source) is True
 
 
-async def test_imported_module_uses_a_dependency_that_the_program_replaced_earlier(node):
+async def test_importing_a_preloaded_module_respects_an_earlier_replacement_in_sys_modules(node):
     source = (
         "import types\nsys.modules['gettext'] = types.SimpleNamespace(gettext=str.upper, ngettext=None)\n"
     )

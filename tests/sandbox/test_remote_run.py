@@ -58,7 +58,7 @@ async def test_remote_interpreter_keeps_state_after_a_timeout(there):
         assert (await python.run("x > 0")).value is True
 
 
-async def test_preimports_work_remotely(there):
+async def test_modules_can_be_preloaded_for_a_run_on_a_remote_node(there):
     result = await there.run("import sys\n'decimal' in sys.modules", imports=["decimal"])
     assert result.value is True, result.stderr
     with pytest.raises(LocalError, match="nothing cannot be imported ahead"):

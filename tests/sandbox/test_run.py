@@ -17,7 +17,7 @@ pytestmark = PYTHON_GUESTS
 EXAMPLES = Path(__file__).parents[2] / "examples"
 
 
-async def test_source_runs_with_stdin_and_limits_given_as_strings(node):
+async def test_run_accepts_strings_for_its_stdin_and_its_limits(node):
     result = await node.run(
         "print(sum(map(int, input().split())))", stdin="1 2 3", limits=Limits(memory="64MiB", cpu="20s")
     )
@@ -50,7 +50,7 @@ async def test_run_accepts_paths_bytes_and_loaded_programs(node):
     ],
     ids=repr,
 )
-async def test_values_round_trip(node, value):
+async def test_value_passed_into_a_snippet_is_returned_unchanged(node, value):
     assert (await node.run("x", values={"x": value})).value == value
 
 
@@ -70,7 +70,7 @@ async def test_exit_code_reflects_an_uncaught_exception_or_a_call_of_sys_exit(no
     assert (await node.run("import sys; sys.exit(7)")).exit_code == 7
 
 
-async def test_top_level_await_and_asyncio_run_work(node):
+async def test_snippet_can_use_top_level_await_or_call_asyncio_run(node):
     assert (await node.run("import asyncio\nawait asyncio.sleep(0, 5)")).value == 5
     result = await node.run("import asyncio\nasync def main(): return 6\nasyncio.run(main())")
     assert result.value == 6
@@ -115,7 +115,7 @@ async def test_recursion_through_c_does_not_crash(node, source, value):
         ("await f()", None),
     ],
 )
-async def test_value_is_the_last_expression(node, source, value):
+async def test_result_holds_the_value_of_the_last_expression_of_the_snippet(node, source, value):
     assert (await node.run(source)).value == value
 
 
@@ -198,7 +198,7 @@ async def test_cancellation_kills_the_process(node):
     assert node.ps() == []
 
 
-async def test_deadline_and_output_limits_apply(node):
+async def test_run_ends_when_it_exceeds_its_deadline_or_its_output_limit(node):
     result = await node.run("while True: pass", limits={"deadline": 0.3})
     assert (result.reason.kind, result.reason.which) == ("limit", "deadline")
     result = await node.run("while True: print('x' * 9999)", limits=Limits(output="100kB"))

@@ -155,7 +155,7 @@ both = asyncio.gather(*tasks)
 """
 
 
-async def test_waiting_tasks_resume(node):
+async def test_waiting_asyncio_tasks_continue_after_their_session_is_saved_and_resumed(node):
     """The tasks are started without `await`, and the session is saved after each snippet."""
     start = None
     for snippet, log in (
@@ -296,7 +296,7 @@ async def used(folder):
     return sum(path.stat().st_blocks * 512 for path in (folder / "blobs" / "contents").iterdir())
 
 
-async def test_other_accounts_cannot_read_a_session(node):
+async def test_saved_session_cannot_be_read_by_another_account(node):
     async with node.interpreter() as python:
         saved = await python.save()
     others = Blobs(node.guests.blobs.handle("ada"))
@@ -432,7 +432,7 @@ def content_of(python):
     return os.pread(image.fileno(), image.size, 0)
 
 
-async def test_page_files_are_closed_without_gc(tmp_path):
+async def test_files_that_hold_session_memory_are_closed_without_garbage_collection(tmp_path):
     """Sessions hold page files open, so a program that rarely collects would run out of descriptors."""
     async with Node(blob_dir=tmp_path) as node:
         async with node.interpreter() as python:

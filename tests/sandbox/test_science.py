@@ -62,7 +62,7 @@ async def test_invalid_lapack_argument_is_reported_and_the_program_continues(nod
     assert "DGEBAL parameter number  3 had an illegal value" in result.stdout
 
 
-async def test_svm_gives_the_same_model_when_its_cache_does_not_fit(node):
+async def test_svm_fits_the_same_model_even_if_there_is_not_enough_memory_for_its_kernel_cache(node):
     source = """
 import numpy as np
 from scipy import sparse
@@ -102,7 +102,7 @@ roomy, tight, errors
     assert errors == ["not enough memory to fit the model", "not enough memory to copy the samples"]
 
 
-async def test_distances_beyond_the_address_space_raise_memory_error(node):
+async def test_distance_matrix_larger_than_the_address_space_raises_memory_error(node):
     source = """
 import numpy as np
 from scipy.cluster.hierarchy import linkage

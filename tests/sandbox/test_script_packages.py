@@ -115,5 +115,5 @@ def test_direct_url_dependency_is_refused_without_a_request(index, needed):
         ("", False),
     ],
 )
-def test_requirement_is_classified_by_whether_it_comes_from_a_package_index(requirement, is_one):
+def test_package_index_requirements_are_distinguished_from_urls_and_paths(requirement, is_one):
     assert is_index_requirement(requirement) == is_one

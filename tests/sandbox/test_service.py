@@ -69,7 +69,7 @@ async def test_failing_snippet_returns_200_with_its_exit_code(service):
     assert "ZeroDivisionError" in answer["stderr"]
 
 
-async def test_bad_key_or_body_is_rejected(service):
+async def test_request_with_a_wrong_api_key_gets_401_and_one_with_an_invalid_body_gets_400(service):
     assert (await service("wrong", {"source": "1"}))[0] == 401
     for body in (b"{", b"[]", {"source": 1}, {"source": "1", "stdin": 1}):
         assert (await service("key 1", body))[0] == 400

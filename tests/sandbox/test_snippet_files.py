@@ -50,7 +50,7 @@ again = runpy.run_path("helper.py")["x"]
     assert sorted(result.files) == ["kept", "notes.db"]
 
 
-async def test_open_files_referenced_by_functions_are_flushed(run):
+async def test_open_files_are_flushed_at_exit_even_if_a_function_still_references_them(run):
     source = """
 import gzip
 class Log:
@@ -167,7 +167,7 @@ with open("/data/own", "a+") as own:
     assert [result.stderr for result in results] == [""] * 3
 
 
-async def test_oversized_value_or_output_hits_a_limit(node):
+async def test_oversized_result_value_or_output_is_reported_as_an_exceeded_limit(node):
     number = 10**5000
     result = await node.run("[-(10 ** 5000), {1: 10 ** 5000}]")
     assert (result.value, result.ok) == ([-number, {1: number}], True)

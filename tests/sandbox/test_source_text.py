@@ -9,7 +9,7 @@ from wetware.sandbox.source_text import reject_file_name
 @pytest.mark.parametrize(
     "name", ["helo.wat", "examples/helo.wasm", "./app.py", "/srv/my-app.pyz", "~/APP.PY", " app.py\r\n"]
 )
-def test_source_that_looks_like_a_file_name_is_rejected_even_if_no_such_file_exists(name):
+def test_source_string_that_looks_like_a_file_name_is_rejected_even_if_no_such_file_exists(name):
     with pytest.raises(LocalError, match=r"looks like a file name.*pathlib\.Path.*no such file"):
         reject_file_name(name)
 
@@ -27,7 +27,7 @@ def test_real_source_code_is_not_mistaken_for_a_file_name(source):
     reject_file_name(source)
 
 
-async def test_run_and_map_reject_a_file_name(node):
+async def test_passing_a_file_name_as_source_code_to_run_or_to_map_is_an_error(node):
     with pytest.raises(LocalError, match="looks like a file name"):
         await node.run("hello.wat")
     with pytest.raises(LocalError, match="looks like a file name"):

@@ -38,7 +38,7 @@ async def test_standby_pool_fills_after_the_first_run(ready):
     assert "NameError" in (await ready.run("x")).stderr
 
 
-async def test_run_with_a_different_memory_limit_replaces_the_standby_processes(ready):
+async def test_standby_processes_are_replaced_after_a_run_with_a_different_memory_limit(ready):
     await ready.run("1")
     before = await waiting(ready)
     assert (await ready.run("1", limits=Limits(memory="64MiB"))).value == 1
@@ -47,6 +47,6 @@ async def test_run_with_a_different_memory_limit_replaces_the_standby_processes(
     assert (await ready.run("while True: pass", limits=Limits(memory="64MiB", cpu=0.1))).reason.which == "cpu"
 
 
-def test_negative_standby_is_rejected():
+def test_negative_number_of_standby_processes_is_rejected():
     with pytest.raises(LocalError, match="standby must be 0 or more"):
         Node(standby=-1)

@@ -43,7 +43,7 @@ def start(fleet, name):
     "size", [128 << 20, pytest.param(5 << 30, marks=pytest.mark.nightly)], ids=["128M", "5G"]
 )
 @pytest.mark.slow
-def test_transfer_uses_constant_memory(fleet, tmp_path, size):
+def test_memory_used_for_a_blob_transfer_does_not_grow_with_the_blob_size(fleet, tmp_path, size):
     nodes = [start(fleet, name) for name in "ab"]
     fleet.meet(nodes)
     large = write_large(tmp_path / "large", size)

@@ -122,7 +122,7 @@ async def test_saved_sessions_of_other_accounts_are_unreadable(tmp_path):
             assert await world.nodes[number].blobs.read(cid, "pages/0") == b"password"
 
 
-async def test_open_handles_are_limited_per_account(tmp_path, data, monkeypatch):
+async def test_number_of_open_blob_handles_is_limited_per_account(tmp_path, data, monkeypatch):
     monkeypatch.setitem(server._ACCOUNT_LIMITS, server._UPLOAD_QUOTA, 2)
     monkeypatch.setitem(server._ACCOUNT_LIMITS, server._DIRECTORY_QUOTA, 2)
     async with blob_nodes(tmp_path, 1) as world:

@@ -152,7 +152,7 @@ async def test_handle_can_be_restricted_but_not_widened(place):
             await refused
 
 
-async def test_namespace_cannot_access_other_entries(place):
+async def test_store_restricted_to_a_namespace_cannot_access_entries_outside_it(place):
     store = place.client()
     await store.set("theirs", Thing())
     inner = store.namespace("mine")
@@ -218,7 +218,9 @@ async def test_access_to_the_store_can_be_restricted_and_revoked_with_a_membrane
         (["capStore:node", "capStore:cluster"], True, True),
     ],
 )
-async def test_reserved_names_require_their_grant(place, grant, own, shared):
+async def test_node_local_and_cluster_wide_names_can_be_written_only_with_the_matching_grant(
+    place, grant, own, shared
+):
     store = place.client("somebody", Grant(frozenset(grant)))
     for name, allowed in (("stamp", own), ("cluster/stamp", shared)):
         calls = (
@@ -238,7 +240,7 @@ async def test_reserved_names_require_their_grant(place, grant, own, shared):
 
 
 # --- limits ---
-async def test_entries_are_limited_per_account(place):
+async def test_number_of_entries_is_limited_per_account(place):
     place.node.quotas._account_limits = {**place.node.quotas._account_limits, ENTRY_QUOTA: 2}
     first, second = place.client("greedy"), place.client("greedy")
     await first.set("a", Thing())
@@ -250,7 +252,7 @@ async def test_entries_are_limited_per_account(place):
     await second.set("d", Thing())
 
 
-async def test_revoked_account_loses_access(place):
+async def test_calls_of_a_revoked_account_fail_while_other_accounts_keep_their_access(place):
     bad, good = place.client("bad"), place.client("good")
     await bad.set("a", Thing())
     await good.set("b", Thing())
@@ -263,7 +265,7 @@ async def test_revoked_account_loses_access(place):
     assert await good.list() == [Entry("b", 2, "live")]
 
 
-async def test_watchers_are_limited(place):
+async def test_number_of_watchers_is_limited_per_account(place):
     place.node.quotas._account_limits = dict.fromkeys(place.node.quotas._account_limits, 2)
     store = place.client("curious")
     waiting = [asyncio.ensure_future(anext(store.watch())) for _ in range(2)]

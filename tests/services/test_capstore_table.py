@@ -23,7 +23,7 @@ def quota(entries=1 << 20, names=1 << 30, within=None):
     return Quota({ENTRY_QUOTA: entries, NAME_BYTES_QUOTA: names}, within)
 
 
-def test_versions_increase():
+def test_each_write_to_the_table_gets_a_higher_version():
     table, mine = Table(), quota()
     assert table.set("a", "first", mine) == 1
     assert table.set("b", "other", mine) == 2
@@ -53,7 +53,7 @@ def test_getting_a_capability_whose_provider_is_gone_raises_until_it_is_set_agai
     assert table.get("a") == ("new", 3)
 
 
-def test_delete_checks_the_version_and_frees_quota():
+def test_deleting_an_entry_fails_for_a_wrong_version_and_otherwise_frees_its_quota():
     table, mine = Table(), quota()
     table.set("a", "x", mine)
     assert not table.delete("a", 7)

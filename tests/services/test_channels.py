@@ -110,7 +110,7 @@ async def test_a_sender_waits_for_a_receiver(place):
     await sending
 
 
-async def test_closed_channel_drains_and_then_raises(place):
+async def test_closed_channel_delivers_its_buffered_values_and_then_raises_channel_closed_error(place):
     _, there = place.over(here := Channel.make(str, 3))
     for word in "abc":
         await there.send(word)
@@ -307,7 +307,7 @@ async def test_receivers_see_the_end_of_a_closed_channel_only_after_all_values_a
 
 
 # --- handles ---
-async def test_sender_and_receiver_handles_are_restricted(place):
+async def test_sender_receiver_and_closer_handles_each_allow_only_their_own_operation(place):
     _, there = place.over(here := Channel.make(str, 5))
     sender, receiver, closer = there.sender(), there.receiver(), there.closer()
     await sender.send("a")
@@ -379,7 +379,9 @@ async def test_operations_fail_when_the_channel_node_dies(place):
 
 
 # --- select ---
-async def test_select_returns_a_ready_or_closed_case_and_requires_at_least_one_case(place):
+async def test_select_completes_a_case_whose_channel_is_ready_or_closed_and_rejects_an_empty_list_of_cases(
+    place,
+):
     a, b = Channel.make(str), Channel.make(str, 1)
     assert await select(a, (a, "x"), wait=False) is None
     assert await select(a, (b, "x")) == (1, None, True)
@@ -392,7 +394,7 @@ async def test_select_returns_a_ready_or_closed_case_and_requires_at_least_one_c
         await select()
 
 
-async def test_select_is_fair():
+async def test_select_chooses_about_equally_often_between_two_ready_channels():
     a, b = Channel.make(str, 1000), Channel.make(str, 1000)
     for _ in range(200):
         await a.send("a")
@@ -401,7 +403,7 @@ async def test_select_is_fair():
     assert 50 < sum(chosen) < 150
 
 
-async def test_remote_selects_deliver_each_value_once(place):
+async def test_each_value_is_delivered_exactly_once_when_several_clients_select_on_the_same_channels(place):
     """Selects with sends and receives run at both ends of the connections."""
     left, right = Channel.make(str), Channel.make(str)
     got = []
@@ -483,7 +485,7 @@ async def test_each_account_has_quotas_for_channels_for_buffered_bytes_and_for_b
     await theirs.close()
 
 
-async def test_revoked_account_loses_its_channels():
+async def test_revoking_an_account_breaks_only_the_channels_that_it_created():
     channels = NodeChannels()
     maker = Channels(hook_of(channels.factory_for("bad")))
     mine = Channel((await maker.make(capacity=1)).channel, str)

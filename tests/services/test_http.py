@@ -110,7 +110,7 @@ async def test_ungranted_host_or_method_is_refused():
         await made.post(url="http://example.org/", headers=[], body=b"", context=None)
 
 
-async def test_addresses_are_checked_after_resolution():
+async def test_request_is_refused_if_a_granted_host_name_resolves_to_a_private_address():
     async def resolve(host, port):
         return ["10.0.0.1"]
 
@@ -119,7 +119,7 @@ async def test_addresses_are_checked_after_resolution():
         await made.get(url="https://example.org/", context=None)
 
 
-async def test_redirect_targets_are_checked(web, http):
+async def test_redirect_is_followed_only_to_a_granted_destination_and_at_most_ten_times(web, http):
     web.answers |= {
         "/near": (302, {"Location": "/"}, b""),
         "/far": (302, {"Location": "http://169.254.169.254/latest/"}, b""),
@@ -208,7 +208,7 @@ async def test_request_size_is_limited(web):
 
 
 # --- timeouts and limits
-async def test_request_times_out(web):
+async def test_request_fails_if_the_server_does_not_respond_within_the_timeout(web):
     async def never(asked):
         await asyncio.Event().wait()
 
@@ -233,7 +233,7 @@ async def test_request_limit_is_shared_by_all_capabilities_derived_from_a_grant(
     made.released()
 
 
-async def test_concurrent_requests_are_limited(web, monkeypatch):
+async def test_number_of_concurrent_requests_is_limited(web, monkeypatch):
     monkeypatch.setattr(sender, "MAX_PENDING_REQUESTS", 2)
     gate = asyncio.Event()
 
@@ -381,7 +381,7 @@ async def test_certificates_load_lazily_off_the_loop_thread(tmp_path, monkeypatc
 
 
 # --- between nodes
-async def test_capability_works_over_rpc(web):
+async def test_http_requests_can_be_made_through_an_rpc_connection(web):
     made = Http(f"site.test={web.at}")
     async with Vat(lambda _: made) as near, Vat() as far:
         connection, _ = far.connect_memory(near)

@@ -168,7 +168,7 @@ class Talk:
         return (await getattr(self.http, method)(url="http://site.test/", context=None, **words))["response"]
 
 
-async def test_stale_connection_is_retried_only_when_safe():
+async def test_request_on_a_stale_connection_is_retried_only_if_its_method_is_idempotent():
     async with Talk(LENGTH, (), LENGTH, (), ()) as server:
         for _ in range(2):
             assert (await server.get())["body"] == b"hello"

@@ -34,7 +34,7 @@ def request(method="GET", url="http://example.org/a", **others):
         ("http://example.org/@user:x", ("http", "example.org", 80, "/@user:x")),
     ],
 )
-def test_url_is_parsed(text, parts):
+def test_url_is_split_into_scheme_host_port_and_request_target(text, parts):
     url = parse_url(text)
     assert (url.scheme, url.host, url.port, url.target) == parts
 

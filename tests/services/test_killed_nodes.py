@@ -158,7 +158,9 @@ async def echo(reader, writer):
 
 @pytest.mark.timeout(4 * WAIT_SECONDS)
 @pytest.mark.parametrize("dead", ROLES)
-async def test_services_report_errors_and_recover_when_a_node_is_killed(tmp_path, dead):
+async def test_capability_store_http_tcp_and_channels_report_errors_and_recover_when_a_node_is_killed(
+    tmp_path, dead
+):
     async with (
         asyncio.timeout(3 * WAIT_SECONDS),
         WebServer({"/": "hello"}) as web,

@@ -169,12 +169,12 @@ def test_most_specific_host_pattern_determines_the_address():
         ("a:1:2", "HOST or HOST:PORT"),
     ],
 )
-def test_invalid_entry_is_rejected(text, problem):
+def test_malformed_allowlist_entry_is_rejected(text, problem):
     with pytest.raises(LocalError, match=problem):
         Destination.parse(text, (80,))
 
 
-def test_entry_without_a_port_is_rejected():
+def test_allowlist_entry_without_a_port_is_rejected_if_there_is_no_default_port():
     with pytest.raises(LocalError, match="has no port"):
         Destination.parse("example.org")
 
@@ -251,7 +251,7 @@ async def test_next_address_is_tried_if_a_connection_is_refused():
 
 
 @pytest.mark.parametrize(("many", "one"), [("2600:9000::{}", PUBLIC), ("8.8.4.{}", PUBLIC6)])
-async def test_both_address_families_are_tried(many, one):
+async def test_dialer_tries_the_other_ip_version_right_after_the_first_address_fails(many, one):
     """The name has many addresses of a family that is unreachable here."""
     first = [many.format(number) for number in range(1, 12)]
     outside = Outside([*first, one], refuse=first)

@@ -87,7 +87,7 @@ async def test_publish_by_a_revoked_account_reports_the_reason():
         assert told == ["the account is locked"]
 
 
-async def test_small_batches_are_acknowledged_three_at_a_time(monkeypatch):
+async def test_receiver_sends_one_acknowledgement_for_every_three_small_batches(monkeypatch):
     """Messages are delivered before the publisher gets its acknowledgement."""
     monkeypatch.setattr(receiver, "ACK_DELAY_SECONDS", WAIT_SECONDS)
     async with PubSubNetwork(2) as (here, there), (await here.topic()).subscribe() as messages:

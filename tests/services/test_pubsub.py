@@ -192,7 +192,7 @@ async def test_subscription_fails_when_its_node_is_lost(node):
 
 
 # --- limits ---
-async def test_topics_and_subscriptions_are_limited_per_account(node):
+async def test_number_of_topics_and_subscriptions_is_limited_per_account(node):
     """The limits span all of an account's routers, and do not affect other accounts."""
     most = {"topics": 3, "subscriptions": 1, "waiting bytes": 999}
     node.pubsub.quotas = quota_module.AccountQuotas(dict.fromkeys(most, 9999), most)
@@ -239,7 +239,9 @@ async def test_revoked_account_loses_topics_and_subscriptions(node):
 
 
 @pytest.mark.interpreted  # patches a constant
-async def test_quota_records_of_idle_accounts_are_discarded_when_there_are_too_many(node, monkeypatch):
+async def test_quota_records_of_idle_accounts_are_discarded_when_too_many_accounts_are_tracked(
+    node, monkeypatch
+):
     monkeypatch.setattr(quota_module, "MAX_ACCOUNTS", 4)
     kept = await join(node.router(0), "kept")
     for number in range(1, 20):

@@ -163,7 +163,7 @@ async def test_batch_with_a_bad_signature_is_refused():
         assert await take(messages, 1) == [(posts[1].me, b"true", 0)]
 
 
-async def test_non_members_are_refused():
+async def test_subscription_from_a_node_that_is_not_a_cluster_member_is_refused():
     async with PubSubNetwork(2) as posts:
         relay = await posts[0].relay(posts[1].me)
         posts[1].net.posts = [posts[1]]  # the other node is not a known member yet

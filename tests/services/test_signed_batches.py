@@ -63,7 +63,7 @@ def test_invalid_batch_is_rejected_even_if_it_is_correctly_signed(fields):
         decode_batch(KEY.peer, *signed(**fields))
 
 
-def test_signed_garbage_is_rejected():
+def test_malformed_payload_is_rejected_even_if_it_is_correctly_signed():
     for payload in (b"", bytes(8), b"\xff" * 64, bytes(MAX_ENCODED_BATCH_BYTES + 8)):
         with pytest.raises(RemoteError):
             decode_batch(KEY.peer, payload, KEY.sign(SIGNATURE_DOMAIN, payload))

@@ -134,7 +134,7 @@ async def test_ungranted_destination_is_refused():
         await made.connect(host="", port=0, context=None)
 
 
-async def test_connections_are_bounded(peer):
+async def test_number_of_open_connections_is_limited(peer):
     made = Tcp(peer.at, connections=1)
     connection = (await client(made).connect()).connection
     with pytest.raises(LimitError, match="close one first"):
@@ -162,7 +162,7 @@ async def test_capability_can_be_narrowed_and_revoked(peer):
     await kept.write(content=b"on")
 
 
-async def test_capability_works_over_rpc(peer):
+async def test_tcp_connection_can_be_opened_and_used_through_an_rpc_connection(peer):
     made = Tcp(peer.at)
     async with Vat(lambda _: made) as near, Vat() as far:
         link, _ = far.connect_memory(near)

@@ -117,7 +117,7 @@ def test_invalid_topic_name_is_rejected(name):
         core.topics.set_peer_subscriptions(OTHER, [name], 0.0)
 
 
-def test_topics_are_bounded():
+def test_number_of_topics_is_limited():
     core = Core()
     for number in range(MAX_TOPICS):
         core.join(str(number))
@@ -145,7 +145,7 @@ def test_batches_go_only_to_subscribed_nodes():
     assert core.sent() == []
 
 
-def test_remote_subscription_expires():
+def test_subscription_of_another_node_expires_unless_it_is_renewed():
     core = Core()
     core.topics.set_peer_subscriptions(OTHER, ["news"], 0.0)
     core.topics.set_peer_subscriptions(THIRD, ["news"], 1.0)
@@ -165,7 +165,7 @@ def test_number_of_remote_subscriptions_is_limited():
     assert core.topics.subscribed_peers("news") == [OTHER]
 
 
-def test_batches_are_bounded():
+def test_published_messages_are_split_into_batches_of_limited_count_and_size():
     core = Core()
     hold = core.join()
     core.topics.set_peer_subscriptions(OTHER, ["news"], 0.0)
@@ -177,7 +177,7 @@ def test_batches_are_bounded():
     assert sizes == [(0, 512), (512, 1), (513, 1), (514, 2)]
 
 
-def test_gaps_are_counted_and_duplicates_dropped():
+def test_missing_messages_are_counted_as_lost_and_duplicate_messages_are_dropped():
     core = Core()
     box = core.listen(core.join())
 
@@ -267,7 +267,7 @@ def test_every_message_is_delivered_once_or_counted_as_lost(seed):
 
 
 # --- on the wire ---
-def test_batch_signature_is_bound_to_signer_and_domain():
+def test_batch_is_rejected_if_it_was_modified_or_signed_by_another_key_or_for_another_purpose():
     batch = Batch("news", 2**64 - 1, 7, (b"", b"x" * 1000))
     payload, signature = encode_batch(key(1), batch)
     assert decode_batch(ME, payload, signature) == batch
@@ -279,7 +279,7 @@ def test_batch_signature_is_bound_to_signer_and_domain():
         decode_batch(ME, payload, key(1).sign("ww.other", payload))
 
 
-def test_largest_batches_round_trip():
+def test_batches_of_the_maximum_size_can_be_encoded_and_decoded():
     for messages in (
         (b"x" * MAX_MESSAGE_BYTES,),
         (b"x" * (BATCH_BYTES // MAX_BATCH_MESSAGES),) * MAX_BATCH_MESSAGES,

@@ -160,7 +160,7 @@ async def test_invalid_directory_names_are_rejected(world):
         await inner(volume, *["x"] * 17)
 
 
-async def test_foreign_or_unknown_volume_is_rejected(world):
+async def test_spawn_is_refused_if_a_volume_is_unknown_or_does_not_belong_to_the_node(world):
     there = await world.client()
     with pytest.raises(RemoteError, match="volumes of the node that it runs on"):
         await there.spawn(SLEEP, dirs={"/data": Volume(None)})
@@ -186,7 +186,7 @@ async def test_foreign_or_unknown_volume_is_rejected(world):
     assert await there.ps() == []
 
 
-async def test_volume_works_by_name_and_through_another_node(world, files):
+async def test_volume_passed_through_another_node_is_usable_only_on_its_own_node(world, files):
     """A volume capability passed through another node still belongs to its own node."""
     entry = await world.place.start(await world.stack.enter_async_context(Node(runners=1)))
     await all_see_all([entry, world.cluster])

@@ -10,7 +10,7 @@ def slots(dispatcher, count):
     return made
 
 
-def test_requests_go_to_a_free_process():
+def test_request_goes_to_an_idle_process_or_waits_until_one_is_idle():
     dispatcher = Dispatcher()
     first, second = slots(dispatcher, 2)
     assert dispatcher.offer("a") is first
@@ -54,7 +54,7 @@ def test_queued_requests_are_shared_among_processes():
     assert dispatcher.next_batch(first) == [10]
 
 
-def test_slow_process_gets_one_request_at_a_time():
+def test_slow_process_gets_one_request_at_a_time_and_a_fast_process_gets_batches():
     dispatcher = Dispatcher()
     (place,) = slots(dispatcher, 1)
     for number in range(30):

@@ -110,7 +110,7 @@ async def test_large_bodies_stream_both_ways(url):
     assert answer.headers["transfer-encoding"] == "chunked"
 
 
-async def test_slow_client_applies_backpressure(node):
+async def test_application_pauses_its_response_while_the_client_does_not_read(node):
     """Only the buffers on both sides hold data of an endless response."""
     process = await served(node)
     async with Client(process.site.address) as client:
@@ -187,7 +187,7 @@ async def test_oversized_streamed_body_gets_413(node):
     assert (await get(process.site.address)).status == 200
 
 
-async def test_connections_are_limited(node):
+async def test_connection_beyond_the_connection_limit_gets_503(node):
     process = await served(node, Serve("127.0.0.1:0", connections=2))
     url = process.site.address
     async with Client(url) as first, Client(url) as second:
@@ -308,7 +308,7 @@ async def test_each_request_gets_a_new_process_if_the_fresh_option_is_set(node):
     assert {answer.body for answer in several} == {b"1"}
 
 
-async def test_startup_failure_ends_the_site(node):
+async def test_serving_process_exits_if_the_application_fails_during_startup(node):
     process = await node.spawn(APP, serve="127.0.0.1:0", stderr="capture", env={"FAIL": "1"})
     assert not await process.site.ready()
     assert (await process.monitor()).code == 3

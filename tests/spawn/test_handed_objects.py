@@ -128,7 +128,7 @@ async def test_object_without_methods_is_rejected(node, program):
             await node.spawn(program(PROGRAM), capabilities={"price": given})
 
 
-def test_a_class_that_needs_arguments_is_refused():
+def test_exporting_a_class_is_refused_if_its_constructor_needs_arguments():
     with pytest.raises(LocalError, match=r"cannot create a Keeper without arguments \(missing .* 'client'\)"):
         exported(Keeper)
 

@@ -64,7 +64,7 @@ def typed(
 ): ...
 
 
-def test_arguments_are_converted_to_declared_types():
+def test_host_function_arguments_are_converted_to_the_annotated_types():
     bound = bind(typed, [1, [1, 2.5]], {"c": "l", "d": {"x": 1}, "e": 1})
     assert bound.arguments == {"a": 1, "b": [1.0, 2.5], "c": Size.LARGE, "d": Point(1.0), "e": 1}
 
@@ -107,7 +107,7 @@ class TestInside:
         source = "import asyncio\nawait asyncio.gather(*(wait(i) for i in range(5)))"
         assert (await node.run(source, capabilities={"wait": wait})).value == [0, 1, 2, 3, 4]
 
-    async def test_class_is_instantiated_per_run(self, node):
+    async def test_each_run_gets_a_new_instance_of_a_granted_class(self, node):
         source = "await notes.put('a', b'1')\nawait notes.get('a')"
         assert (await node.run(source, capabilities={"notes": Notes})).value == b"1"
         result = await node.run("await notes.get('a')", capabilities={"notes": Notes})

@@ -88,7 +88,7 @@ async def test_usage_includes_the_cpu_time_of_descendants_whether_they_exit_firs
     await other.monitor()
 
 
-async def test_using_a_feature_that_an_older_node_lacks_raises_a_clear_error():
+async def test_spawn_error_says_that_the_node_is_too_old_if_it_cannot_report_usage_or_pass_functions():
     async with Cluster() as cluster:
         there = (await cluster.client()).node
         there.session = Session.new(exec=there.executor)

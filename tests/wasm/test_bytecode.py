@@ -50,7 +50,7 @@ def test_least_recently_used_program_is_evicted():
     assert [cache.has(x) for x in (a, b, c, d)] == [True, False, True, True]
 
 
-def test_total_bytes_are_bounded():
+def test_older_programs_are_evicted_when_the_cache_exceeds_its_size_limit():
     cache = BytecodeCache(max_bytes=10)
     a = cache.put(b"a" * 4)
     b = cache.put(b"b" * 4)

@@ -76,7 +76,7 @@ WRONG = {
 
 
 @pytest.mark.parametrize("text", WRONG, ids=lambda text: text[:30] or "empty")
-def test_invalid_text_is_refused_with_its_reason(text):
+def test_invalid_cid_text_is_refused_with_an_error_that_says_why(text):
     with pytest.raises(InvalidCidError, match=WRONG[text]) as error:
         Cid.parse(text)
     assert isinstance(error.value, LocalError)
@@ -95,7 +95,7 @@ def test_invalid_text_is_refused_with_its_reason(text):
         (bytes.fromhex("01e40f1e40") + b"x" * 65, "65 bytes"),
     ],
 )
-def test_invalid_binary_is_refused_with_its_reason(binary, reason):
+def test_invalid_binary_cid_is_refused_with_an_error_that_says_why(binary, reason):
     with pytest.raises(InvalidCidError, match=reason):
         Cid(binary)
 
@@ -109,6 +109,6 @@ def test_arbitrary_text_parses_or_raises_invalid_cid(text):
     assert text in (str(cid), cid.base32)
 
 
-def test_cid_is_hashable_and_differs_from_its_text():
+def test_cid_is_hashable_and_does_not_compare_equal_to_its_text_form():
     assert Cid.of(b"") != str(Cid.of(b""))
     assert {Cid.of(b"a"): 1}[Cid.of(b"a")] == 1

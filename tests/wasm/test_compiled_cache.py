@@ -65,7 +65,7 @@ def test_cache_key_depends_on_every_input():
         CompiledCache.find(CompiledCache.__new__(CompiledCache), "../../etc/passwd")
 
 
-def test_cache_files_are_private(cache):
+def test_cache_files_are_accessible_only_to_their_owner(cache):
     path = cache.store(key(), CODE)
     assert path.stat().st_mode & 0o777 == 0o600
     assert cache.directory.stat().st_mode & 0o777 == 0o700
@@ -96,7 +96,7 @@ def test_a_damaged_entry_is_removed_with_a_warning(cache, caplog, damage):
     assert cache.store(key(), CODE) == cache.find(key()) == path
 
 
-def test_swapped_entry_is_refused(cache):
+def test_cache_entry_is_refused_if_it_was_replaced_by_the_entry_of_another_program(cache):
     """Swapping two valid entries would run one program under another's CID."""
     one, two = cache.store(key(1), CODE), cache.store(key(2), CODE[::-1])
     two.replace(one)

@@ -63,11 +63,11 @@ def gone(pid):
     return Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[0] == "Z"
 
 
-async def test_result_is_written_to_the_output_file(output):
+async def test_compiler_process_writes_its_result_to_the_output_file(output):
     assert await run(output, "reverse") == b"edocetyb"
 
 
-async def test_bytecode_reaches_the_compiler_process_whether_it_is_large_or_empty(output):
+async def test_compiler_process_receives_both_large_and_empty_inputs_intact(output):
     bytecode = os.urandom(5_000_001)
     assert await run(output, "reverse", bytecode) == bytecode[::-1]
     assert await run(output, "reverse", b"") == b""
@@ -84,7 +84,7 @@ async def test_a_real_module_is_compiled_cached_and_run(c_program, tmp_path):
     assert "_start" in [export.name for export in module.exports]
 
 
-async def test_an_invalid_module_is_refused_in_one_line(output):
+async def test_invalid_module_is_refused_with_a_one_line_error(output):
     good = bytes(wasmtime.wat2wasm("(module (func (drop (i32.const 1))))"))
     binary = good.replace(b"\x41\x01\x1a", b"\x1a\x01\x01")
     with pytest.raises(InvalidModuleError, match=r"cannot be compiled: .*type mismatch") as error:

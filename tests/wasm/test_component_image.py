@@ -44,7 +44,7 @@ def test_unsupported_data_layout_is_left_in_place(modules):
     assert split_data_segments(component(*modules)) is None
 
 
-def test_module_size_is_reencoded_correctly():
+def test_size_field_of_a_module_is_updated_after_its_data_segments_are_removed():
     """The size is re-encoded in as many bytes as it needs."""
     code = " ".join(["(func (nop))"] * 200)
     found = split_data_segments(component(f'(memory 1) {code} (data (i32.const 0) "{"x" * 20000}")'))

@@ -85,7 +85,7 @@ def test_file_permissions_cannot_be_changed_without_a_writable_directory(tmp_pat
     assert done_by(tmp_path, "", port, granted=True) == ["read what was granted", "take memory"]
 
 
-def test_no_file_can_be_opened_without_directories(tmp_path, port):
+def test_confined_process_can_open_no_file_if_no_directory_is_granted(tmp_path, port):
     (tmp_path / "file").write_text("content")
     assert done_by(tmp_path, tmp_path, port, granted=False) == ["take memory"]
 

@@ -56,7 +56,7 @@ def test_partial_listing_is_not_treated_as_complete():
     assert part.read_chunk(99, 100) is None
 
 
-def test_cached_listings_are_bounded(monkeypatch):
+def test_oldest_cached_listings_are_evicted_when_their_total_size_exceeds_the_limit(monkeypatch):
     monkeypatch.setattr(listing, "MAX_CACHED_BYTES", 3 * len(raw(100)))
     listings = Listings()
     for descriptor in range(10):

@@ -106,7 +106,7 @@ def test_rename_moves_files_and_directories(tree):
     assert names(tree, "e/c") == ["d"]
 
 
-def test_hard_links_and_symlinks_work(tree):
+def test_hard_links_and_symlinks_lead_to_their_target_and_symlink_loops_are_refused(tree):
     write(tree, "a", b"one")
     tree.link(3, 0, "a", 3, "b")
     tree.symlink("/b", 3, "c")
@@ -144,7 +144,7 @@ def test_space_of_a_deleted_file_is_freed_when_its_last_descriptor_is_closed(tre
     write(tree, "b", bytes(1000))
 
 
-def test_devices_and_mounts_are_accessible_but_unlisted(tree):
+def test_device_files_are_accessible_but_do_not_appear_in_the_root_listing(tree):
     write(tree, "mine", b"")
     assert names(tree) == ["mine"]
     number = opened(tree, "dev/null", CREATE | TRUNCATE, write=True)

@@ -49,7 +49,7 @@ def test_busy_loop_yields_the_gil(time):
     assert PAUSE_SECONDS <= BUSY_LOOK / 20
 
 
-def test_slow_machine_releases_the_gil_for_longer_and_checks_proportionally_less_often():
+def test_on_a_slow_machine_both_the_gil_release_time_and_the_interval_between_releases_grow():
     time = Time(seconds=8 * PAUSE_SECONDS)
     time.gil_yield.begin()
     assert [time.passes(1.0) for _ in range(3)] == [8 * BUSY_LOOK] * 3

@@ -20,6 +20,6 @@ class QuickLink:
         return True
 
 
-def test_reply_may_arrive_while_the_request_is_being_sent():
+def test_stdin_data_is_kept_if_it_arrives_before_the_request_for_it_has_been_fully_sent():
     stdin = QuickLink(b"all of it").stdin
     assert [stdin.available(None), stdin.read(None, 99), stdin.read(None, 99)] == [9, None, b"all of it"]

@@ -13,7 +13,7 @@ from wetware.wasm.isolation.worker import receive_task
 
 
 @pytest.mark.parametrize("count", [1, messages.MAX_DESCRIPTORS, 2 * messages.MAX_DESCRIPTORS + 1])
-def test_worker_receives_every_descriptor_in_order(count):
+def test_worker_receives_all_file_descriptors_of_its_task_in_the_order_sent(count):
     node, worker = socket.socketpair()
     with node, worker, Path(os.devnull).open("rb") as null, Path(__file__).open("rb") as source:
         files = [*[null.fileno()] * (count - 1), source.fileno()]

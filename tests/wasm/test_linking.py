@@ -141,7 +141,7 @@ def test_libraries_share_an_exception_tag_only_if_it_is_exported():
         Layout(empty_interpreter(), conflicting)
 
 
-def test_optional_library_is_needed_only_for_symbols_that_are_otherwise_missing():
+def test_optional_library_is_linked_only_if_no_other_library_provides_a_symbol_that_is_imported():
     optional = library('(func (export "stream")) (func (export "string"))', name="libcxx")
     support = library('(func (export "string"))', name="support")
     for text, needed in (

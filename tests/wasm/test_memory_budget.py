@@ -91,7 +91,7 @@ GROWS_EVERYTHING = b"""(module
 
 
 @pytest.mark.parametrize("limit", [1 * MB, 3 * MB + 12345, 8 * MB])
-async def test_process_grows_exactly_to_its_limit(limit):
+async def test_process_can_grow_its_memory_and_tables_exactly_up_to_the_memory_limit(limit):
     elements = 1 + (limit // 16 // TABLE_ELEMENT_BYTES - 1) // 64 * 64
     pages = (limit - limit // 16 // TABLE_ELEMENT_BYTES * TABLE_ELEMENT_BYTES) // PAGE_SIZE
     async with Node(runners=1, cache=False) as node:

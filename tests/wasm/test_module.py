@@ -205,7 +205,7 @@ def test_modules_that_use_newer_webassembly_features_are_parsed(engine, shape):
         assert info.types == [None, None, None, FuncType(("(ref 0)", "(ref null 1)"), ("nullref",))]
 
 
-def test_vector_type_is_parsed():
+def test_function_signature_with_v128_and_reference_types_is_parsed():
     """The engine's binding aborts the process here (`wasm_valtype_kind`), so it cannot be the reference."""
     info = read_module(wat('(module (import "a" "f" (func (param v128) (result (ref func)))))'))
     assert info.imports[0].type == FuncType(("v128",), ("(ref func)",))

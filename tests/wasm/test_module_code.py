@@ -117,7 +117,7 @@ async def test_idle_compiler_is_closed_and_its_results_are_saved(open_code, comp
     await code.close()
 
 
-async def test_cache_is_separate_per_program_and_interpreter(open_code, compiler):
+async def test_each_combination_of_program_and_interpreter_has_its_own_bytecode_cache(open_code, compiler):
     code = open_code()
     await Process().ask(code, "a.py")
     await code.close()
@@ -180,7 +180,9 @@ async def test_compile_time_is_charged_to_the_first_process_that_requests_the_mo
     assert (first.cpu_ns, second.cpu_ns) == (500_000_000, 0)
 
 
-async def test_cpu_time_and_bytes_are_limited_per_program(open_code, compiler, monkeypatch):
+async def test_bytecode_compilation_stops_when_a_program_exceeds_its_cpu_time_or_code_size_limit(
+    open_code, compiler, monkeypatch
+):
     monkeypatch.setattr(module_code, "IDLE_SECONDS", 0)
     code = open_code()
     compiler.cpu = module_code.MAX_COMPILE_CPU_SECONDS

@@ -59,7 +59,7 @@ async def test_start_function_can_write_to_stdout(node, tmp_path, granted):
     assert await ran(node, SPEAKS, dirs=dirs) == (Exited(0), b"early\nlater\n")
 
 
-async def test_a_start_function_opens_and_reads_a_file(node, tmp_path):
+async def test_wasm_start_function_can_read_a_file_in_a_granted_directory(node, tmp_path):
     (tmp_path / "file").write_bytes(b"content\n")
     assert await ran(node, OPENS, dirs=[Dir(tmp_path, "/")]) == (Exited(0), b"content\nlater\n")
 
@@ -80,7 +80,9 @@ async def test_start_function_also_runs_when_the_program_is_loaded_from_the_cach
         ("(drop (memory.grow (i32.const 100))) unreachable", None),
     ],
 )
-async def test_start_function_exit_reasons_are_reported(node, tmp_path, init, reason, granted):
+async def test_exit_reason_is_reported_if_a_process_ends_inside_its_wasm_start_function(
+    node, tmp_path, init, reason, granted
+):
     text = f"(module {WRITE} {EXIT} {MEMORY} {SAY} {MAIN} (func $init {init}) (start $init))"
     dirs = [Dir(tmp_path, "/")] if granted else []
     told, said = await ran(node, text, dirs=dirs, limits=Limits(memory=1 << 20))

@@ -27,7 +27,9 @@ async def test_file_rewritten_within_one_clock_tick_is_reloaded(tmp_path):
             assert program.cid == (await node.load(path.read_bytes())).cid, round_
 
 
-async def test_unchanged_old_file_is_not_reread(tmp_path, monkeypatch):
+async def test_program_file_is_not_read_again_while_its_modification_time_is_old_and_unchanged(
+    tmp_path, monkeypatch
+):
     path = tmp_path / "program.wat"
     path.write_bytes(exiting(3))
     monkeypatch.setattr(loader, "MTIME_GRANULARITY_SECONDS", -3600.0)

@@ -90,7 +90,7 @@ def test_archive_size_is_limited():
         pack({"__main__.py": bytes(MAX_BUNDLE_BYTES + 1)})
 
 
-def test_unpacked_size_is_limited(monkeypatch):
+def test_compressed_archive_is_refused_if_it_unpacks_to_more_than_the_size_limit(monkeypatch):
     monkeypatch.setattr("wetware.wasm.python.bundle.MAX_INFLATED_BYTES", 1000)
     files, packed = {"__main__.py": bytes(5000)}, io.BytesIO()
     assert unbundle(pack(files)) == files
@@ -232,7 +232,7 @@ def test_requirements_that_need_a_build_are_refused(app, line):
         "--index-url https://example.com/simple",
     ],
 )
-def test_package_names_and_wheels_are_accepted(app, line):
+def test_requirements_file_may_list_package_names_and_wheel_files(app, line):
     assert read_dependencies(app({"requirements.txt": line})).source is not None
 
 

@@ -81,7 +81,7 @@ def test_dynamic_dependencies_and_a_pipfile_are_reported_as_ignored(project):
     assert "Pipfile is not read" in project("", "Pipfile").ignored[-1]
 
 
-def test_requirements_file_options_are_not_packages(project):
+def test_pip_options_in_a_requirements_file_are_not_mistaken_for_packages(project):
     text = (
         "-i https://example.invalid/simple\n-f wheels\n-c constraints.txt\n--pre\nshapes>=1; os_name > ''\n"
     )

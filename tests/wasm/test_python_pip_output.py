@@ -33,7 +33,7 @@ def test_each_package_is_reported_once():
     assert older == ["shapes 1.1 is used instead of 2.0"]
 
 
-def test_pip_backtracking_is_futile_if_only_optional_native_code_causes_it():
+def test_pip_trying_older_versions_is_recognized_as_useless_if_optional_native_code_is_the_only_cause():
     lines = [
         "  Downloading shapes-2.0-py3-none-any.whl (1 kB)",
         f"{SKIPPED}{INDEX}/Fast_Maths-2.0-cp314-cp314-linux_x86_64.whl (from {INDEX})",
@@ -77,7 +77,7 @@ def test_warning_is_given_if_an_older_version_is_used_because_the_newest_needs_n
     ]
 
 
-def test_native_packages_are_identified():
+def test_packages_that_offer_only_native_wheels_are_identified_from_the_pip_output():
     """A package does not count if only its old versions were native, even if a dependency is."""
     output = PipOutput([].append)
     output.read("  Downloading shapes-2.0-py3-none-any.whl (1 kB)")

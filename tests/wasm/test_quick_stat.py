@@ -43,7 +43,7 @@ def inside(tmp_path):
         (".", abi.FILETYPE_DIRECTORY),
     ],
 )
-def test_path_inside_the_directory_is_found(inside, path, kind):
+def test_fast_stat_returns_the_type_and_size_of_a_path_inside_the_granted_directory(inside, path, kind):
     found = inside.find(0, path, follow=True)
     assert found[2] == kind
     assert found[4] == 5 or kind == abi.FILETYPE_DIRECTORY
@@ -56,11 +56,11 @@ def test_path_inside_the_directory_is_found(inside, path, kind):
         *("/proc/self/fd/0", "file/below", "fifo", "socket", "x" * 5000),
     ],
 )
-def test_quick_stat_returns_no_result_for_a_path_that_it_cannot_resolve(inside, path):
+def test_fast_stat_returns_no_result_for_a_missing_path_or_one_outside_the_granted_directory(inside, path):
     assert inside.find(0, path, follow=True) is None
 
 
-def test_nofollow_returns_the_link_itself(inside):
+def test_stat_without_following_symlinks_describes_the_symlink_itself(inside):
     for path in ("link", "out"):
         assert inside.find(0, path, follow=False)[2] == abi.FILETYPE_SYMBOLIC_LINK
     assert inside.find(1, "file", follow=True) is None
@@ -72,7 +72,7 @@ def test_lookup_records_whether_it_followed_a_symlink(inside):
         assert inside.followed is followed
 
 
-def test_quick_stat_returns_no_result_if_the_granted_directory_was_deleted(tmp_path):
+def test_fast_stat_returns_no_result_if_the_granted_directory_was_deleted(tmp_path):
     assert QuickStat([tmp_path / "gone"]).find(0, "file", follow=True) is None
 
 

@@ -38,7 +38,7 @@ async def test_unread_output_at_close_is_reported_as_lost(pipe):
 
 
 @pytest.mark.skipif(not os.path.exists("/dev/full"), reason="no /dev/full on this system")  # noqa: PTH110
-async def test_full_disk_fails_the_write(pipe):
+async def test_writing_output_to_a_full_disk_raises_os_error(pipe):
     descriptor = os.open("/dev/full", os.O_WRONLY)
     output = SharedOutput(descriptor)
     with pytest.raises(OSError, match="No space left on device"):

@@ -67,7 +67,7 @@ asyncio.run(main())
 """
 
 
-def test_invalid_memory_access_by_the_host_is_a_segfault_and_not_a_trap():
+def test_invalid_memory_access_in_host_code_causes_a_segfault_instead_of_a_guest_trap():
     """The engine turns a guest's faults into traps. Any other fault keeps its default behavior."""
     done = subprocess.run([sys.executable, "-c", FAULT], stdout=subprocess.PIPE, check=False)
     assert (done.stdout, done.returncode) == (b"trapped: integer division by zero\n", -signal.SIGSEGV)

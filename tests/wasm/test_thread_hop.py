@@ -29,7 +29,7 @@ def test_scheduling_thresholds_are_in_ascending_order_and_below_the_preemption_i
 
 
 @pytest.mark.parametrize("bad", [[0], [10**10], [10**10] * 3, [0, *[10**10] * 3]])
-def test_outlier_samples_are_ignored(bad):
+def test_estimated_cost_of_a_thread_switch_ignores_outlier_samples(bad):
     assert median_thread_switch_ns([20_000] * 3 + bad + [20_000] * 2) == 20_000
 
 

@@ -41,7 +41,7 @@ async def queue_with(user, program, **spec):
     return await user.client.jobs("q")
 
 
-async def test_job_starts_without_a_spawn_request_and_gets_the_limits_of_its_account(tmp_path, requests):
+async def test_job_is_started_without_an_rpc_request_and_gets_the_limits_of_its_account(tmp_path, requests):
     async with tenant_cluster(tmp_path, ada=f'{TENANT}\nlimits = {{ deadline = "50ms" }}') as cluster:
         jobs = await queue_with(await cluster.login("ada"), SLEEPER)
         await jobs.add(["a"])
@@ -61,7 +61,7 @@ async def test_job_belongs_to_its_account_and_is_killed_when_the_account_is_revo
         assert await process.monitor() == Killed()
 
 
-async def test_starting_a_job_counts_toward_the_call_limit_of_the_executor(tmp_path):
+async def test_starting_a_job_counts_toward_the_policy_limit_on_spawn_calls(tmp_path):
     async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
         leash = f'{TENANT}\n[accounts."{cluster.keys["ada"].peer}".leash.exec]\nmax_calls = {{ spawn = 1 }}'
         cluster.clusters[0].use_policy(cluster.policy(ada=leash))
@@ -84,7 +84,9 @@ async def test_job_fails_if_its_stored_arguments_ask_for_access_to_network_hosts
         assert f"cannot take `{name}`" in str(done.reason)
 
 
-async def test_direct_start_of_a_process_respects_account_limits_and_revocation(tmp_path, monkeypatch):
+async def test_process_started_without_an_rpc_request_is_still_subject_to_account_limits_and_revocation(
+    tmp_path, monkeypatch
+):
     async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
         guests, ada = cluster.nodes[0].guests, cluster.keys["ada"].peer
         executor = guests.executor_for_account(ada, AccountLimits(processes=1, memory=1 << 20), own_only=True)

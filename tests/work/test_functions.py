@@ -207,7 +207,9 @@ async def reserve():
 """
 
 
-async def test_function_runs_once_and_can_be_cancelled_even_if_its_state_cannot_be_saved(node, monkeypatch):
+async def test_function_whose_state_cannot_be_saved_keeps_running_and_can_still_be_cancelled(
+    node, monkeypatch
+):
     async def full(*_arguments):
         raise LimitError("the disk is nearly full")
 
@@ -234,7 +236,7 @@ async def test_refused_function_reports_the_reason_and_can_be_cancelled(node):
 
 
 @pytest.mark.slow
-async def test_function_that_cannot_be_suspended_reports_its_line(node):
+async def test_function_that_cannot_be_suspended_reports_the_source_line_where_it_is_blocked(node):
     functions = node.functions
     await functions.start(stuck, name="stuck")
     assert "expects no answer: line 4 of stuck: await asyncio.Event().wait()" in str(

@@ -112,7 +112,7 @@ async def states(jobs):
     return {state.key: state.state async for state in jobs.states()}
 
 
-def test_default_limits_are_lowered_to_the_policy_and_higher_explicit_limits_are_refused():
+def test_default_limits_are_lowered_to_the_policy_maximum_but_explicit_limits_above_it_are_refused():
     allowed = Limits(memory="128MiB", deadline=20, output=1000)
     assert clamp_limits(Limits(), allowed) == allowed
     with pytest.raises(RefusedError, match="deadline"):
@@ -151,7 +151,7 @@ async def test_lack_of_capacity_causes_no_writes_and_does_not_count_as_an_attemp
 
 
 @simulated
-async def test_jobs_of_a_denied_account_are_left_to_other_nodes(world):
+async def test_node_whose_policy_denies_an_account_leaves_its_jobs_to_other_nodes(world):
     jobs = world.queue()
     world.node().admission.denied.add("ada")
     await jobs.use("1")
@@ -219,7 +219,7 @@ async def test_cancel_stops_a_job_and_draining_lets_a_running_job_finish(world):
 
 
 @simulated
-async def test_sleeping_jobs_do_not_block_another_account(world):
+async def test_job_can_start_even_if_sleeping_jobs_of_another_account_fill_all_slots(world):
     his, hers = world.queue(account="bob"), world.queue()
     world.node()
     for jobs, items in ((his, dict.fromkeys("abcd", 3000)), (hers, {"a": 0})):
@@ -262,7 +262,7 @@ async def test_running_a_job_takes_two_store_transactions(world):
 
 
 @simulated
-async def test_job_that_ends_on_a_full_disk_is_not_run_again(world):
+async def test_job_is_not_run_again_if_the_disk_is_full_when_its_result_is_written(world):
     jobs = world.queue()
     world.node()
     await jobs.use("1", max_attempts=3)

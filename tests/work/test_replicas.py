@@ -9,7 +9,7 @@ def steps(service, copies, versions=2):
     return [next_step(service, copies, versions, number) for number in copies]
 
 
-def test_update_replaces_each_replica_once_the_previous_ones_are_ready():
+def test_update_replaces_the_next_replica_only_after_the_previous_replacement_is_ready():
     service = Service(copies=3, version=2, before=1, latest=2)
     copies = {number: Replica(version=1, ready=True) for number in range(3)}
     for number in range(3):
@@ -22,7 +22,7 @@ def test_update_replaces_each_replica_once_the_previous_ones_are_ready():
     assert set(steps(replace(service, before=0), copies, versions=1)) == {Step.NOTHING}
 
 
-def test_unready_replica_is_updated_first():
+def test_update_first_replaces_a_replica_that_is_not_ready():
     copies = {0: Replica(ready=True), 1: Replica()}
     assert steps(Service(copies=2, version=2, before=1), copies) == [Step.NOTHING, Step.REPLACE]
 

@@ -88,7 +88,7 @@ def test_scheduler_skips_paused_jobs_and_paused_queues():
     assert sorted(keys(jobs.next(0, 9, first))) == ["a", "c"]
 
 
-def test_account_with_unused_slots_can_start_a_job_on_a_full_node():
+def test_account_below_its_fair_share_of_slots_can_start_a_job_on_a_full_node():
     jobs = schedule(job("bob's", account="bob"), job("a"), job("b"))
     assert keys(jobs.next(0, 0, first, {"ada": 1, "bob": 0}.get)) == ["a"]
 

@@ -82,7 +82,9 @@ async def test_update_that_fixes_a_crash_loop_skips_the_backoff(node, monkeypatc
 @pytest.mark.parametrize(
     "spec", [{"where": ["zone=nroth"]}, {"secrets": {"TOKEN": "missing"}}, {"limits": {"memory": "1GiB"}}]
 )
-async def test_update_that_no_node_can_run_rolls_back_and_stops_nothing(node, monkeypatch, spec):
+async def test_update_is_rolled_back_without_stopping_a_replica_if_no_node_can_run_the_new_version(
+    node, monkeypatch, spec
+):
     monkeypatch.setattr("wetware.work.node.rollout.PLACEMENT_TIMEOUT_SECONDS", 0.0)
     service = await node.service("worker")
     await service.run(SLEEP)

@@ -185,5 +185,5 @@ def test_replica_count_recovers_after_node_failures(seed, monkeypatch):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(100, 400))
-def test_replica_count_recovers_with_many_seeds(seed, monkeypatch):
+def test_replica_count_recovers_after_node_failures_in_300_simulations(seed, monkeypatch):
     virtual_time.run(history(seed, monkeypatch))

@@ -103,7 +103,7 @@ def test_job_refused_by_one_node_is_a_problem_only_while_no_job_of_its_queue_is_
     assert not records.problems()
 
 
-def test_queue_that_stalls_without_a_reason_is_reported(records):
+def test_queue_is_reported_as_blocked_if_a_job_waits_for_long_without_a_recorded_reason(records):
     records.put("q/use", QueueConfig("1"))
     records.put("q/job/a", Job())
     assert (list(records.problems(NOW + 800)), list(records.problems(NOW + 1000))) == ([], ["blocked"])

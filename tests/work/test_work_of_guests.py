@@ -90,7 +90,7 @@ async def test_job_can_use_only_the_durable_capabilities_it_was_granted(node):
         await first.use("1", capabilities={"state": Store(state.capability)})
 
 
-async def test_guest_cannot_submit_new_code_through_a_queue_service_or_functions_capability(node):
+async def test_guest_cannot_submit_new_code_through_a_capability_for_jobs_services_or_functions(node):
     given = {"jobs": await node.jobs("q"), "functions": node.functions, "web": await node.service("web")}
     for call in ("jobs.use('1', network=True)", "web.update(b'')"):
         assert (

@@ -43,7 +43,7 @@ def test_records_without_new_options_use_only_the_fields_of_the_first_format_ver
     )
 
 
-def test_record_needs_a_newer_node_if_it_uses_arguments_that_older_nodes_do_not_know():
+def test_record_is_marked_as_needing_a_newer_node_if_it_uses_arguments_unknown_to_older_nodes():
     assert not needs_newer_node({"network": True, "dirs": {}, "capabilities": {}})
     assert needs_newer_node({"secrets": {}})
     assert needs_newer_node({"capabilities": {}}, "capabilities")

@@ -35,7 +35,7 @@ async def started(folder, *keys, **more):
         yield node, cluster, node.features.work.secrets
 
 
-async def test_value_is_stored_only_encrypted(tmp_path):
+async def test_secret_value_is_never_stored_unencrypted(tmp_path):
     async with started(tmp_path, OLD) as (node, _, secrets):
         await node.secrets.set("mail", VALUE)
         assert await node.secrets.names() == ["mail"]

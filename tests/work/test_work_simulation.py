@@ -115,5 +115,5 @@ def test_no_job_is_lost_and_each_has_one_result(seed, monkeypatch):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(100, 400))
-def test_no_job_is_lost_with_many_seeds(seed, monkeypatch):
+def test_no_job_is_lost_in_300_simulations(seed, monkeypatch):
     virtual_time.run(history(seed, monkeypatch))

@@ -3,7 +3,7 @@
 Invariants:
 
 1. The number of items that are in progress or unread is bounded, so a slow consumer applies backpressure to
-   the input (test_slow_reader_applies_backpressure).
+   the input (test_map_starts_no_further_items_while_its_results_are_not_read).
 2. If the consumer stops, or the work for an item raises, the other runs are cancelled
    (test_failure_cancels_pending_runs).
 

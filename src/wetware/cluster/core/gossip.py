@@ -28,7 +28,7 @@ Invariants:
    message.
 7. A lagging node counts only the time in which it could receive, sends heartbeats less often, and publishes
    its lag so that others extend their timeouts. An overloaded cluster therefore slows down without losing
-   members (test_overload_removes_no_member).
+   members (test_no_member_is_removed_during_a_minute_of_overload).
 8. Sending and forwarding heartbeats follows the machine's clock, because other nodes rely on the timing.
    Everything else follows this node's own, possibly slower, clock.
 

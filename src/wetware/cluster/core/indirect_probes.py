@@ -7,7 +7,7 @@ Invariants:
 2. A node that requested an indirect probe is notified once, as soon as the subject is heard
    (test_requester_of_an_indirect_probe_is_notified_only_once).
 3. Pending requests are bounded, in total and per subject, and they expire
-   (test_pending_requests_are_bounded).
+   (test_number_of_pending_probe_requests_is_limited).
 
 The named tests are in `tests/cluster/test_indirect_probes.py`. Source: Das, Gupta, Motivala: SWIM (2002).
 """

@@ -15,7 +15,8 @@ Invariants:
 1. An account signs only a challenge that names the channel as the account itself sees it. So a node that
    relays another node's challenge gets no signature (test_a_relayed_challenge_is_not_signed).
 2. A node accepts only a signature over exactly the challenge that it sent, on the same channel, by the peer
-   at its other end (test_wrong_signer_nonce_or_channel_is_rejected).
+   at its other end
+   (test_login_is_rejected_if_it_is_signed_with_the_wrong_key_or_for_another_nonce_or_connection).
 3. A challenge can be answered once, correctly or not, and expires after a few seconds
    (test_challenge_is_single_use, test_challenge_expires); its nonce is exactly 16 bytes long
    (test_wrong_nonce_size_is_rejected).

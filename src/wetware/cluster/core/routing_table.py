@@ -3,12 +3,12 @@
 Invariants:
 
 1. There is no I/O or clock: monotonic time in seconds is passed in. If it goes backwards, the table's time
-   stands still (test_time_does_not_run_backwards).
+   stands still (test_routing_table_ignores_timestamps_earlier_than_its_current_time).
 2. The heartbeat with the higher version wins: boot epoch first, then sequence number. A restart with the same
    key takes effect immediately, and late or duplicate heartbeats are ignored
    (test_upsert_keeps_the_newest_version).
 3. A record expires if no newer heartbeat arrives within its time to live, counted from when the last one was
-   heard (test_refreshed_record_never_expires).
+   heard (test_record_does_not_expire_while_it_is_refreshed_within_its_ttl).
 4. The table holds at most `max_records` nodes. When it is full, a new node raises `TableFullError`, but known
    nodes are still updated (test_full_table_rejects_new_records).
 5. Snapshots are immutable and copy-on-write. Indices are built on demand, and are kept until a node joins,

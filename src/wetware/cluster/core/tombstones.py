@@ -5,7 +5,7 @@ A tombstone prevents outdated gossip from adding its node again, and lets this n
 Invariants:
 
 1. Their number is bounded; the oldest is evicted first
-   (`tests/cluster/test_gossip.py::test_table_and_tombstones_are_bounded`).
+   (`tests/cluster/test_gossip.py::test_number_of_routing_table_entries_and_tombstones_is_limited`).
 """
 
 from __future__ import annotations

@@ -5,7 +5,8 @@ A sealed message is: version (1), key id (4), nonce (24), ChaCha20-Poly1305 ciph
 Invariants:
 
 1. Without the key, a sealed message reveals only its length and key id. Modified, truncated or foreign
-   messages cannot be opened (test_sealed_bytes_open_only_with_the_key).
+   messages cannot be opened
+   (test_encrypted_bytes_can_be_decrypted_only_unmodified_and_with_the_same_cluster_key).
 2. A message sealed for one purpose cannot be opened for another
    (test_data_sealed_for_one_purpose_cannot_be_opened_for_another).
 3. Each message is encrypted with its own key, derived from the cluster key and a random 192-bit nonce, so

@@ -5,7 +5,7 @@ Invariants:
 1. A peer id is the public key: the identity multihash of libp2p's protobuf encoding of it. A signature can
    therefore be verified with only the id (test_peer_ids_match_known_vectors).
 2. Signatures are domain-separated: one made for one purpose is never valid for another
-   (test_signature_is_bound_to_its_domain).
+   (test_signature_is_valid_only_for_its_own_key_domain_string_and_message_parts).
 3. `repr`, `str`, `pickle` and `copy` never reveal a private key
    (test_secret_key_is_hidden_from_repr_pickle_and_copy).
 4. This module does no file I/O; see `key_file.py`.

@@ -9,7 +9,7 @@ Invariants:
    reply to a greeting.
 3. Waking up costs more than the work that follows. An idle node therefore reads datagrams only once per tick.
    During activity, and briefly afterwards, it reads them immediately
-   (test_idle_node_is_not_woken_by_datagrams).
+   (test_idle_node_does_not_wake_up_for_each_incoming_datagram).
 4. A subscriber's exception is logged, and does not stop the protocol.
 
 The tests are in `tests/cluster/test_membership.py`.

@@ -8,7 +8,7 @@ Invariants:
 1. A grant lists the allowed hosts and methods, and limits sizes and durations
    (test_ungranted_host_or_method_is_refused).
 2. At most `sender.MAX_PENDING_REQUESTS` requests of a grant are in progress or queued
-   (test_concurrent_requests_are_limited).
+   (test_number_of_concurrent_requests_is_limited).
 3. Releasing a capability, or a response body, cancels the associated requests.
 
 The named tests are in `tests/services/test_http.py`.

@@ -3,7 +3,7 @@
 Invariants:
 
 1. `permit` checks every request before it is sent, including each redirect
-   (test_redirect_targets_are_checked).
+   (test_redirect_is_followed_only_to_a_granted_destination_and_at_most_ten_times).
 2. The response size limit applies to the decompressed body (test_decompression_bomb_hits_the_limit).
 3. The server is read no faster than the program consumes the response: `ByteBuffer` applies backpressure.
 4. A finished exchange is not part of a reference cycle. Its stored error has no traceback, whose frames would
