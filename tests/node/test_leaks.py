@@ -12,6 +12,7 @@ import weakref
 from pathlib import Path
 
 import pytest
+from isolated_node import IN_THE_NODE, IsolatedNode
 from node_guests import (
     EMPTY,
     FLOODING,
@@ -142,12 +143,15 @@ async def crowd(node, kind, count):
         program = await node.load(program)
     for _ in range(count // AT_ONCE):
         await asyncio.gather(*(life(node, program) for _ in range(AT_ONCE)))
-    await until(lambda: not node.ps())
+    # Spare workers that arrive after a snapshot of the footprint would count as leaked descriptors.
+    await until(lambda: not node.ps() and not getattr(node, "is_forking", False))
 
 
 @pytest.mark.parametrize("kind", KINDS)
 async def test_repeated_spawns_do_not_leak(node, kind):
     small = ROUND // 4 if kind in ("spinning", "paused", "flooding", "yielding", "limited") else ROUND
+    if isinstance(node, IsolatedNode):  # each spawn forks an OS process, which takes far longer
+        small //= 5
     await crowd(node, kind, small)
     before = Footprint()
     await crowd(node, kind, small)
@@ -155,6 +159,7 @@ async def test_repeated_spawns_do_not_leak(node, kind):
 
 
 @pytest.mark.nightly
+@IN_THE_NODE  # with a fork for each spawn, these cases would take hours
 @pytest.mark.parametrize("kind", KINDS)
 async def test_20000_spawns_do_not_leak(node, kind):
     await crowd(node, kind, ROUND)

@@ -23,6 +23,7 @@ from wetware.wasm.isolation.messages import (
     message,
 )
 from wetware.wasm.isolation.stream_server import StreamServer
+from wetware.wasm.isolation.workers import SPARE_WORKERS
 from wetware.wasm.streams.inputs import CLOSED, BytesInput
 from wetware.wasm.streams.outputs import Capture
 
@@ -88,6 +89,16 @@ async def test_fork_server_is_restarted_after_it_dies(node):
     assert isinstance(reason, Trapped)
     assert "its worker was" in reason.message
     assert await (await node.spawn(exiting(5))).wait() == 5
+
+
+async def test_guests_that_are_killed_before_they_start_leave_no_extra_workers(node):
+    program = await node.load(SLEEPING)
+    processes = await asyncio.gather(*(node.spawn(program) for _ in range(4 * SPARE_WORKERS)))
+    assert node.is_forking
+    for process in processes:
+        process.kill()
+    await until(lambda: not node.is_forking)
+    await until(lambda: len(children_of(workers_of(node)._server._process.pid)) == SPARE_WORKERS)
 
 
 async def test_closed_node_leaves_no_worker_processes():

@@ -11,6 +11,12 @@ class IsolatedNode(Node):
     async def spawn(self, program, **spec):
         return await super().spawn(program, **{"isolation": "process", **spec})
 
+    @property
+    def is_forking(self):
+        """Whether the node is waiting for workers that it has requested."""
+        workers = self._parts[2]._workers
+        return workers is not None and workers._requested_count > 0
+
 
 NODES = {"shared": Node, "process": IsolatedNode}
 BOTH_WAYS = ["shared", pytest.param("process", marks=[pytest.mark.slow, pytest.mark.one_case])]

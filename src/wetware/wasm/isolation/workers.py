@@ -109,6 +109,9 @@ class Workers:
                 worker = self._idle.popleft()
                 self._running[worker.number] = guest
                 guest.begin(worker)
+        # Guests that were killed before their workers arrived would otherwise leave them idle for good.
+        while len(self._idle) > SPARE_WORKERS:
+            self._idle.pop().close()
         wanted = len(self._waiting) + SPARE_WORKERS - len(self._idle) - self._requested_count
         if wanted > 0:
             self._request_new_workers(wanted)
