@@ -42,6 +42,30 @@ def test_compiled_dataclasses_are_marked_so_that_they_can_be_pickled(module):
             )
 
 
+def test_compiled_base_classes_of_uncompiled_classes_allow_interpreted_subclasses():
+    """Otherwise creating an instance of the subclass raises `TypeError`, but only in a compiled build."""
+    sealed = {
+        (f"wetware.{module.removesuffix('.py').replace('/', '.')}", node.name)
+        for module in MODULES
+        for node in classes(module)
+        if not re.search(
+            r"allow_interpreted_subclasses=True|native_class=False|\bProtocol\b",
+            " ".join(map(ast.unparse, [*node.decorator_list, *node.bases])),
+        )
+    }
+    source, subclasses = ROOT / "src" / "wetware", []
+    for path in source.rglob("*.py"):
+        if path.relative_to(source).as_posix() not in MODULES:
+            text = path.read_text()
+            bases = set(re.findall(r"\w+", " ".join(re.findall(r"(?m)^ *class \w+\(([^)]*)", text))))
+            subclasses += [
+                f"{path.name}: {name}"
+                for module, name in sealed
+                if name in bases and f"from {module} import" in text
+            ]
+    assert subclasses == []
+
+
 @pytest.fixture(scope="module")
 def package():
     """Provide a copy of the package with its compiled modules."""

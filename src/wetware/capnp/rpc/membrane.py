@@ -28,6 +28,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from copy import copy
 from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeVar, overload
 
+from wetware.base.native import mypyc_attr
 from wetware.base.stopwatch import Stopwatch
 from wetware.capnp.client import Client, hook_of
 
@@ -148,6 +149,7 @@ def only(methods: set[tuple[int, int]]) -> Check:
     return _AllowList(methods)
 
 
+@mypyc_attr(allow_interpreted_subclasses=True)
 class Membrane:
     """Wraps capabilities in revocable proxies. Capabilities in their calls and results are wrapped too.
 
