@@ -62,6 +62,9 @@ async def wetware_cases(stack):
 def monty_cases(stack):
     if importlib.util.find_spec("pydantic_monty") is None:
         return {}
+    if importlib.util.find_spec("opentelemetry") is None:
+        # Monty imports it for each snippet and host call, and a failing import searches `sys.path` each time.
+        raise SystemExit("Monty is several times slower without opentelemetry-api: install that package")
     import pydantic_monty
 
     granted = {"echo": lambda value: value}

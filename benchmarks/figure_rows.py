@@ -49,7 +49,7 @@ ROWS = {
             way,
             f"calls, {way}: wetware",
             {
-                "Erlang": f"calls, {way}: Erlang, bottleneck nodes",
+                "Erlang": f"calls, {way}: Erlang, between nodes",
                 "go-capnp": f"calls, {way}: go-capnp",
                 "NATS": f"calls, {way}: NATS, request and reply",
             },

@@ -116,7 +116,8 @@ def sessions(found):
     for what, name in SESSIONS.items():
         cells = rows[name], rows[f"{name}, CPU time"], rows.get(f"pyeryx, {name}"), rows.get(f"dill, {name}")
         yield line(what, *map(amount, cells))
-    yield f"\nA fork that has run one short snippet uses {amount(rows['fork, memory'])} of additional memory."
+    idle, used = amount(rows["fork, memory"]), amount(rows["fork, memory after a snippet"])
+    yield f"\nA new fork uses {idle} of additional memory, and {used} once it has run a short snippet."
 
 
 def packages(found):

@@ -52,7 +52,7 @@ print(json.dumps(times))
 
 
 async def in_wetware(rounds):
-    """Return the milliseconds of each operation, and the megabytes of one fork."""
+    """Return the milliseconds of each operation, and the megabytes of a fork before and after a snippet."""
     times = {name: [] for name in KINDS}
 
     async def resumed(node, start):
@@ -92,9 +92,10 @@ async def in_wetware(rounds):
                         times[kind].append(value)
             before = proportional_memory_mb()
             forks = await python.fork(FORKS_FOR_MEMORY)
+            idle = proportional_memory_mb()
             for fork in forks:
                 assert (await fork.run("len(table)")).value == 100_000
-            fork_mb = (proportional_memory_mb() - before) / FORKS_FOR_MEMORY
+            fork_mb = [(size - before) / FORKS_FOR_MEMORY for size in (idle, proportional_memory_mb())]
             for fork in forks:
                 await fork.close()
     return times, fork_mb
@@ -139,10 +140,11 @@ def main():
     report = Report("sessions")
     rounds = ROUNDS // 4 if options.quick else ROUNDS
     targets = {"save": "<= 20", "fork, CPU time": "<= 5", "resume": "<= 20"}
-    measured, fork_mb = asyncio.run(in_wetware(rounds))
+    measured, (idle_mb, used_mb) = asyncio.run(in_wetware(rounds))
     for kind, values in measured.items():
         report.add(kind, median(values), "ms", targets.get(kind, ""))
-    report.add("fork, memory", fork_mb, "MB")
+    report.add("fork, memory", idle_mb, "MB")
+    report.add("fork, memory after a snippet", used_mb, "MB")
     for name, times in (("pyeryx", eryx(rounds)), ("dill", pickled(rounds))):
         for kind, values in (times or {}).items():
             report.add(f"{name}, {kind}", median(values), "ms")

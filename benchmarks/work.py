@@ -18,6 +18,7 @@ here.
 
 import asyncio
 import contextlib
+import json
 import logging
 import os
 import signal
@@ -33,10 +34,11 @@ from report import options as parse
 
 # isort: split
 import wetware
+from wetware.bench.measuring import available_cpus
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 
 START = "from wetware.cli.main import main; main()"
-WORKERS = 2 * (os.cpu_count() or 1)
+WORKERS = 2 * len(available_cpus())
 JOBS, ROUNDS = 400, 7
 DURABLE, SUBPROCESS, PLAIN = "wetware jobs", "Celery, one subprocess per task", "Celery, plain tasks"
 LOCAL_POOL, REMOTE_POOL = "node.pool(), embedded node", "client.pool(), separate node"
@@ -137,8 +139,14 @@ def node(folder, name, *options):
     env = {**os.environ, "WW_RUNTIME": str(folder), "WW_DATA": f"{folder}/data", "WW_NS": "benchmark"}
     command = [sys.executable, "-c", START, "start", "--json", "--no-multicast", "--data", f"{folder}/{name}"]
     process = started([*command, *options], env=env, stdout=subprocess.PIPE)
-    process.stdout.readline()
+    process.peer = json.loads(process.stdout.readline())["peer"]
     return process
+
+
+async def until_all_vote(client, nodes):
+    """Wait until each node has a voting replica of the store."""
+    while sum("ww.voter=1" in list(each.heartbeat.meta) for each in await client.nodes()) < len(nodes):
+        await asyncio.sleep(0.1)
 
 
 async def jobs_done(jobs, numbers, **spec):
@@ -158,13 +166,16 @@ async def runs_done(pool, numbers):
 async def after_a_killed_node(client, nodes):
     """Kill one of three nodes that are running jobs. Return the seconds until its work restarts elsewhere."""
     jobs = await client.jobs("slow")
-    await jobs.use("import time\ntime.sleep(5)", tries=9)
+    await jobs.use("import time\ntime.sleep(60)", max_attempts=9)
     await jobs.add([str(number) for number in range(2 * WORKERS)])
     async with asyncio.timeout(120):
         while sum([state.state == "running" async for state in jobs.states()]) < 2 * WORKERS:
             await asyncio.sleep(0.1)
+        # The jobs fill two nodes, so one of the three may be idle. The first serves the client.
+        busy = {state.attempts[-1].node async for state in jobs.states()}
+        victim = next(process for process in reversed(nodes[1:]) if process.peer in busy)
         began = time.monotonic()
-        ended(nodes[-1])
+        ended(victim)
         while not [state async for state in jobs.states() if state.begun > 1]:
             await asyncio.sleep(0.01)
     taken = time.monotonic() - began
@@ -233,10 +244,7 @@ async def store_costs(folder, count, rounds, report):
             jobs = await client.jobs("doubles")
             await client.store.put("founded", "by the leader")
             nodes += [node(folder, "follower", "--policy", str(policy)), node(folder, "worker")]
-            while sum("ww.voter=1" in list(each.heartbeat.meta) for each in await client.nodes()) < len(
-                nodes
-            ):
-                await asyncio.sleep(0.1)
+            await until_all_vote(client, nodes)
             logging.getLogger("wetware.jobs").setLevel(logging.ERROR)  # the refusals are intended
             costs = []
             for numbers in (range(20), *[range(count)] * rounds):
@@ -262,7 +270,7 @@ async def compare_with_celery(folder, parts, count, rounds, report):
             if "loss" in parts:
                 nodes += [node(folder, "two"), node(folder, "three")]
                 await client.queues()
-                await asyncio.sleep(15)  # wait until all three have a replica of the store
+                await until_all_vote(client, nodes)
                 report.add(
                     f"time until work restarts: {DURABLE}", await after_a_killed_node(client, nodes), "s"
                 )
