@@ -31,6 +31,7 @@ from wetware.work.node.result_batches import MAX_DELAY_SECONDS
 from wetware.work.node.task_runner import MAX_CACHED_RECORD_BYTES
 from wetware.work.node.timer_runners import ExpiryRunner, ScheduleRunner
 from wetware.work.node.worker import Worker
+from wetware.work.queue_records import BATCHING_INTERVAL_SECONDS
 
 
 class Policy:
@@ -389,3 +390,78 @@ async def test_jobs_with_small_and_large_records_are_claimed_together(world):
     world.node()
     assert {done.key: done.ok async for done in jobs.results()} == {"small": True, "large": True}
     assert any({"job/small", "job/large"} <= keys for _, keys in sent)
+
+
+def record_calls(world, name):
+    """Record the time and the first argument of each call of a method of the store."""
+    method, calls = getattr(world.store, name), []
+
+    async def recorded(first, *others):
+        calls.append((asyncio.get_running_loop().time(), first))
+        return await method(first, *others)
+
+    setattr(world.store, name, recorded)
+    return calls
+
+
+@pytest.mark.parametrize("seconds", [0, 5], ids=["finished", "unfinished"])
+def test_results_include_a_job_that_the_caller_adds_while_handling_the_last_result(seconds):
+    async def scenario(world):
+        jobs, keys = world.queue(), []
+        await jobs.use("1")
+        await jobs.add({"first": 1})
+        world.node()
+        async for done in jobs.results():
+            keys.append(done.key)
+            await jobs.add({"second": seconds})
+            await asyncio.sleep(1)
+        assert keys == ["first", "second"]
+
+    simulate(scenario)
+
+
+@simulated
+async def test_results_are_listed_only_once_if_the_last_result_is_the_latest_change(world):
+    jobs = world.queue()
+    await jobs.use("1")
+    await jobs.add({"a": 1, "b": 2})
+    world.node()
+    listings = record_calls(world, "page")
+    assert [done.key async for done in jobs.results()] == ["a", "b"]
+    assert [prefix for _, prefix in listings].count("\0work/ada/q/done/") == 1
+
+
+@pytest.mark.parametrize(
+    ("count", "size", "batched"), [(100, 1, True), (1500, 1, False), (8, 200_000, False)]
+)
+def test_results_of_a_long_queue_are_fetched_in_batches_unless_the_caller_is_behind(count, size, batched):
+    async def scenario(world):
+        jobs = world.queue()
+        await jobs.add([str(number) for number in range(100)])
+        watches = record_calls(world, "events")
+        world.tasks.append(asyncio.create_task(anext(jobs.results())))
+        list_items = world.store.page
+
+        async def change_before_the_watch_starts(prefix, *others):
+            for number in range(count if prefix.endswith("done/") else 0):
+                world.store.keyspace.commit(Transaction(puts={f"\0work/ada/q/runs/{number}": bytes(size)}))
+            return await list_items(prefix, *others)
+
+        world.store.page = change_before_the_watch_starts
+        await asyncio.sleep(1)
+        (first, _), (second, _), *_ = watches
+        assert (second - first > 0.99 * BATCHING_INTERVAL_SECONDS) == batched
+
+    simulate(scenario)
+
+
+@simulated
+async def test_clear_leaves_no_records_of_a_long_queue_whose_jobs_keep_finishing(world):
+    jobs = world.queue()
+    await jobs.use("1", keep="1h")
+    await jobs.add({str(number): 0 for number in range(900)})
+    world.node()
+    await anext(jobs.results())
+    await jobs.clear()
+    await asyncio.sleep(1)
+    assert [item.key async for item in world.records.items("work/")] == []

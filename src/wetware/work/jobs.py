@@ -16,6 +16,7 @@ Tests: `tests/work/test_jobs.py`.
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import logging
 import time
@@ -94,7 +95,8 @@ MAX_INLINE_ITEM_BYTES: Final = 256 * 1024
 MAX_ITEM_BYTES: Final = 16 * 1024 * 1024
 _BATCH_SIZE: Final = MAX_TRANSACTION_KEYS // 4
 """The number of jobs per transaction. Each job needs up to four of the transaction's keys."""
-
+_CONCURRENT_DELETIONS: Final = 8
+"""The number of deleting transactions that are sent together, so that they share a disk sync."""
 
 _DUE_TIME_STEP_SECONDS: Final = 1e-6
 """The offset between the due times of jobs that are added together. It preserves their order."""
@@ -479,14 +481,17 @@ class Jobs(QueueRecords):
         A service with the same name is not removed.
         """
         await self._send_request(lambda store: store.delete(QUEUE_CONFIG_KEY, PROGRAM_KEY, QUEUE_CLAIM_KEY))
-        for kind in (SCHEDULE_PREFIX, *_JOB_RECORD_KINDS):
-            await self._delete([item.key for item in await self._items(kind)])
+        # Schedules create jobs, and jobs create the other records, so each stage is listed after the last.
+        for kinds in ([SCHEDULE_PREFIX], _JOB_RECORD_KINDS[:1], _JOB_RECORD_KINDS[1:]):
+            listings = await asyncio.gather(*map(self._items, kinds))
+            await self._delete([item.key for items in listings for item in items])
 
     async def _delete(self, keys: list[str]) -> None:
         # keeps the records of one job in one transaction
         step = _BATCH_SIZE * 3 // len(_JOB_RECORD_KINDS) * len(_JOB_RECORD_KINDS)
-        for first in range(0, len(keys), step):
-            await self._send_request(partial(_delete, keys[first : first + step]))
+        requests = [partial(_delete, keys[first : first + step]) for first in range(0, len(keys), step)]
+        for first in range(0, len(requests), _CONCURRENT_DELETIONS):
+            await asyncio.gather(*map(self._send_request, requests[first : first + _CONCURRENT_DELETIONS]))
 
 
 async def _delete(keys: list[str], store: Store) -> None:

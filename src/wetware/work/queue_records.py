@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, ClassVar, Final, TypeVar
 from wetware.base import plain_data
 from wetware.errors import LocalError
 from wetware.kv.client import Store, item_from_message
-from wetware.kv.core.transaction import CompactedError, Item
+from wetware.kv.core.transaction import MAX_PAGE_ITEMS, MAX_TRANSACTION, CompactedError, Item
 from wetware.work.core.records import ATTEMPT_HISTORY_PREFIX, DONE_PREFIX, JOB_PREFIX
 from wetware.work.core.waiting import WAITING_REASON_PREFIX, WaitingReason
 from wetware.work.job_records import read_attempts, read_result_and_blob
@@ -21,6 +21,7 @@ from wetware.work.node.names import content_of
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable
 
+    from wetware.kv.core.transaction import Event
     from wetware.work.access import Access
     from wetware.work.job_types import Attempt, JobResult
 
@@ -30,8 +31,8 @@ T = TypeVar("T")
 
 _BATCH_ABOVE_UNFINISHED_JOBS: Final = 32
 """The number of unfinished jobs above which `results` fetches changes in batches."""
-_BATCHING_DELAY_SECONDS: Final = 0.02
-"""How long changes accumulate. One response per change would slow the node down."""
+BATCHING_INTERVAL_SECONDS: Final = 0.05
+"""The time between two requests for changes. One response per change would slow the node down."""
 
 _log: Final = logging.getLogger("wetware.jobs")
 
@@ -112,8 +113,8 @@ class QueueRecords:
             after: a cursor: the `version` of the last result that the caller has processed.
             follow: keep waiting when no job is left. By default, iteration ends with the last job.
         """
+        loop, revision = asyncio.get_running_loop(), await self._send_request(Store.revision)
         while True:
-            revision = await self._send_request(Store.revision)
             unfinished = {item.key for item in await self._items(self._tasks)}
             # A listing is not a snapshot: it could include a new result and miss an older one, which a caller
             # that resumes from the newer version would never see. So results after `since` are left to the
@@ -129,8 +130,8 @@ class QueueRecords:
             if not unfinished and not follow:
                 return
             with contextlib.suppress(CompactedError):
-                # The last result may follow the deletion of its job, so the outer loop lists once more.
                 while unfinished or follow:
+                    requested = loop.time()
                     events, revision = await self._send_request(
                         partial(Store.changes, prefix="", since=revision)
                     )
@@ -146,8 +147,12 @@ class QueueRecords:
                             )
                         elif key.startswith(self._tasks):
                             (unfinished.discard if value is None else unfinished.add)(key)
-                    if len(unfinished) > _BATCH_ABOVE_UNFINISHED_JOBS > len(events):
-                        await asyncio.sleep(_BATCHING_DELAY_SECONDS)
+                    if len(unfinished) > _BATCH_ABOVE_UNFINISHED_JOBS and not _may_be_full_page(events):
+                        await asyncio.sleep(requested + BATCHING_INTERVAL_SECONDS - loop.time())
+            # The caller may have added jobs while it handled a result, so list again after any change.
+            watched, revision = revision, await self._send_request(Store.revision)
+            if watched == revision and not unfinished and not follow:
+                return
 
     async def _load_result(
         self, key: str, version: int, content: bytes, attempts: tuple[Attempt, ...] = ()
@@ -163,3 +168,9 @@ class QueueRecords:
 
     async def _load_result_with_attempts(self, done: Item, runs: Item | None) -> JobResult:
         return await self._load_result(done.key, done.version, done.value, read_attempts(runs, done.version))
+
+
+def _may_be_full_page(events: list[Event]) -> bool:
+    """Return whether a watch response is so large that more changes may already be waiting."""
+    size = sum(len(event.value) for event in events if event.value)
+    return len(events) > MAX_PAGE_ITEMS // 2 or size > MAX_TRANSACTION // 2
