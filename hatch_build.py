@@ -77,17 +77,19 @@ class CustomBuildHook(BuildHookInterface[Any]):
         sys.path.insert(0, str(SOURCES))
         say("building the interpreter for Python programs, which takes about a minute")
         try:
-            from wetware.wasm.python.packaged import write
-            from wetware.wasm.python.runner import PACKAGED
+            from wetware.wasm.python.packaged import build_packaged_files
+            from wetware.wasm.python.runner import PACKAGED_INTERPRETER_DIRECTORY
 
-            files = write(scratch)
+            files = build_packaged_files(scratch)
         except Exception as error:  # noqa: BLE001 - whatever it is, the wheel is complete without
             self.app.display_warning(f"the interpreter is left to the first run: {error}")
             return
         finally:
             sys.path.remove(str(SOURCES))
         for file in files:
-            build_data["force_include"][str(file)] = str(PACKAGED.relative_to(SOURCES) / file.name)
+            build_data["force_include"][str(file)] = str(
+                PACKAGED_INTERPRETER_DIRECTORY.relative_to(SOURCES) / file.name
+            )
         build_data["pure_python"] = False
         # Native code compiled from WebAssembly needs no system library.
         build_data["tag"] = f"py3-none-manylinux_2_17_{platform.machine()}"

@@ -370,7 +370,7 @@ def with_engine(version: str, pyproject: str, capi: str) -> tuple[str, str]:
     pyproject, found = re.subn(r'"wasmtime\b[^"]*"', f'"{wanted}"', pyproject)
     if version:
         major = version.partition(".")[0]
-        capi, known = re.subn(r"(?m)^(SUPPORTED_MAJOR\b.*= )\d+$", rf"\g<1>{major}", capi)
+        capi, known = re.subn(r"(?m)^(SUPPORTED_WASMTIME_MAJOR_VERSION\b.*= )\d+$", rf"\g<1>{major}", capi)
         found = min(found, known)
     if found != 1:
         raise StepError("the wasmtime version requirement was not found\n    update `with_engine` in make.py")

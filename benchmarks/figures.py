@@ -81,8 +81,8 @@ BASELINE_COMMANDS = {
 }
 WRITE_INTERPRETER = """
 from wetware.wasm.python import packaged, runner
-runner.PACKAGED.mkdir(exist_ok=True)
-packaged.write(runner.PACKAGED)
+runner.PACKAGED_INTERPRETER_DIRECTORY.mkdir(exist_ok=True)
+packaged.build_packaged_files(runner.PACKAGED_INTERPRETER_DIRECTORY)
 """
 
 

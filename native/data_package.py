@@ -25,7 +25,14 @@ from builder.system import BuildError, exit_on_failure, say
 from builder.workspace import Workspace
 
 from wetware.errors import WetwareError
-from wetware.wasm.python.data_package import BYTECODE, CODE, INDEX, LINKING, PACKAGE_NAME, WHEELS
+from wetware.wasm.python.data_package import (
+    BYTECODE_FOLDER,
+    INDEX_FOLDER,
+    NATIVE_CODE_FOLDER,
+    PACKAGE_NAME,
+    PREPARED_LIBRARIES_FOLDER,
+    WHEELS_FOLDER,
+)
 from wetware.wasm.python.guest_pip import GUEST_ENVIRONMENT_MARKERS
 from wetware.wasm.python.wheels import normalize_package_name
 
@@ -153,13 +160,16 @@ def main(arguments: list[str]) -> None:
             say(f"warning: {path.name} has not been built, and is left out")
             wheels.remove(path)
         index = dependency_index(wheels, [*base_wheels, *wheels])
-        files = {f"{INDEX}/{group}.json": json.dumps(index, indent=1).encode()}
-        files |= {f"{LINKING}/{name}": content for name, content in prepared_libraries_of(wheels).items()}
+        files = {f"{INDEX_FOLDER}/{group}.json": json.dumps(index, indent=1).encode()}
+        files |= {
+            f"{PREPARED_LIBRARIES_FOLDER}/{name}": content
+            for name, content in prepared_libraries_of(wheels).items()
+        }
         for path in wheels:
-            files[f"{WHEELS}/{path.name}"] = path.read_bytes()
-            files[f"{BYTECODE}/{path.stem}.code"] = bytecode_of(path, workspace)
+            files[f"{WHEELS_FOLDER}/{path.name}"] = path.read_bytes()
+            files[f"{BYTECODE_FOLDER}/{path.stem}.code"] = bytecode_of(path, workspace)
         code = asyncio.run(native_code_of(wheels, base_wheels, workspace, portable=options.portable))
-        files |= {f"{CODE}/{name}": content for name, content in code.items()}
+        files |= {f"{NATIVE_CODE_FOLDER}/{name}": content for name, content in code.items()}
         # If two distributions had the same file, uninstalling one would break the other.
         files = {
             f"{PACKAGE_NAME}/{name}": content for name, content in files.items() if name not in base_files

@@ -251,6 +251,6 @@ def test_engine_version_can_be_overridden(make):
     assert '"wasmtime",' in make.with_engine("", *texts)[0]
     pyproject, capi = make.with_engine("77.0.1", *texts)
     assert '"wasmtime==77.0.1",' in pyproject
-    assert "SUPPORTED_MAJOR: Final = 77\n" in capi
+    assert "SUPPORTED_WASMTIME_MAJOR_VERSION: Final = 77\n" in capi
     with pytest.raises(make.StepError, match="not found"):
         make.with_engine("77.0.1", texts[0], "")

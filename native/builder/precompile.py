@@ -86,10 +86,10 @@ async def native_code_of(
         for name, content in find_native_modules(read_wheel(path).files).items()
     }
     engine = Engine()
-    with_images = engine.with_memories(ImageMemories())
-    compiler = Compiler(engine, open_cache(None)).for_interpreters(with_images)
+    with_images = engine.create_companion_engine(ImageMemories())
+    compiler = Compiler(engine, open_cache(None)).create_interpreter_compiler(with_images)
     try:
-        base = await runner.files(compiler, ComponentLinkage(with_images, engine))
+        base = await runner.component_path(compiler, ComponentLinkage(with_images, engine))
         with tempfile.TemporaryDirectory(prefix="ww-linked-") as scratch:
             say(f"linking {len(libraries)} native modules")
             units = write_linked_interpreter(Path(scratch, "all.wasm"), base, dict(sorted(libraries.items())))

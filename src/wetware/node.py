@@ -22,6 +22,7 @@ from wetware.spawn.arguments import check_arguments
 from wetware.spawn.process_info import ProcessInfo
 from wetware.spawn.spec import is_isolated
 from wetware.wasm.engine import Engine
+from wetware.wasm.fast_fd_write import FdWriteWithFastPath
 from wetware.wasm.limits import Limits
 from wetware.wasm.linkage import Linkage
 from wetware.wasm.loading.bytecode import BytecodeCache
@@ -29,7 +30,6 @@ from wetware.wasm.loading.compiler import Compiler, open_cache
 from wetware.wasm.loading.loader import Loader, NotFoundError, NotRunnableError, UnreadableError
 from wetware.wasm.memories import has_address_space
 from wetware.wasm.program import Program
-from wetware.wasm.quick_write import QuickWrite
 from wetware.wasm.streams.shared_output import SharedOutput
 from wetware.wasm.wasi.setup import Directory as Dir
 from wetware.work_methods import WorkMethods
@@ -199,7 +199,9 @@ class Node(WorkMethods):
         if self._parts is not None:
             raise LocalError("this node is already running; create another Node")
         engine = Engine(interpreted=self._interpreted, command=self._command)
-        linkage = Linkage(engine, instead={"fd_write": QuickWrite(inline=False, moves=not self._command)})
+        linkage = Linkage(
+            engine, instead={"fd_write": FdWriteWithFastPath(inline=False, moves=not self._command)}
+        )
         executor = Executor(
             engine,
             runners=self._runners,
@@ -328,10 +330,10 @@ class Node(WorkMethods):
         """Return the program compiled for isolated processes, or None if `isolation` does not need that."""
         if not is_isolated(isolation):
             return None
-        if not self._running[0].includes(program.engine):
+        if not self._running[0].is_self_or_companion(program.engine):
             return None  # loaded by another node; the spawn rejects it
         _ = self._running[2].workers  # start the isolated processes while the program compiles
-        return await self._running[3].worker_code_cache.of(program)
+        return await self._running[3].worker_code_cache.get_or_compile(program)
 
     async def run(self, source: str | Path | Program | bytes, **spec: Unpack[RunSpec]) -> Result:
         """Run Python source or a program to completion, and return its value, output and exit reason.

@@ -270,7 +270,7 @@ STUCK = """
 def stuck(path):
     print("loading", flush=True)
     time.sleep(3600)
-wetware.wasm.loading.loader._read = stuck
+wetware.wasm.loading.loader._read_program_file = stuck
 wetware.cli.interrupts.EXIT_TIMEOUT_SECONDS = 0.1
 """
 

@@ -16,7 +16,7 @@ from wetware.cluster.keys.key_file import load_key, load_or_create_key
 from wetware.cluster.keys.key_paths import load_ring
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.loader import NotRunnableError, program_bytes
-from wetware.wasm.python.bundle import MAIN, collect
+from wetware.wasm.python.bundle import MAIN_FILE_NAME, read_program_files
 from wetware.wasm.python.declared import read_dependencies
 
 SAVED = {
@@ -167,7 +167,7 @@ def test_dependencies_are_read_in_any_text_encoding(save, tmp_path):
 def test_utf16_python_source_is_converted_to_utf8(tmp_path):
     script = tmp_path / "app.py"
     script.write_bytes("print('你好')\n".encode("utf-16"))
-    assert collect(script)[MAIN] == "print('你好')\n".encode()
+    assert read_program_files(script)[MAIN_FILE_NAME] == "print('你好')\n".encode()
 
 
 @pytest.mark.parametrize("mark", [b"", codecs.BOM_UTF8])

@@ -267,7 +267,7 @@ async def test_preparing_a_program_uploads_and_compiles_it_without_spawning_it(t
     await there.prepare(EXIT_7)
     cid = Cid.of(wat_to_wasm(EXIT_7))
     assert here.bytecode.has(cid)
-    assert here.guests.loader.loaded(cid) is not None
+    assert here.guests.loader.get_if_loaded(cid) is not None
     await there.prepare(cid)
     assert await (await there.spawn(cid)).wait() == 7
     wrong = b'(module (memory (export "memory") 1) (func (export "_start") drop))'

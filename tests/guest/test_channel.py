@@ -77,7 +77,7 @@ async def test_host_sees_eof_on_the_channel_when_the_process_ends(node, channel_
     await end.end()
     assert await process.monitor() == Killed()
     assert process.channel.feed(b"nobody reads this")  # as on a network, this is not an error
-    assert process.channel.unread == 0
+    assert process.channel.unread_byte_count == 0
 
 
 async def test_guest_that_never_connects_exits_normally(node, c_program, host):
@@ -170,7 +170,7 @@ async def test_feeding_a_channel_signals_backpressure_while_the_guest_does_not_r
     waiting = asyncio.ensure_future(process.channel.drain())
     done, _ = await asyncio.wait([waiting], timeout=0.01)
     assert not done
-    assert process.channel.unread == CHANNEL_BUFFER_BYTES
+    assert process.channel.unread_byte_count == CHANNEL_BUFFER_BYTES
     process.kill()
     await waiting  # the guest's exit releases the waiter
 
@@ -183,7 +183,7 @@ async def test_host_that_is_blocked_on_a_full_channel_continues_when_the_guest_r
     sending = asyncio.ensure_future(end.send(content))
     done, _ = await asyncio.wait([sending], timeout=0.01)
     assert not done
-    assert process.channel.unread <= CHANNEL_BUFFER_BYTES + 65536
+    assert process.channel.unread_byte_count <= CHANNEL_BUFFER_BYTES + 65536
     process.resume()
     await sending
     assert await end.take(6 + len(content)) == b"hello\n" + content
@@ -226,7 +226,7 @@ async def test_guest_can_close_its_channel_and_keep_running(node, channel_c, hos
     assert await process.stdout.read(100) == b"closed\n"
     assert process.info().state != "exited"
     assert process.channel.feed(b"nobody reads this")
-    assert process.channel.unread == 0
+    assert process.channel.unread_byte_count == 0
     process.stdin.write_eof()
     assert await process.monitor() == Exited(0)
 

@@ -19,7 +19,7 @@ from wetware.wasm.component.reader import read_component
 from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.loading.binary import MalformedModuleError, TruncatedModuleError
 from wetware.wasm.loading.module import ModuleTooLargeError
-from wetware.wasm.wasi2.io import STREAMS, InputStream, OutputStream
+from wetware.wasm.wasi2.io import STREAM_FUNCTIONS, InputStream, OutputStream
 
 RUN = '(func $run (result (result)) (canon lift (core func $i "run")))'
 SHOWN = '(instance $shown (export "run" (func $run))) (export "wasi:cli/run@0.2.0" (instance $shown))'
@@ -347,11 +347,11 @@ def test_closed_stream_permits_no_writes():
     fiber = SimpleNamespace(limits=Limits(), output_used=0)
     for output in (None, ClosedOutput()):
         stream = OutputStream(output)
-        assert STREAMS["[method]output-stream.check-write"]._attempt(fiber, stream) == (
+        assert STREAM_FUNCTIONS["[method]output-stream.check-write"]._attempt(fiber, stream) == (
             False,
             ("closed", None),
         )
-        waited_for = STREAMS["[method]output-stream.subscribe"]._attempt(fiber, stream)
+        waited_for = STREAM_FUNCTIONS["[method]output-stream.subscribe"]._attempt(fiber, stream)
         assert waited_for.ready(fiber), "a waiter would block forever"
 
 
@@ -374,11 +374,11 @@ class FullDisk:
 def test_after_an_error_an_output_stream_is_closed(name):
     fiber = SimpleNamespace(limits=Limits(), output_used=0)
     stream = OutputStream(FullDisk(), owned=True)
-    write = STREAMS["[method]output-stream.write"]._attempt
+    write = STREAM_FUNCTIONS["[method]output-stream.write"]._attempt
     (is_ok, (what, _error)) = write(fiber, stream, b"x")
     assert (is_ok, what) == (False, "last-operation-failed")
     arguments = {"write": [b"x"], "blocking-write-and-flush": [b"x"], "write-zeroes": [1]}.get(name, [])
-    again = STREAMS[f"[method]output-stream.{name}"]._attempt(fiber, stream, *arguments)
+    again = STREAM_FUNCTIONS[f"[method]output-stream.{name}"]._attempt(fiber, stream, *arguments)
     assert again == (False, ("closed", None))
 
 
@@ -388,7 +388,7 @@ def test_after_an_error_an_input_stream_is_closed():
             raise OSError(errno.EIO, "input/output error")
 
     stream = InputStream(Unreadable())
-    read = STREAMS["[method]input-stream.read"]._attempt
+    read = STREAM_FUNCTIONS["[method]input-stream.read"]._attempt
     assert read(None, stream, 1)[1][0] == "last-operation-failed"
     assert read(None, stream, 1) == (False, ("closed", None))
     assert stream.ready(None)

@@ -5,7 +5,7 @@ import random
 import pytest
 
 from wetware.process.reasons import Exited
-from wetware.wasm.component.fusing import fuse
+from wetware.wasm.component.fusing import merge_core_modules
 from wetware.wasm.component.index_spaces import IndexSpaces
 from wetware.wasm.component.reader import read_component
 from wetware.wasm.engine import wat_to_wasm
@@ -87,7 +87,7 @@ def linked(*changes):
 
 async def test_merging_the_modules_of_a_component_preserves_its_result(node):
     source = linked()
-    fused = fuse(source)
+    fused = merge_core_modules(source)
     assert len(IndexSpaces(source).modules) == 6
     assert len(IndexSpaces(fused).modules) == 3
     assert read_component(fused).exports == read_component(source).exports
@@ -98,7 +98,7 @@ async def test_merging_the_modules_of_a_component_preserves_its_result(node):
 
 async def test_sample_component_traps_on_a_wrong_result_so_that_the_other_tests_can_fail(node):
     wrong = linked(("(i32.const 41)", "(i32.const 40)"))
-    process = await node.spawn(fuse(wrong))
+    process = await node.spawn(merge_core_modules(wrong))
     assert (await process.monitor()).kind == "trapped"
 
 
@@ -118,7 +118,7 @@ def test_unrecognized_component_is_left_unchanged(change):
     if "$other" in change[1]:
         changes.append(('$shim "$imports"', '$shim "$other"'))
     source = linked(*changes)
-    assert fuse(source) is source
+    assert merge_core_modules(source) is source
 
 
 def test_merging_the_modules_of_a_corrupted_component_raises_no_error():
@@ -127,5 +127,5 @@ def test_merging_the_modules_of_a_corrupted_component_raises_no_error():
         damaged = bytearray(source)
         for _ in range(chosen.randrange(1, 4)):
             damaged[chosen.randrange(8, len(damaged))] = chosen.randrange(256)
-        assert isinstance(fuse(bytes(damaged)), bytes)
-        assert isinstance(fuse(source[: chosen.randrange(8, len(source))]), bytes)
+        assert isinstance(merge_core_modules(bytes(damaged)), bytes)
+        assert isinstance(merge_core_modules(source[: chosen.randrange(8, len(source))]), bytes)

@@ -74,7 +74,10 @@ async def test_host_stops_reading_from_a_guest_that_does_not_read_its_answers(ho
         pipe = process.connection._pipe
         sizes.append(process.connection._connection.link.peer.messages_in)
         assert pipe.waiting <= GUEST_CONNECTION_OPTIONS.limits.send_bytes + SEND_MARGIN_BYTES
-        assert process.channel.unread <= CHANNEL_BUFFER_BYTES + GUEST_CONNECTION_OPTIONS.limits.pause_bytes
+        assert (
+            process.channel.unread_byte_count
+            <= CHANNEL_BUFFER_BYTES + GUEST_CONNECTION_OPTIONS.limits.pause_bytes
+        )
         assert pipe.peer.held <= GUEST_CONNECTION_OPTIONS.limits.send_bytes + 2 * CHANNEL_BUFFER_BYTES
         if process.reason is not None:
             break

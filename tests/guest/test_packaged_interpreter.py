@@ -34,9 +34,9 @@ async def test_packaged_interpreter_runs_programs_without_a_build(run_python, tm
     engine = Engine()
     compiler = Compiler(engine, open_cache(None))
     parts = read_interpreter_files(kept)
-    shutil.copy(compiler.cache.find(compiler._key(parts.code)), package / f"{parts.code}.cwasm")
+    shutil.copy(compiler.cache.find(compiler._cache_key(parts.code)), package / f"{parts.code}.cwasm")
     for cid in parts.modules.values():
-        shutil.copy(compiler.cache.find(compiler._key(cid, core=True)), package / f"{cid}.cwasm")
+        shutil.copy(compiler.cache.find(compiler._cache_key(cid, core=True)), package / f"{cid}.cwasm")
     engine.close()
 
     def missing(_name):
@@ -45,7 +45,7 @@ async def test_packaged_interpreter_runs_programs_without_a_build(run_python, tm
     monkeypatch.setenv("WW_CACHE", str(tmp_path / "empty"))
     monkeypatch.setattr(runner.metadata, "version", missing)  # prevents building it, too
     assert not runner.is_interpreter_cached()
-    monkeypatch.setattr(runner, "PACKAGED", package)
+    monkeypatch.setattr(runner, "PACKAGED_INTERPRETER_DIRECTORY", package)
     async with Node() as node:
         process = await node.spawn(tmp_path / "app.py", stdout="capture")
         assert await process.monitor() == Exited(0)

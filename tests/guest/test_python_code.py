@@ -9,7 +9,7 @@ from guests_fixtures import PYTHON_GUESTS
 from wetware import Node
 from wetware.host import module_compiler
 from wetware.process.reasons import Exited, Killed
-from wetware.wasm.python.bundle import pack
+from wetware.wasm.python.bundle import create_archive
 
 pytestmark = PYTHON_GUESTS
 
@@ -20,7 +20,7 @@ def program(files):
     """Return a large program that has never been run."""
     padding = f"# {uuid.uuid4()}\n{PADDING}"
     assert len(padding) > 64 << 10
-    return pack({name: text.encode() for name, text in {**files, "padding.py": padding}.items()})
+    return create_archive({name: text.encode() for name, text in {**files, "padding.py": padding}.items()})
 
 
 @pytest.fixture
@@ -120,7 +120,7 @@ async def test_bytecode_compilation_runs_only_for_large_programs_and_does_not_us
         process = await node.spawn(program({"__main__.py": "import padding"}))
         assert await process.wait() == 0
         assert len(compiled) == 2
-        small = await node.spawn(pack({"__main__.py": b"import other", "other.py": b""}))
+        small = await node.spawn(create_archive({"__main__.py": b"import other", "other.py": b""}))
         assert await small.wait() == 0
         assert (process.pid, small.pid) == (2, 3)
         assert node.ps() == []

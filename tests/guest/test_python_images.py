@@ -87,6 +87,6 @@ async def test_interpreter_libraries_are_fused_into_one_module(run_python):
     """The remaining modules hold the table for host calls and the code that fills that table."""
     assert (await run_python("pass"))[0] == Exited(0)
     name = f"{runner.cid_of(runner.sources())}.wasm"
-    places = [place / name for place in (runner.PACKAGED, cache_root() / "runners")]
+    places = [place / name for place in (runner.PACKAGED_INTERPRETER_DIRECTORY, cache_root() / "runners")]
     source = next(place for place in places if place.exists()).read_bytes()
     assert len(IndexSpaces(source).modules) == 5

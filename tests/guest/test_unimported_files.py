@@ -3,7 +3,7 @@
 import pytest
 
 from wetware import Limits, Node
-from wetware.wasm.python.bundle import pack
+from wetware.wasm.python.bundle import create_archive
 
 PADDING = b"# " + b"x" * 150_000 + b"\n"
 MAIN = b"""
@@ -34,6 +34,8 @@ FILES = {
 async def test_unimported_bundled_files_do_not_count_against_the_memory_limit(options):
     async with Node(runners=1) as node:
         limits = Limits(memory=(await node.run("1")).memory + (8 << 20))
-        process = await node.spawn(pack(FILES), limits=limits, stdout="capture", stderr="capture", **options)
+        process = await node.spawn(
+            create_archive(FILES), limits=limits, stdout="capture", stderr="capture", **options
+        )
         code = await process.wait()
         assert (code, await process.stdout.read()) == (0, "é True 256\nNAME = 'é'\n2\n".encode())

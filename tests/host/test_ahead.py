@@ -150,7 +150,7 @@ async def test_prestarted_interpreter_is_stopped_if_the_run_assigned_to_it_is_re
 
 async def test_snippets_still_run_after_the_pooled_memories_are_released(node):
     await warm_up(node)
-    node._parts[0].free_pooled()
+    node._parts[0].free_pooled_allocations()
     for _ in range(4):
         assert (await node.run("1")).value == 1
 

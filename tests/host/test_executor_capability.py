@@ -26,7 +26,7 @@ from wetware.schema.process_capnp import Process as ProcessClient
 from wetware.spawn.process_info import exit_reason_fields
 from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.loading.compiler import from_elsewhere
-from wetware.wasm.loading.compiling import TRUSTED_LIMITS, UNTRUSTED_LIMITS
+from wetware.wasm.loading.compiling import TRUSTED_PROGRAM_LIMITS, UNTRUSTED_PROGRAM_LIMITS
 
 PRINT_ARGS = b"""(module
   (import "wasi_snapshot_preview1" "args_sizes_get" (func $sizes (param i32 i32) (result i32)))
@@ -444,11 +444,11 @@ async def test_program_submitted_by_a_guest_is_compiled_under_the_limits_for_unt
         asked.append(allowance)
         raise LocalError("enough seen")
 
-    monkeypatch.setattr("wetware.wasm.loading.compiling.CompileProcesses.compile", compile_)
+    monkeypatch.setattr("wetware.wasm.loading.compiling.CompilerProcessPool.compile", compile_)
     monkeypatch.setattr(world.node._parts[3].compiler, "cache", None)
     program = c_program("compute").read_bytes()
     _, view = await world.root()
-    for holder, allowance in ((view, UNTRUSTED_LIMITS), (world.whole, TRUSTED_LIMITS)):
+    for holder, allowance in ((view, UNTRUSTED_PROGRAM_LIMITS), (world.whole, TRUSTED_PROGRAM_LIMITS)):
         with pytest.raises(CallError, match="enough seen"):
             await holder.exec(session=Session.new(), bytecode=program, ppid=0, args=[])
         assert asked.pop() is allowance
@@ -461,12 +461,12 @@ async def test_node_options_set_the_compilation_limits(c_program, monkeypatch):
         asked.append(allowance)
         raise LocalError("enough seen")
 
-    monkeypatch.setattr("wetware.wasm.loading.compiling.CompileProcesses.compile", compile_)
+    monkeypatch.setattr("wetware.wasm.loading.compiling.CompilerProcessPool.compile", compile_)
     from_elsewhere.set(True)
     async with Node(cache=False, compile_seconds=299.5, compile_memory=3 << 30) as node:
         with pytest.raises(LocalError, match="enough seen"):
             await node.load(c_program("compute").read_bytes())
-    assert asked == [replace(UNTRUSTED_LIMITS, seconds=299.5, cpu_seconds=599, memory_bytes=3 << 30)]
+    assert asked == [replace(UNTRUSTED_PROGRAM_LIMITS, seconds=299.5, cpu_seconds=599, memory_bytes=3 << 30)]
     for wrong in ({"compile_seconds": 0}, {"compile_seconds": math.inf}, {"compile_memory": 0}):
         with pytest.raises(LocalError, match="positive number"):
             Node(**wrong)
@@ -481,7 +481,7 @@ async def test_abandoned_compilation_is_cancelled(world):
     )
     while compiler._processes is None or not compiler._processes._semaphores:  # noqa: ASYNC110 - nobody is told
         await asyncio.sleep(0.001)
-    gate = compiler._processes._semaphores[UNTRUSTED_LIMITS]
+    gate = compiler._processes._semaphores[UNTRUSTED_PROGRAM_LIMITS]
     assert gate.locked()
     asking.cancel()
     async with asyncio.timeout(60), gate:  # the compilation has released its slot
@@ -537,7 +537,7 @@ async def test_host_is_notified_of_a_channel_write_even_if_it_subscribes_after_t
     process = await world.node.spawn(c_program("hostile"), args=["half"], raw=True)
     await process.monitor()
     claimed = asyncio.Event()
-    process.channel.offer(claimed.set)
+    process.channel.notify_on_first_write(claimed.set)
     await claimed.wait()
 
 

@@ -346,7 +346,7 @@ class TestInside:
                 for clock in asked:
                     fiber.deadline._started -= 1000
                     clock._since -= 1000
-                    fiber._scheduler._expire(fiber)
+                    fiber._scheduler._enforce_deadline(fiber)
                 return True
 
             held = leash(Shop, ask=decide)

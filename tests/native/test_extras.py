@@ -111,7 +111,7 @@ def test_large_package_group_is_split_into_several_wheels_below_the_size_limit(t
 def test_requirements_are_resolved_without_pip_only_if_the_installed_extras_satisfy_them(
     installed, requirements, expected
 ):
-    found = data_package.resolve(requirements)
+    found = data_package.resolve_to_installed_wheels(requirements)
     assert (found and [path.name.split("-")[0] for path in found]) == expected
 
 
@@ -155,10 +155,10 @@ def test_packaged_bytecode_is_used_only_if_the_source_is_identical(installed):
     (installed / "bytecode/a.code").write_bytes(module_code.encode_packaged_bytecode({source: b"code"}))
     (installed / "bytecode/damaged.code").write_bytes(b"")
     files = {"same.py": source.decode("latin-1").encode(), "other.py": b"e = 1"}
-    modules = module_code.ModuleCode(None, "", None, set(), files)
+    modules = module_code.ModuleBytecodeCache(None, "", None, set(), files)
 
     class Process:
         def call_on_loop(self, _request):
             pass
 
-    assert [modules.take(Process(), name) for name in files] == [b"code", None]
+    assert [modules.request_code(Process(), name) for name in files] == [b"code", None]

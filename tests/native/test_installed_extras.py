@@ -38,7 +38,7 @@ def run(source, **options):
 @pytest.mark.parametrize("package", EXTRAS)
 def test_each_package_of_the_extras_can_be_resolved_without_pip_and_then_imported(package):
     require(package)
-    assert data_package.resolve([package]) is not None
+    assert data_package.resolve_to_installed_wheels([package]) is not None
     run(f"import {MODULES.get(package, package)}", packages=[package])
 
 

@@ -143,7 +143,7 @@ async def test_write_error_is_reported_to_the_guest(tmp_path, monkeypatch, then,
     def full(_self, _content):
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
-    monkeypatch.setattr(FileOutput, "add", full)
+    monkeypatch.setattr(FileOutput, "write_all", full)
     body = f"(call $lines (i32.const 9) (i32.const 1)) {READ} {then}"
     async with Node(cache=False) as node:
         process = await node.spawn(writer(body), stdout=tmp_path / "out")

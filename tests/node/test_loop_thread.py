@@ -12,7 +12,7 @@ from wetware.process.reasons import Killed
 from wetware.wasm.hostcall import CURRENT_FIBERS
 from wetware.wasm.loop_thread import SHORT_SLICES_FOR_AFFINITY
 from wetware.wasm.streams.channel import Reader
-from wetware.wasm.thread_hop import MIN_THREAD_SWITCH_NS, Thresholds
+from wetware.wasm.thread_hop import MIN_THREAD_SWITCH_NS, LoopThreadThresholds
 
 # Echoes each byte from the channel. After a byte of 1, it computes for a while first.
 ECHO = guest(
@@ -70,7 +70,7 @@ YIELDING = ECHO.replace(
 
 # Far above an echo's duration on any machine, and below the tick that preempts a computing guest, so that
 # neither machine speed nor load decides which guest runs on the loop.
-APART = Thresholds.of(MIN_THREAD_SWITCH_NS)._replace(
+APART = LoopThreadThresholds.from_thread_switch_time(MIN_THREAD_SWITCH_NS)._replace(
     tiny=2_000_000, short=2_000_000, long=2_000_000, first=2_000_000
 )
 
@@ -83,13 +83,13 @@ class Peer:
         self.scheduler = node._parts[2]._scheduler
         self.on_loop = 0
         self._came = None
-        turn, threads = self.scheduler._turn, len(self.scheduler._threads)
+        turn, threads = self.scheduler._run_fiber, len(self.scheduler._threads)
 
         def counted(fiber, index):
             self.on_loop += fiber is process.fiber and index == threads
             return turn(fiber, index)
 
-        self.scheduler._turn = counted
+        self.scheduler._run_fiber = counted
         process.channel.receive(self._arrived, lambda: None)
 
     def _arrived(self, content):

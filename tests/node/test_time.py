@@ -267,8 +267,8 @@ async def test_timer_heap_stays_bounded():
             clock._pop_due_entries()
         assert size(clock) < 300, name
         for sleeper in sleepers:
-            clock.forget(sleeper)
-        clock._sweep()
+            clock.cancel_timers(sleeper)
+        clock._remove_stale_timers()
         assert size(clock) == 0, name
 
 
@@ -279,7 +279,7 @@ async def test_timers_of_ended_processes_are_removed_from_the_timer_heap():
         sleeper = Sleeper()
         clock.set_fiber_deadline(sleeper, far)
         clock.wake_at(sleeper, far)
-        clock.forget(sleeper)
+        clock.cancel_timers(sleeper)
         assert size(clock) < 300
 
 

@@ -20,11 +20,11 @@ from wetware.wasm.isolation.messages import (
     POLL_INPUT,
     READ_INPUT,
     WRITE_OUTPUT,
-    message,
+    encode_message,
 )
 from wetware.wasm.isolation.stream_server import StreamServer
 from wetware.wasm.isolation.workers import SPARE_WORKERS
-from wetware.wasm.streams.inputs import CLOSED, BytesInput
+from wetware.wasm.streams.inputs import CLOSED_INPUT, BytesInput
 from wetware.wasm.streams.outputs import Capture
 
 
@@ -149,7 +149,7 @@ class Listener:
 
 
 @contextlib.asynccontextmanager
-async def served(*said, stdin=CLOSED):
+async def served(*said, stdin=CLOSED_INPUT):
     ours, worker = socket.socketpair()
     listener, output = Listener(), Capture()
     server = StreamServer(ours, {0: stdin}, {1: output, 2: output}, listener)
@@ -163,12 +163,12 @@ async def served(*said, stdin=CLOSED):
 @pytest.mark.parametrize(
     "said",
     [
-        message(99),
-        message(READ_INPUT, b"123"),
-        message(MEMORY_SIZE, b"1234567"),
-        message(WRITE_OUTPUT),
-        message(GUEST_ENDED, b"{"),
-        message(GUEST_ENDED, b"[" * 100_000),
+        encode_message(99),
+        encode_message(READ_INPUT, b"123"),
+        encode_message(MEMORY_SIZE, b"1234567"),
+        encode_message(WRITE_OUTPUT),
+        encode_message(GUEST_ENDED, b"{"),
+        encode_message(GUEST_ENDED, b"[" * 100_000),
         b"\x01\xff\xff\xff\xff",
         bytes(range(200)),
     ],
@@ -181,8 +181,8 @@ async def test_invalid_worker_message_is_refused(said):
 
 
 async def test_worker_can_access_only_its_own_streams():
-    said = [message(WRITE_OUTPUT, bytes([number]) + b"x") for number in (0, 1, 2, 3, 255)]
-    said += [message(MEMORY_SIZE, (1 << 63).to_bytes(8, "little")), message(GUEST_ENDED, b"{}")]
+    said = [encode_message(WRITE_OUTPUT, bytes([number]) + b"x") for number in (0, 1, 2, 3, 255)]
+    said += [encode_message(MEMORY_SIZE, (1 << 63).to_bytes(8, "little")), encode_message(GUEST_ENDED, b"{}")]
     async with served(*said) as (_, heard, output, _):
         assert await heard == ("ended", {})
         assert output.read_nowait() == b"xx"
@@ -193,7 +193,7 @@ async def test_unread_replies_to_a_worker_are_bounded():
         worker.setblocking(False)
         with contextlib.suppress(BlockingIOError):
             for _ in range(20_000):
-                worker.send(message(READ_INPUT, b"\xff\xff\xff\xff") + message(POLL_INPUT))
+                worker.send(encode_message(READ_INPUT, b"\xff\xff\xff\xff") + encode_message(POLL_INPUT))
                 await asyncio.sleep(0)
         assert not heard.done()
         assert len(server._unsent) <= 1 << 20

@@ -105,7 +105,7 @@ class Transcript:
                 return f"answer wait {token}: {reason.wait_code:#x}"
             case do.NotifyMonitor(token, reason):
                 return f"notify monitor {token}: {reason}"
-            case do.EndForeign(entry, peer, reason):
+            case do.NotifyForeignLink(entry, peer, reason):
                 return f"tell {peer} that {entry.pid} ended: {reason}"
         raise AssertionError(result)
 

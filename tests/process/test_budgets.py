@@ -122,4 +122,4 @@ def test_budget_counts_match_the_process_tree(seed):
             if budget is not None:
                 budgets[entry.pid] = entry, budget
         for root, budget in budgets.values():
-            assert budget.live == sum(entry.is_within(root) for entry in living) <= budget.processes
+            assert budget.live == sum(entry.is_in_subtree_of(root) for entry in living) <= budget.processes

@@ -64,7 +64,7 @@ TO_TUPLE = {
     do.DeliverResume: lambda i: ("ask resume", i.entry.what),
     do.AnswerWait: lambda i: ("answer", i.token, flat(i.reason)),
     do.NotifyMonitor: lambda i: ("notify", i.token, flat(i.reason)),
-    do.EndForeign: lambda i: ("tell", i.entry.what, i.peer, flat(i.reason)),
+    do.NotifyForeignLink: lambda i: ("tell", i.entry.what, i.peer, flat(i.reason)),
 }
 
 

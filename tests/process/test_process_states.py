@@ -33,7 +33,7 @@ def entry_in(state):
     """Return a process that reached this state through listed transitions."""
     entry = Entry(2, None, 0.0, None, None)
     for step in {"starting": (), "exited": ("ending", "exited")}.get(state, (state,)):
-        entry.enter(step)
+        entry.transition_to(step)
     return entry
 
 
@@ -42,9 +42,9 @@ def entry_in(state):
 def test_only_listed_state_transitions_are_allowed(source, target):
     entry = entry_in(source)
     if any((way.source, way.target) == (source, target) for way in TRANSITIONS):
-        entry.enter(target)
+        entry.transition_to(target)
         assert entry.state == target
     else:
         with pytest.raises(InternalError, match=rf"transition to state {target}, .* is {source}"):
-            entry.enter(target)
+            entry.transition_to(target)
         assert entry.state == source

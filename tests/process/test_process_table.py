@@ -65,8 +65,8 @@ def test_kill_propagates_down_a_deep_tree(shallow_stack):
     for _ in range(MANY - 1):
         bottom = spawn(table, bottom.pid)
     assert table.tree()[-1].depth == MANY - 1
-    assert bottom.is_within(top)
-    assert not top.is_within(bottom)
+    assert bottom.is_in_subtree_of(top)
+    assert not top.is_in_subtree_of(bottom)
     table.handle(Wait(bottom, "bottom"))
     (answer,) = run(table, Kill(top))
     assert answer == do.AnswerWait("bottom", Killed(by=bottom.pid - 1))

@@ -12,7 +12,7 @@ from wetware.wasm.python import data_package
 
 pytestmark = [NEEDS_PYTHON_GUESTS, pytest.mark.timeout(3600)]
 needs_data = pytest.mark.skipif(
-    data_package.folder() is None, reason="wetware-data is not installed: python3 make.py data"
+    data_package.package_directory() is None, reason="wetware-data is not installed: python3 make.py data"
 )
 needs_x86 = pytest.mark.skipif(platform.machine() != "x86_64", reason="other CPUs cast floats differently")
 

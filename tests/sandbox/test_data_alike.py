@@ -181,7 +181,7 @@ def of_arrays(chance):
     ids=["numpy", "pandas"],
 )
 async def test_random_expressions_match_native_results(node, package, source, made, given):
-    if data_package.folder() is None:
+    if data_package.package_directory() is None:
         pytest.skip("wetware-data is not installed: python3 make.py data")
     chance = random.Random(7)
     expressions = [made(chance) for _ in range(COUNT)]

@@ -134,7 +134,7 @@ async def test_host_pauses_calls_if_the_guest_does_not_read_the_replies(monkeypa
     calls, guest = DirectCalls({"f": exported(lambda: started.append(1) or "x" * 100)}, ()), Guest()
     accepted = [calls.send(guest, number, "f", "", b"[[],{}]") for number in range(MAX_OPEN_CALLS + 1)]
     assert (accepted, len(started)) == ([True] * MAX_OPEN_CALLS + [False], 2)
-    assert calls.take(guest, 0) == f'r"{"x" * 100}"'
+    assert calls.take_reply(guest, 0) == f'r"{"x" * 100}"'
     assert len(started) == 3
     calls.close()
 
@@ -146,10 +146,10 @@ async def test_reply_is_replaced_by_an_error_if_the_guest_has_too_many_unread_by
     for number in (1, 2):
         calls.send(guest, number, "f", "", b"[[],{}]")
     gate.opened.set()
-    while (second := calls.take(guest, 2)) is None:  # noqa: ASYNC110 - a few iterations of the loop
+    while (second := calls.take_reply(guest, 2)) is None:  # noqa: ASYNC110 - a few iterations of the loop
         await asyncio.sleep(0)
     assert second.startswith("f1the caller is not reading")
-    assert calls.take(guest, 1) == 'r"opened"'
+    assert calls.take_reply(guest, 1) == 'r"opened"'
 
 
 async def test_ungranted_oversized_duplicate_and_late_calls_are_refused():
@@ -158,7 +158,7 @@ async def test_ungranted_oversized_duplicate_and_late_calls_are_refused():
     assert not calls.send(guest, 1, "f", "", bytes(MAX_CALL_BYTES + 1))
     assert calls.send(guest, 1, "f", "", b"not plain data")
     assert not calls.send(guest, 1, "f", "", b"[[1],{}]")
-    assert calls.take(guest, 1).startswith("xTypeError\0")
+    assert calls.take_reply(guest, 1).startswith("xTypeError\0")
     calls.close()
     assert not calls.send(guest, 2, "f", "", b"[[1],{}]")
 
@@ -166,7 +166,7 @@ async def test_ungranted_oversized_duplicate_and_late_calls_are_refused():
 @pytest.fixture
 def on_loop_thread(monkeypatch):
     """Make every guest that can run on the event loop's thread do so, however slow the machine is."""
-    monkeypatch.setattr(LoopThread, "_may_run_here", lambda *_, **__: True)
+    monkeypatch.setattr(LoopThread, "_may_run_on_loop_thread", lambda *_, **__: True)
     monkeypatch.setattr(LoopThread, "should_start_inline", lambda _, fiber: bool(fiber.store))
 
 

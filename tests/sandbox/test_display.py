@@ -67,7 +67,7 @@ async def test_plotly_show_displays_html(node, tmp_path):
 @pytest.mark.timeout(1800)
 async def test_csv_is_displayed_as_a_table_and_a_chart(node):
     """A typical first session, with the real packages."""
-    if data_package.folder() is None:
+    if data_package.package_directory() is None:
         pytest.skip("wetware-data is not installed: python3 make.py data")
     source = """
 import pandas as pd

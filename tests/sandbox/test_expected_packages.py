@@ -77,7 +77,11 @@ def test_table_lists_every_package():
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize(("package", "says"), listed())
 async def test_package_behaves_as_documented(node, package, says):
-    installed = {path.stem for place in data_package.folders(data_package.INDEX) for path in place.iterdir()}
+    installed = {
+        path.stem
+        for place in data_package.installed_folders(data_package.INDEX_FOLDER)
+        for path in place.iterdir()
+    }
     for extra in set(re.findall(r"wetware\[(\w+)\]", says)) - installed:
         pytest.skip(f"wetware[{extra}] is not installed: python3 make.py data {extra}")
     limits = Limits(memory="1GiB", deadline="1h")

@@ -10,7 +10,7 @@ from web_server import WebServer
 from wetware import Limits, Node
 from wetware.errors import LocalError
 from wetware.wasm.python import preloading
-from wetware.wasm.python.bundle import MAIN, BundleError, pack
+from wetware.wasm.python.bundle import MAIN_FILE_NAME, BundleError, create_archive
 from wetware.wasm.python.preloading import IMPORTS_FILE, encode_imports_file, read_imports_file
 
 PLAIN = """
@@ -199,6 +199,8 @@ raise RuntimeError((plain.reached({address!r}), files, "SECRET" in plain.environ
         assert result.reason.which == "cpu"
 
     async def test_bundled_program_can_declare_preimports(self, node):
-        program = pack({MAIN: b"import sys\nprint('decimal' in sys.modules)", IMPORTS_FILE: b"decimal"})
+        program = create_archive(
+            {MAIN_FILE_NAME: b"import sys\nprint('decimal' in sys.modules)", IMPORTS_FILE: b"decimal"}
+        )
         assert (await node.run(program, name="python")).stdout == "True\n"
         assert (await node.run(program, name="other")).stdout == "False\n"

@@ -30,7 +30,7 @@ def held():
 
 
 async def test_thousand_runs_do_not_leak_memory(node):
-    if data_package.folder() is None:
+    if data_package.package_directory() is None:
         pytest.skip("wetware-data is not installed: python3 make.py data")
     needs = {
         "packages": ["pandas"],

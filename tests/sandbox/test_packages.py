@@ -85,11 +85,11 @@ with open("second.txt", "w") as own:
         needs = ["large", wheels]
         assert (await node.run("import sys; 'large' in sys.modules", packages=needs)).value is False
         modules = (await node.load(await packages.program_with_packages(needs))).modules
-        assert all(modules._find(file) for file in files)
+        assert all(modules._find_cached_code(file) for file in files)
         await packages.program_with_packages(["later", wheels])  # bundled, but not compiled yet
         await node.prepare(packages=["later", wheels])
         modules = (await node.load(await packages.program_with_packages(["later", wheels]))).modules
-        assert all(modules._find(file) for file in files)
+        assert all(modules._find_cached_code(file) for file in files)
 
     async def test_native_wheel_is_refused(self, node, wheels):
         make_wheel(wheels, "fast", files={"fast.so": b""}, tag="cp314-cp314-linux_x86_64")

@@ -112,7 +112,7 @@ def is_expected(package, test, text):
 @pytest.mark.parametrize("package", SUITES)
 async def test_upstream_suite_has_only_expected_failures(node, package, tmp_path):
     """Runs a few files at a time, each batch in its own process."""
-    if data_package.folder() is None:
+    if data_package.package_directory() is None:
         pytest.skip("wetware-data is not installed: python3 make.py data")
     suite, turns = SUITES[package], asyncio.Semaphore(AT_ONCE)
     folder = await asyncio.to_thread(fetch_tests, package, tmp_path)

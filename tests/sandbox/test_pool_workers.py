@@ -89,7 +89,7 @@ pool.submit(disturb).result()"""
 @pytest.mark.nightly
 @pytest.mark.timeout(3600)
 @pytest.mark.skipif(
-    data_package.folder() is None, reason="wetware-data is not installed: python3 make.py data"
+    data_package.package_directory() is None, reason="wetware-data is not installed: python3 make.py data"
 )
 @pytest.mark.parametrize("imported", ["import numpy.random", ""], ids=["before the pool", "by a worker"])
 async def test_each_pool_worker_has_its_own_numpy_random_state(node, imported):

@@ -8,7 +8,7 @@ from memory_cluster import Cluster
 
 from wetware.errors import BrokenError, LocalError
 from wetware.process.reasons import Exited, NodeLost
-from wetware.sandbox.replies import framed, new_token
+from wetware.sandbox.replies import new_token, with_length_prefix
 from wetware.sandbox.running import ActiveRun
 
 pytestmark = PYTHON_GUESTS
@@ -107,7 +107,7 @@ async def test_run_ends_with_the_reason_node_lost_if_its_output_stream_breaks():
 
 async def test_reply_of_the_guest_is_never_passed_to_the_output_callback():
     token, told = new_token(), []
-    content = b"\xc3" + b"\xa4 " + token[:9].encode() + b"|" + token.encode() + framed(b"reply")
+    content = b"\xc3" + b"\xa4 " + token[:9].encode() + b"|" + token.encode() + with_length_prefix(b"reply")
     running = ActiveRun(Ended(*[bytes([byte]) for byte in content]), token, 1 << 20, told.append)
     await running.finish()
     assert "".join(told) == "ä " + token[:9] + "|"

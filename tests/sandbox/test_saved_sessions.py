@@ -20,7 +20,7 @@ from wetware.wasm import memory_image
 from wetware.wasm.dirty_pages import PAGE_BYTES, OwnedFile
 from wetware.wasm.isolation.messages import MessageError
 from wetware.wasm.isolation.worker_snapshot import WorkerSnapshot, create_snapshot_file
-from wetware.wasm.python.session_format import Description, InvalidSessionError, decode, encode
+from wetware.wasm.python.session_format import InvalidSessionError, SessionDescription, decode, encode
 from wetware.wasm.wasi2.file_tree import FileTree, SavedFile, Space
 
 pytestmark = PYTHON_GUESTS
@@ -362,7 +362,7 @@ def test_mutated_session_metadata_is_refused_or_refers_only_to_saved_memory_and_
     """An accepted description refers only to its own memory and files."""
     rng = random.Random(7)
     files = [SavedFile("a", 2, 5, b"12"), SavedFile("b", 3, 5, None), SavedFile("b/c", 4, 5, "a")]
-    good = Description("python", 4 << 16, [(1, 2, 0, 0), (9, 1, 1, 3)], files, 5, 6, Limits(cpu=1))
+    good = SessionDescription("python", 4 << 16, [(1, 2, 0, 0), (9, 1, 1, 3)], files, 5, 6, Limits(cpu=1))
     sizes = {"pages/0": 2 * PAGE_BYTES, "pages/1": 4 * PAGE_BYTES}
     assert decode(encode(good), b"12", 3 << 16, sizes) == good
     strange = [-1, 0, 1, 3, 1 << 40, 1 << 70, 0.5, "", "x", "../x", "b", None, True, [], {}, [[0, 1, 0, 0]]]

@@ -11,7 +11,7 @@ from wetware.cli.command_error import CommandError
 from wetware.cli.script_packages import bundle_script_packages
 from wetware.sandbox import packages
 from wetware.sandbox.packages import script_with_packages
-from wetware.wasm.python.bundle import MAIN, BundleError, pack, unbundle
+from wetware.wasm.python.bundle import MAIN_FILE_NAME, BundleError, create_archive, unbundle
 from wetware.wasm.python.declared import is_index_requirement
 
 HEAD = "# /// script\n# dependencies = [{}]\n# ///\nimport first\n"
@@ -58,7 +58,7 @@ def test_declared_packages_and_dependencies_are_bundled(index):
     index("second", files={"second.py": "value = 2"})
     files = unbundle(build("first"))
     assert {"first.py", "second.py"} < files.keys()
-    assert files[MAIN] == HEAD.format('"first"').encode()
+    assert files[MAIN_FILE_NAME] == HEAD.format('"first"').encode()
     asked = len(Quiet.asked)
     assert unbundle(build("first")) == files
     assert len(Quiet.asked) == asked  # they were cached
@@ -74,8 +74,10 @@ def test_script_dependencies_are_installed_only_for_single_file_python_programs(
     script, source = tmp_path / "app.py", HEAD.format('"first"')
     script.write_bytes(source.encode("utf-16"))  # as some shells save it
     assert "first.py" in unbundle(bundle_script_packages(script, "app.py"))
-    assert "first.py" in unbundle(bundle_script_packages(pack({MAIN: source.encode()}), "stdin"))
-    module, built = tmp_path / "app.wat", pack({MAIN: source.encode(), "first.py": b""})
+    assert "first.py" in unbundle(
+        bundle_script_packages(create_archive({MAIN_FILE_NAME: source.encode()}), "stdin")
+    )
+    module, built = tmp_path / "app.wat", create_archive({MAIN_FILE_NAME: source.encode(), "first.py": b""})
     module.write_text(source)
     assert bundle_script_packages(module, "app.wat") is module
     assert bundle_script_packages(built, "stdin") is built

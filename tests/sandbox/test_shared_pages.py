@@ -5,11 +5,11 @@ import random
 
 import pytest
 
-from wetware.sandbox.snapshots.shared_pages import MIN_PACK_BYTES, SharedPages
+from wetware.sandbox.snapshots.shared_pages import MIN_SHARED_FILE_BYTES, SharedPages
 from wetware.wasm.dirty_pages import PAGE_BYTES, OwnedFile
 from wetware.wasm.memory_image import PageRun
 
-PAGES = MIN_PACK_BYTES // PAGE_BYTES + 4
+PAGES = MIN_SHARED_FILE_BYTES // PAGE_BYTES + 4
 
 
 def memory(content):

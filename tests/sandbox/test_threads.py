@@ -86,7 +86,7 @@ first, second = (socket.create_connection(("127.0.0.1", port)) for _ in range(2)
 pool, descriptor = ThreadPoolExecutor(), second.fileno()
 calls = [pool.submit(first.recv, 9), pool.submit(select.select, [descriptor], [], [])]
 while not all(call.running() for call in calls): time.sleep(0.001)
-for _ in range(100): host.yield_turn()  # until both are blocked
+for _ in range(100): host.yield_to_other_threads()  # until both are blocked
 first.close(); second.close()
 await done()
 await asyncio.wait(map(asyncio.wrap_future, calls))

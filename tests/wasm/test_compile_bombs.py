@@ -52,7 +52,7 @@ async def none_but(before):
 
 async def test_compile_bomb_hits_the_deadline(node, monkeypatch):
     before = children()
-    monkeypatch.setattr(compiling, "TRUSTED_LIMITS", CompileLimits(seconds=0.5))
+    monkeypatch.setattr(compiling, "TRUSTED_PROGRAM_LIMITS", CompileLimits(seconds=0.5))
     with pytest.raises(CompileLimitError, match=r"longer than 0\.5 seconds"):
         await node.load(BOMB)
     assert children() <= before
@@ -80,7 +80,7 @@ async def test_compile_progress_is_reported(node):
 
 
 async def test_compile_bomb_hits_the_memory_limit(node, monkeypatch):
-    monkeypatch.setattr(compiling, "TRUSTED_LIMITS", CompileLimits(memory_bytes=160 << 20))
+    monkeypatch.setattr(compiling, "TRUSTED_PROGRAM_LIMITS", CompileLimits(memory_bytes=160 << 20))
     with pytest.raises(CompileLimitError, match="bytes of memory"):
         await node.load(BOMB)
 
@@ -157,7 +157,7 @@ async def test_only_tiny_programs_are_compiled_without_a_child_process(node, bom
         asked.append(len(bytecode))
         raise NotRunnableError([ValueError("enough seen")])
 
-    monkeypatch.setattr(compiling.CompileProcesses, "compile", compile_)
+    monkeypatch.setattr(compiling.CompilerProcessPool, "compile", compile_)
     await node.load(bomb(MAX_INLINE_CODE_BYTES - 80))
     assert asked == []
     with pytest.raises(NotRunnableError, match="enough seen"):

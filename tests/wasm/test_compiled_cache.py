@@ -206,7 +206,7 @@ def test_storing_a_cache_entry_on_a_full_disk_logs_a_warning_instead_of_raising(
 
 
 def test_stale_scratch_files_are_removed(cache):
-    old, new = cache.scratch(), cache.scratch()
+    old, new = cache.create_scratch_file(), cache.create_scratch_file()
     os.utime(old, (1, 1))
     cache.store(key(), CODE)
     assert not old.exists()
@@ -214,9 +214,9 @@ def test_stale_scratch_files_are_removed(cache):
 
 
 def test_temporary_file_can_be_moved_into_the_cache(cache):
-    scratch = cache.scratch()
+    scratch = cache.create_scratch_file()
     scratch.write_bytes(CODE)
-    path = cache.adopt(key(), scratch)
+    path = cache.store_scratch_file(key(), scratch)
     assert payload(path) == CODE
     assert not scratch.exists()
     assert cache.find(key()) == path
@@ -224,10 +224,10 @@ def test_temporary_file_can_be_moved_into_the_cache(cache):
 
 def test_temporary_file_stays_usable_if_it_cannot_be_moved_into_the_cache(tmp_path, caplog):
     cache = CompiledCache(tmp_path / "cache", max_bytes=100)
-    scratch = cache.scratch()
+    scratch = cache.create_scratch_file()
     scratch.write_bytes(CODE)
     with caplog.at_level(logging.WARNING):
-        assert cache.adopt(key(), scratch) is None
+        assert cache.store_scratch_file(key(), scratch) is None
     assert scratch.read_bytes() == CODE
     assert cache.store(key(), CODE) is None
     assert [p for p in cache.directory.iterdir() if p.name != "secret"] == [scratch]
@@ -367,12 +367,12 @@ def test_cache_reports_whether_a_path_overlaps_its_directory(cache, tmp_path):
         inside / ".." / "..",
         inside / "no",
     ):
-        assert cache.overlaps(path), path
-        assert cache.overlaps(str(path)), path
+        assert cache.overlaps_directory(path), path
+        assert cache.overlaps_directory(str(path)), path
     beside = tmp_path / "cache-beside"
     beside.mkdir()
     for path in (beside, beside / "no", Path("/proc"), tmp_path / "no"):
-        assert not cache.overlaps(path), path
+        assert not cache.overlaps_directory(path), path
 
 
 def test_cache_does_not_scan_its_directory_every_time_an_entry_is_stored(tmp_path, monkeypatch):

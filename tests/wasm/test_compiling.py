@@ -17,7 +17,7 @@ from wetware.errors import BrokenError, ClosedError, LimitError, LocalError
 from wetware.wasm.engine import InvalidModuleError, compiler_message
 from wetware.wasm.loading import compiling
 from wetware.wasm.loading.compiled_cache import CompiledCache, entry_key
-from wetware.wasm.loading.compiling import CompileLimitError, CompileLimits, CompileProcesses
+from wetware.wasm.loading.compiling import CompileLimitError, CompileLimits, CompilerProcessPool
 
 
 @pytest.fixture
@@ -28,7 +28,7 @@ def output(tmp_path):
 
 
 async def run(output, compiler, bytecode=b"bytecode", processes=None, **limits):
-    own = processes or CompileProcesses()
+    own = processes or CompilerProcessPool()
     try:
         await own.compile(bytecode, output, CompileLimits(**limits), compiler=f"stub_compilers:{compiler}")
     finally:
@@ -39,7 +39,7 @@ async def run(output, compiler, bytecode=b"bytecode", processes=None, **limits):
 
 @pytest.fixture
 async def processes():
-    processes = CompileProcesses()
+    processes = CompilerProcessPool()
     yield processes
     await processes.close()
 
@@ -76,9 +76,9 @@ async def test_compiler_process_receives_both_large_and_empty_inputs_intact(outp
 async def test_a_real_module_is_compiled_cached_and_run(c_program, tmp_path):
     cache = CompiledCache(tmp_path / "cache")
     key = entry_key(b"", engine="", configuration="", target="")
-    scratch = cache.scratch()
+    scratch = cache.create_scratch_file()
     await run(scratch, "wasmtime", c_program("hello").read_bytes(), memory_bytes=8 << 30, cpu_seconds=60)
-    assert cache.adopt(key, scratch)
+    assert cache.store_scratch_file(key, scratch)
     engine = wasmtime.Engine()
     module = cache.load(key, lambda path: wasmtime.Module.deserialize_file(engine, str(path)))
     assert "_start" in [export.name for export in module.exports]
@@ -152,7 +152,7 @@ async def test_missing_compiler_is_reported(output):
     with pytest.raises(BrokenError, match="no attribute 'nothing'"):
         await run(output, "nothing")
     with pytest.raises(BrokenError, match="No module named 'no_such_module'"):
-        await CompileProcesses().compile(b"", output, compiler="no_such_module:f")
+        await CompilerProcessPool().compile(b"", output, compiler="no_such_module:f")
 
 
 async def test_missing_python_is_reported(output, monkeypatch):
@@ -176,9 +176,9 @@ async def test_compiler_exits_with_its_parent(output, tmp_path):
     started = tmp_path / "started"
     program = (
         "import asyncio, sys; from pathlib import Path\n"
-        "from wetware.wasm.loading.compiling import CompileProcesses\n"
+        "from wetware.wasm.loading.compiling import CompilerProcessPool\n"
         "async def main():\n"
-        f"    await CompileProcesses().compile({str(started).encode()!r}, Path({str(output)!r}), "
+        f"    await CompilerProcessPool().compile({str(started).encode()!r}, Path({str(output)!r}), "
         "compiler='stub_compilers:wait_forever')\n"
         "asyncio.run(main())"
     )
@@ -224,7 +224,7 @@ async def test_compiler_process_killed_while_idle_is_replaced(output, processes)
 
 
 async def test_idle_compiler_process_exits(output, processes, monkeypatch):
-    monkeypatch.setattr(compiling, "IDLE_SECONDS", 0.01)
+    monkeypatch.setattr(compiling, "CHILD_IDLE_TIMEOUT_SECONDS", 0.01)
     first = await whose(output, processes)
     await until(lambda: gone(first))
     assert await whose(output, processes) != first
@@ -232,7 +232,7 @@ async def test_idle_compiler_process_exits(output, processes, monkeypatch):
 
 async def test_compiler_process_is_not_reused_after_a_large_module(output, processes, monkeypatch):
     """The child would otherwise keep the memory that it allocated."""
-    monkeypatch.setattr(compiling, "MAX_REUSE_MODULE_BYTES", 10)
+    monkeypatch.setattr(compiling, "MAX_MODULE_BYTES_FOR_CHILD_REUSE", 10)
     first = await whose(output, processes)
     await run(output, "reverse", b"x" * 11, processes=processes)
     assert gone(first)
@@ -279,7 +279,7 @@ async def test_compiler_process_does_not_import_from_the_current_directory(outpu
 
 async def test_untrusted_modules_compile_at_low_priority(output):
     """An idle child is reused only for modules of the same priority."""
-    processes = CompileProcesses()
+    processes = CompilerProcessPool()
     try:
         found = [
             eval(await run(output, "where", processes=processes, low_priority=low_priority))[1:]
@@ -304,7 +304,7 @@ def test_compiler_message_is_one_line():
 @pytest.mark.parametrize("turns", [*range(0, 12, 2), 50])
 async def test_cancelling_at_any_moment_leaves_no_resources_behind(output, turns):
     """This includes cancellation while the child is starting, both once and repeatedly."""
-    processes = CompileProcesses()
+    processes = CompilerProcessPool()
     task = asyncio.create_task(run(output, "compute_forever", processes=processes))
     for _ in range(turns):
         await asyncio.sleep(0)

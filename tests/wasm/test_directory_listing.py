@@ -29,7 +29,7 @@ def cookies(content):
 def test_chunked_reads_return_every_entry(length):
     """Like C libraries, the reader continues from the last complete entry."""
     whole, listings, cookie, seen = raw(300), Listings(), 0, []
-    listings.keep(3, Listing(0, whole, complete=True))
+    listings.cache_listing(3, Listing(0, whole, complete=True))
     while True:
         piece = listings.read_chunk(3, cookie, length)
         seen += cookies(piece)
@@ -60,7 +60,7 @@ def test_oldest_cached_listings_are_evicted_when_their_total_size_exceeds_the_li
     monkeypatch.setattr(listing, "MAX_CACHED_BYTES", 3 * len(raw(100)))
     listings = Listings()
     for descriptor in range(10):
-        listings.keep(descriptor, Listing(0, raw(100), complete=True))
+        listings.cache_listing(descriptor, Listing(0, raw(100), complete=True))
     kept = [listings.read_chunk(descriptor, 0, 24) is not None for descriptor in range(10)]
     assert kept == [False] * 7 + [True] * 3
 
@@ -85,6 +85,6 @@ def test_directory_listing_for_a_component_returns_every_file(tmp_path, monkeypa
     while (entry := found.next()) is not None:
         seen.add(entry[1])
         if window == listing.MAX_LISTING_BYTES:  # deleting entries while reading skips none
-            files.change("path_unlink_file", files.roots[0], entry[1])
+            files.create_or_remove("path_unlink_file", files.roots[0], entry[1])
     assert seen == names
     files.release()

@@ -2,7 +2,7 @@
 
 import pytest
 
-from wetware.wasm.wasi2.file_nodes import DEVICES, PROGRAM_SPACE, SavedFile, Space, folder_of
+from wetware.wasm.wasi2.file_nodes import DEVICES, PROGRAM_FILES_SPACE, SavedFile, StorageSpace, folder_of
 from wetware.wasm.wasi2.file_tree import FileTree
 from wetware.wasm.wasi2.file_types import FileError
 
@@ -30,9 +30,9 @@ def memory():
 
 @pytest.fixture
 def tree(memory):
-    tree = FileTree(Space(1000), memory.hold)
+    tree = FileTree(StorageSpace(1000), memory.hold)
     tree.mount("dev", DEVICES)
-    tree.mount("tmp", tree.new_folder(Space()))
+    tree.mount("tmp", tree.new_folder(StorageSpace()))
     return tree
 
 
@@ -68,7 +68,7 @@ def refused(code, call, *arguments, **options):
 
 
 def test_equivalent_paths_reach_the_same_file(tree):
-    tree.change("path_create_directory", 3, "a")
+    tree.create_or_remove("path_create_directory", 3, "a")
     write(tree, "a/b", b"one")
     for same in ("a/b", "./a//b", "a/../a/b", "../a/b", "tmp/../a/b"):
         assert read(tree, same) == b"one"
@@ -79,8 +79,8 @@ def test_equivalent_paths_reach_the_same_file(tree):
     refused("exist", opened, tree, "a/b", CREATE | EXCLUSIVE, write=True)
     refused("is-directory", opened, tree, "a", write=True)
     refused("name-too-long", opened, tree, "n" * 256, CREATE, write=True)
-    refused("not-empty", tree.change, "path_remove_directory", 3, "a")
-    refused("is-directory", tree.change, "path_unlink_file", 3, "a")
+    refused("not-empty", tree.create_or_remove, "path_remove_directory", 3, "a")
+    refused("is-directory", tree.create_or_remove, "path_unlink_file", 3, "a")
 
 
 def test_descriptor_access_mode_is_enforced(tree):
@@ -96,7 +96,7 @@ def test_rename_moves_files_and_directories(tree):
     tree.rename(3, "a", 3, "b")
     assert (read(tree, "b"), names(tree)) == (b"one", ["b"])
     for folder in ("c", "c/d", "e"):
-        tree.change("path_create_directory", 3, folder)
+        tree.create_or_remove("path_create_directory", 3, folder)
     refused("invalid", tree.rename, 3, "c", 3, "c/d/c")
     refused("is-directory", tree.rename, 3, "b", 3, "c")
     refused("not-empty", tree.rename, 3, "e", 3, "c")
@@ -111,7 +111,7 @@ def test_hard_links_and_symlinks_lead_to_their_target_and_symlink_loops_are_refu
     tree.link(3, 0, "a", 3, "b")
     tree.symlink("/b", 3, "c")
     tree.symlink("d", 3, "d")
-    tree.change("path_unlink_file", 3, "a")
+    tree.create_or_remove("path_unlink_file", 3, "a")
     assert (read(tree, "c"), tree.read_link(3, "c"), tree.stat_at(3, 1, "c").links) == (b"one", "/b", 1)
     refused("loop", opened, tree, "d")
     refused("cross-device", tree.link, 3, 0, "b", 3, "tmp/b")
@@ -135,11 +135,11 @@ def test_space_of_a_deleted_file_is_freed_when_its_last_descriptor_is_closed(tre
     before = memory.held
     number = opened(tree, "a", CREATE, write=True)
     tree.write(number, bytes(1000), 0)
-    tree.change("path_unlink_file", 3, "a")
+    tree.create_or_remove("path_unlink_file", 3, "a")
     refused("insufficient-space", write, tree, "b", b"1")
     assert len(tree.read(number, 2000, 0)) == 1000
     tree.close(number)
-    tree.change("path_unlink_file", 3, "b")
+    tree.create_or_remove("path_unlink_file", 3, "b")
     assert memory.held == before
     write(tree, "b", bytes(1000))
 
@@ -154,47 +154,49 @@ def test_device_files_are_accessible_but_do_not_appear_in_the_root_listing(tree)
 
 
 def test_bundled_files_are_read_only(memory):
-    tree = FileTree(PROGRAM_SPACE, memory.hold)
+    tree = FileTree(PROGRAM_FILES_SPACE, memory.hold)
     tree.mount("here/app", folder_of([("main.py", "é".encode()), ("sub/data", b"x")]))
     assert (names(tree), names(tree, "here/app")) == (["here"], ["main.py", "sub"])
     assert (read(tree, "here/app/main.py"), tree.stat_at(3, 0, "here/app/main.py").size) == (b"\xe9", 1)
     for change in ("path_unlink_file", "path_create_directory"):
-        refused("read-only", tree.change, change, 3, "here/app/main.py" if "unlink" in change else "new")
+        refused(
+            "read-only", tree.create_or_remove, change, 3, "here/app/main.py" if "unlink" in change else "new"
+        )
     refused("read-only", write, tree, "here/app/sub/data", b"")
     refused("read-only", write, tree, "new", b"")
 
 
 def test_changed_files_are_reported_once(tree):
-    tree.put("given/a", b"1")
-    tree.put("given/b", b"1")
-    assert tree.changed() == {}
+    tree.add_initial_file("given/a", b"1")
+    tree.add_initial_file("given/b", b"1")
+    assert tree.take_changed_files() == {}
     write(tree, "given/b", b"2")
     write(tree, "c", b"3")
     write(tree, "tmp/d", b"4")
-    assert tree.changed() == {"given/b": b"2", "c": b"3"}
+    assert tree.take_changed_files() == {"given/b": b"2", "c": b"3"}
     tree.rename(3, "given", 3, "taken")
-    assert tree.changed() == {"taken/a": b"1", "taken/b": b"2"}
-    assert tree.changed() == {}
+    assert tree.take_changed_files() == {"taken/a": b"1", "taken/b": b"2"}
+    assert tree.take_changed_files() == {}
 
 
 def test_file_tree_is_saved_and_restored(tree, memory):
-    tree.put("sub/a", b"1")
+    tree.add_initial_file("sub/a", b"1")
     tree.symlink("sub/a", 3, "link")
     for folder in ("empty", "x.db.lock"):  # an open transaction needs its lock after the restore
-        tree.change("path_create_directory", 3, folder)
+        tree.create_or_remove("path_create_directory", 3, folder)
     write(tree, "tmp/b", b"2")
     tree.set_times_at(3, 1, "sub/a", 5, 7, 1 | 4)
-    saved = tree.saved()
-    other = FileTree(Space(1000), Memory().hold)
-    other.mount("tmp", other.new_folder(Space()))
+    saved = tree.saved_files()
+    other = FileTree(StorageSpace(1000), Memory().hold)
+    other.mount("tmp", other.new_folder(StorageSpace()))
     other.restore(saved)
-    assert other.saved() == saved
+    assert other.saved_files() == saved
     assert (read(other, "link"), read(other, "tmp/b"), names(other)) == (
         b"1",
         b"2",
         ["sub", "link", "empty", "x.db.lock"],
     )
-    assert (other.stat_at(3, 1, "sub/a").modified, other.changed()) == (7, {})
+    assert (other.stat_at(3, 1, "sub/a").modified, other.take_changed_files()) == (7, {})
 
 
 def test_exclusive_creation_does_not_follow_a_dangling_link(tree):

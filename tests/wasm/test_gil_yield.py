@@ -43,7 +43,7 @@ def time():
 
 
 def test_busy_loop_yields_the_gil(time):
-    time.gil_yield.begin()
+    time.gil_yield.start_monitoring()
     assert [time.passes(1.0) for _ in range(3)] == [BUSY_LOOK] * 3
     assert time.rests == [PAUSE_SECONDS] * 3
     assert PAUSE_SECONDS <= BUSY_LOOK / 20
@@ -51,13 +51,13 @@ def test_busy_loop_yields_the_gil(time):
 
 def test_on_a_slow_machine_both_the_gil_release_time_and_the_interval_between_releases_grow():
     time = Time(seconds=8 * PAUSE_SECONDS)
-    time.gil_yield.begin()
+    time.gil_yield.start_monitoring()
     assert [time.passes(1.0) for _ in range(3)] == [8 * BUSY_LOOK] * 3
     assert time.rests == [8 * PAUSE_SECONDS] * 3
 
 
 def test_check_for_yielding_the_gil_runs_less_often_while_the_event_loop_is_idle(time):
-    time.gil_yield.begin()
+    time.gil_yield.start_monitoring()
     assert [time.passes(0.1) for _ in range(3)] == [BUSY_LOOK, IDLE_CHECK_SECONDS, IDLE_CHECK_SECONDS]
     assert not time.rests
     time.passes(1.0)
@@ -66,13 +66,13 @@ def test_check_for_yielding_the_gil_runs_less_often_while_the_event_loop_is_idle
 
 
 def test_event_loop_releases_the_gil_only_if_a_runner_thread_is_waiting_for_it(time):
-    time.gil_yield.begin()
-    time.gil_yield.begin()
+    time.gil_yield.start_monitoring()
+    time.gil_yield.start_monitoring()
     time.wanted = False
     time.passes(1.0)
     assert not time.due
     assert not time.rests
     time.wanted = True
-    time.gil_yield.begin()
+    time.gil_yield.start_monitoring()
     time.passes(1.0)
     assert time.rests == [PAUSE_SECONDS]

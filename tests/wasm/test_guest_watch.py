@@ -42,14 +42,14 @@ def watch(roused):
 def test_busy_guest_is_interrupted_at_every_poll_while_a_message_from_the_node_is_unread(pipe, watch):
     guest = Guest()
     signals = SignalInterrupter(guest, watch, pipe[0])
-    signals.begin()
+    signals.on_computing_started()
     signals.poll_output()
     assert guest.signals == 0
     os.write(pipe[1], b"a message of the node")
     signals.poll_output()
     signals.poll_output()
     assert guest.signals == 2
-    signals.end()
+    signals.on_computing_stopped()
     signals.poll_output()
     assert guest.signals == 2
 
@@ -58,23 +58,23 @@ def test_guest_is_interrupted_only_while_it_has_unread_stdin(pipe, watch):
     guest = Guest()
     signals = SignalInterrupter(guest, watch, pipe[0])
     guest.unread = 7
-    signals.begin()
+    signals.on_computing_started()
     signals.poll_output()
-    signals.end()
+    signals.on_computing_stopped()
     assert guest.signals == 1
     guest.unread = None
-    signals.begin()
+    signals.on_computing_started()
     signals.poll_output()
     assert guest.signals == 1
 
 
 def test_watcher_thread_is_kept_awake_only_while_the_guest_is_busy(pipe, watch, roused):
     signals = SignalInterrupter(Guest(), watch, pipe[0])
-    signals.begin()
+    signals.on_computing_started()
     roused.clear()
     assert signals.poll_output(last=True)
     assert roused == [signals]
-    signals.end()
+    signals.on_computing_stopped()
     assert not signals.poll_output(last=True)
     assert roused == [signals]
 
@@ -85,5 +85,5 @@ def test_a_guest_that_cannot_be_interrupted_gets_no_signal(pipe, watch):
     guest.gathered = SimpleNamespace(poll_output=lambda **_last: False)
     signals = SignalInterrupter(guest, watch, pipe[0])
     os.write(pipe[1], b"a message of the node")
-    signals.begin()
+    signals.on_computing_started()
     assert signals.poll_output()

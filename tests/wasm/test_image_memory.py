@@ -73,7 +73,7 @@ def test_new_image_matches_its_source_memory(pages, image, monkeypatch, resident
     first = _Memory(image, ROOM)
     write(first, rng, 10)
     wanted = held(first)
-    other = image.derive(image.size, first.dirty_pages(pages))
+    other = image.with_changed_pages(image.size, first.dirty_pages(pages))
     write(first, rng, 10)
     memory = _Memory(other, ROOM)
     for _ in range(3):

@@ -11,7 +11,7 @@ SRC = Path(__file__).parents[2] / "src"
 PROGRAM = """
 import asyncio, os, shutil, sys
 import wetware
-from wetware.wasm.installation import ReplacedError, guard_imports
+from wetware.wasm.installation import InstallationReplacedError, guard_imports
 from wetware.wasm.loading.compiling import _Child
 
 package = os.path.dirname(wetware.__file__)
@@ -24,7 +24,7 @@ import wetware.base.backoff
 for use in (lambda: wetware.Node, lambda: asyncio.run(_Child.start(low_priority=False))):
     try:
         use()
-    except ReplacedError as error:
+    except InstallationReplacedError as error:
         print(error)
 """
 

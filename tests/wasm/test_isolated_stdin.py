@@ -2,7 +2,7 @@
 
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.messages import U32
-from wetware.wasm.isolation.streams import NodeInput
+from wetware.wasm.isolation.streams import RelayedInput
 
 
 class QuickLink:
@@ -10,7 +10,7 @@ class QuickLink:
 
     def __init__(self, content):
         self.content = content
-        self.stdin = NodeInput(self, 0)
+        self.stdin = RelayedInput(self, 0)
 
     def send(self, kind, _content, _waker):
         if kind == messages.POLL_INPUT:

@@ -17,7 +17,7 @@ def test_worker_receives_all_file_descriptors_of_its_task_in_the_order_sent(coun
     node, worker = socket.socketpair()
     with node, worker, Path(os.devnull).open("rb") as null, Path(__file__).open("rb") as source:
         files = [*[null.fileno()] * (count - 1), source.fileno()]
-        content = messages.message(messages.START_TASK, pickle.dumps("task"))
+        content = messages.encode_message(messages.START_TASK, pickle.dumps("task"))
         assert messages.send_with_descriptors(node, content, files) == len(content)
         task, received = receive_task(worker)
         same = list(map(os.path.sameopenfile, files, received))

@@ -16,11 +16,11 @@ def deleted(monkeypatch):
 
 def test_only_a_limited_number_of_wasmtime_stores_can_await_deletion(deleted):
     engine = Engine()
-    other = engine.with_memories(ImageMemories())
+    other = engine.create_companion_engine(ImageMemories())
     for number in range(MAX_DEFERRED_STORES):
         other.defer_store_deletion(number, None)
     assert deleted == []
-    engine.reclaim()
+    engine.reclaim_memories()
     assert deleted == [*range(MAX_DEFERRED_STORES)]
     for number in range(MAX_DEFERRED_STORES + 1):
         other.defer_store_deletion(number, None)

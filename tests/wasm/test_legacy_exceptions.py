@@ -62,7 +62,7 @@ def test_converted_function_has_the_same_result(code, expected):
     library = SharedLibrary.read("/fast.so", library_with(code))
     convert_legacy_exceptions(library)
     store = wasmtime.Store()
-    instance = wasmtime.Instance(store, wasmtime.Module(store.engine, library.encoded()), [])
+    instance = wasmtime.Instance(store, wasmtime.Module(store.engine, library.encode_without_data()), [])
     assert instance.exports(store)["f"](store, 0) == expected
 
 

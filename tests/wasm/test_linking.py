@@ -12,11 +12,11 @@ from wetware.wasm.linking import linked_component
 from wetware.wasm.linking.adapters import adapt_functions
 from wetware.wasm.linking.exceptions import convert_legacy_exceptions
 from wetware.wasm.linking.layout import Interpreter, Layout, is_library_needed
-from wetware.wasm.linking.setup import addresses_module
+from wetware.wasm.linking.setup import build_address_exports_module
 from wetware.wasm.linking.shared_library import SharedLibrary, UnlinkableError
 from wetware.wasm.linking.stack_checks import add_stack_checks
 from wetware.wasm.linking.start_function import START_EXPORT, export_start_without_zeroing
-from wetware.wasm.linking.units import split_into_units
+from wetware.wasm.linking.units import split_into_compilation_units
 
 BASES = '(import "env" "__memory_base" (global i32)) (import "env" "__table_base" (global i32))'
 MEMORY = '(import "env" "memory" (memory 0)) (import "env" "__indirect_function_table" (table 0 funcref))'
@@ -34,7 +34,7 @@ def library(text, *, name="/fast.so", **sizes):
 def compiles(found):
     engine = Engine()
     try:
-        engine.compile(found.encoded()).close()
+        engine.compile(found.encode_without_data()).close()
     finally:
         engine.close()
 
@@ -90,7 +90,7 @@ def test_library_traps_before_it_overflows_its_stack(lowered):
     store, mutable = wasmtime.Store(), wasmtime.GlobalType(wasmtime.ValType.i32(), True)
     memory = wasmtime.Memory(store, wasmtime.MemoryType(wasmtime.Limits(1, None)))
     pointer, floor = (wasmtime.Global(store, mutable, value) for value in (20_000, 14_000))
-    module = wasmtime.Module(store.engine, found.encoded())
+    module = wasmtime.Module(store.engine, found.encode_without_data())
     exports = wasmtime.Instance(store, module, [memory, pointer, floor]).exports(store)
     assert exports["push"](store, 4000) == exports["first"].value(store) == 17
     with pytest.raises(wasmtime.Trap, match="out of bounds memory access"):
@@ -104,14 +104,18 @@ def test_library_is_rewritten_only_if_no_intact_rewritten_copy_is_on_disk(tmp_pa
       (func $f (global.set 2 (i32.const 8))) (func try i32.const 1 throw $e catch $e rethrow 0 end)"""
     content, rewritten = binary(text, memory=4, table=1), []
     monkeypatch.setattr(linked_component, "_support_library", lambda _name: binary(""))
-    expected = linked_component._prepare("/other.so", content)
+    expected = linked_component._prepare_library("/other.so", content)
     files = linked_component.prepared_files({"/fast.so": content})
     monkeypatch.setattr(linked_component, "adapt_functions", rewritten.append)
     for kept_bytes, rewrites in ((None, 0), (40, 1), (0, 2)):
         for name, prepared in files.items():
             (tmp_path / name).write_bytes(prepared[:kept_bytes])
-        found = linked_component._prepare("/other.so", content, [tmp_path / "missing", tmp_path])
-        assert (found, found.encoded(), len(rewritten)) == (expected, expected.encoded(), rewrites)
+        found = linked_component._prepare_library("/other.so", content, [tmp_path / "missing", tmp_path])
+        assert (found, found.encode_without_data(), len(rewritten)) == (
+            expected,
+            expected.encode_without_data(),
+            rewrites,
+        )
 
 
 def test_unresolved_symbol_is_reported():
@@ -133,7 +137,7 @@ def test_libraries_share_an_exception_tag_only_if_it_is_exported():
     layout = Layout(empty_interpreter(), [defining, importing])
     assert defining.imports[0][:2] == importing.imports[0][:2]
     assert defining.imports[1][:2] != importing.imports[1][:2]
-    places = SharedLibrary.read("places", addresses_module(layout, 0))
+    places = SharedLibrary.read("places", build_address_exports_module(layout, 0))
     assert places.exports.keys() >= {each.name for each in (*defining.imports, *importing.imports)}
     compiles(defining)
     conflicting = [library('(tag (export "error"))'), library('(import "env" "error" (tag (param i32)))')]
@@ -185,8 +189,8 @@ def test_linking_a_corrupted_library_either_succeeds_or_raises_local_error():
                 convert_legacy_exceptions(found)
                 adapt_functions(found)
                 export_start_without_zeroing(found)
-                addresses_module(Layout(empty_interpreter(), [found]), 0)
-                found.encoded()
+                build_address_exports_module(Layout(empty_interpreter(), [found]), 0)
+                found.encode_without_data()
                 continue
             refused += 1
     assert refused > len(whole)
@@ -201,7 +205,7 @@ def test_separately_compiled_modules_can_share_tags_and_constants():
         (memory 1) (func {code}))
       (core instance $given (instantiate $places))
       (core instance (instantiate $code (with "places" (instance $given)))))"""
-    units = split_into_units(wat_to_wasm(text.encode()))
+    units = split_into_compilation_units(wat_to_wasm(text.encode()))
     assert len(units.modules) == 2
     engine = Engine()
     engine.compile_component(units.component).close()
@@ -221,7 +225,7 @@ def test_only_libraries_and_large_modules_of_a_component_are_compiled_separately
       (core instance $given (instantiate $places))
       (core instance $made (instantiate $code (with "{source}" (instance $given))))
       (func (export "run") (canon lift (core func $made "f"))))"""
-    units = split_into_units(wat_to_wasm(text.encode()))
+    units = split_into_compilation_units(wat_to_wasm(text.encode()))
     assert list(units.modules) == ["module1"]
     engine = Engine()
     engine.compile_component(units.component).close()

@@ -55,10 +55,10 @@ def inside():
 
 def test_pooled_memories_are_limited_in_number():
     memories = Memories()
-    first = memories.make(None, WASM_PAGE, 0, 0)
+    first = memories.allocate(None, WASM_PAGE, 0, 0)
     memories.release(first)
-    assert memories.make(None, WASM_PAGE, 0, 0) is first
-    for memory in [memories.make(None, 2 * WASM_PAGE, 0, 0) for _ in range(MAX_POOLED_MEMORIES + 5)]:
+    assert memories.allocate(None, WASM_PAGE, 0, 0) is first
+    for memory in [memories.allocate(None, 2 * WASM_PAGE, 0, 0) for _ in range(MAX_POOLED_MEMORIES + 5)]:
         memories.release(memory)
     assert sum(map(len, memories._pool.values())) == MAX_POOLED_MEMORIES
 
@@ -114,16 +114,16 @@ def test_out_of_bounds_read_traps_with_a_memory_image(tmp_path, monkeypatch):
     context = capi.store_context(store)
     capi.context_set_epoch_deadline(context, 1000)
     linker, out, trap = capi.linker_new(engine.address), ctypes.c_size_t(), ctypes.c_size_t()
-    capi.check(capi.linker_instantiate_pre(linker, module.address, ctypes.addressof(out)))
+    capi.raise_if_error(capi.linker_instantiate_pre(linker, module.address, ctypes.addressof(out)))
     instance, extern = ctypes.create_string_buffer(16), ctypes.create_string_buffer(capi.EXTERN_SIZE)
     at = ctypes.addressof(instance), ctypes.addressof(extern)
-    capi.check(capi.instance_pre_instantiate(out.value, context, at[0], ctypes.addressof(trap)))
+    capi.raise_if_error(capi.instance_pre_instantiate(out.value, context, at[0], ctypes.addressof(trap)))
     assert capi.instance_export_get(context, at[0], b"read", 4, at[1])
 
     def read(place):
         value = ctypes.create_string_buffer(place.to_bytes(4, "little"), 16)
         called = ctypes.addressof(value), 1, ctypes.addressof(trap)
-        capi.check(capi.func_call_unchecked(context, at[1] + 8, *called))
+        capi.raise_if_error(capi.func_call_unchecked(context, at[1] + 8, *called))
         return capi.take_trap(trap.value)[0] if trap.value else value.raw[:1]
 
     assert [read(place) for place in (0, len(content) - 1)] == [content[:1], content[-1:]]
@@ -185,13 +185,13 @@ def test_reused_memory_is_reset(pages, reserved):
     size = pages * WASM_PAGE
     memories = Memories()
     for grown in (0, 1, 700):
-        memory = memories.make(None, size, reserved, 0)
+        memory = memories.allocate(None, size, reserved, 0)
         ctypes.memset(memory.address + size - 3 * PAGE_BYTES, 7, 2 * PAGE_BYTES)
         ctypes.memset(memory.address, 7, 1)
         memory.grow(size + grown * WASM_PAGE)
         ctypes.memset(memory.address + memory.size - PAGE_BYTES, 7, PAGE_BYTES)
         memories.release(memory)
-        again = memories.make(None, size, reserved, 0)
+        again = memories.allocate(None, size, reserved, 0)
         assert again.size == size
         assert ctypes.string_at(again.address, size) == bytes(size)
         if reserved:

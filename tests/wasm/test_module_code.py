@@ -8,7 +8,7 @@ from wetware.errors import BrokenError, LimitError
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.compiled_cache import CompiledCache
 from wetware.wasm.python import module_code
-from wetware.wasm.python.module_code import ModuleCode, code_cache_key
+from wetware.wasm.python.module_code import ModuleBytecodeCache, code_cache_key
 
 FILES = {"a.py": b"a = 1", "b.py": b"b = 2", "c.py": "c = 'é'".encode()}
 KEY = code_cache_key(Cid.of(b"program"), Cid.of(b"interpreter"))
@@ -28,7 +28,7 @@ class Process:
         asyncio.get_running_loop().call_soon(callback)
 
     async def ask(self, code, path):
-        while (found := code.take(self, path)) is None:
+        while (found := code.request_code(self, path)) is None:
             await self.woken.wait()
             self.woken.clear()
         return found
@@ -41,7 +41,7 @@ class Compiler:
         self.started = []
         self.sources = []
         self.closed = 0
-        self.cpu = 0.0
+        self.cpu_seconds = 0.0
         self.takes = 0.0
         self.refuses = False
         self.dies_at = None
@@ -61,7 +61,7 @@ class Compiler:
             await self.gate.wait()
         if source == self.dies_at:
             raise BrokenError("ended")
-        self.cpu += self.takes
+        self.cpu_seconds += self.takes
         return source.upper()
 
     async def close(self):
@@ -81,7 +81,7 @@ def cache(tmp_path):
 @pytest.fixture
 def open_code(cache, compiler):
     """Open the program's code cache, as a newly started node would."""
-    return lambda key=KEY: ModuleCode(cache, key, compiler.start, set(), FILES)
+    return lambda key=KEY: ModuleBytecodeCache(cache, key, compiler.start, set(), FILES)
 
 
 async def test_concurrent_requests_compile_a_module_once(open_code, compiler):
@@ -105,7 +105,7 @@ async def test_module_cache_written_by_one_node_is_reused_and_extended_by_the_ne
 
 
 async def test_idle_compiler_is_closed_and_its_results_are_saved(open_code, compiler, monkeypatch):
-    monkeypatch.setattr(module_code, "IDLE_SECONDS", 0)
+    monkeypatch.setattr(module_code, "COMPILER_IDLE_TIMEOUT_SECONDS", 0)
     code = open_code()
     assert await Process().ask(code, "a.py") == b"A = 1"
     while code._work is not None:
@@ -183,14 +183,14 @@ async def test_compile_time_is_charged_to_the_first_process_that_requests_the_mo
 async def test_bytecode_compilation_stops_when_a_program_exceeds_its_cpu_time_or_code_size_limit(
     open_code, compiler, monkeypatch
 ):
-    monkeypatch.setattr(module_code, "IDLE_SECONDS", 0)
+    monkeypatch.setattr(module_code, "COMPILER_IDLE_TIMEOUT_SECONDS", 0)
     code = open_code()
-    compiler.cpu = module_code.MAX_COMPILE_CPU_SECONDS
+    compiler.cpu_seconds = module_code.MAX_COMPILE_CPU_SECONDS
     assert await Process().ask(code, "a.py") == b"A = 1"
     await code.close()
     assert await Process().ask(code, "b.py") == b""
     monkeypatch.setattr(module_code, "MAX_CODE_BYTES", 8)
-    compiler.cpu = 0.0
+    compiler.cpu_seconds = 0.0
     other = open_code()
     assert [await Process().ask(other, path) for path in ("a.py", "b.py")] == [b"A = 1", b""]
     await other.close()
@@ -199,7 +199,7 @@ async def test_bytecode_compilation_stops_when_a_program_exceeds_its_cpu_time_or
 async def test_bytecode_request_for_an_unknown_path_returns_nothing_and_starts_no_compiler(
     open_code, compiler
 ):
-    assert open_code().take(Process(), "../secret") == b""
+    assert open_code().request_code(Process(), "../secret") == b""
     assert not compiler.started
 
 
@@ -216,7 +216,7 @@ async def test_closing_ends_pending_requests_and_saves_the_modules_already_compi
 
 
 async def test_code_is_kept_in_memory_without_a_disk_cache(compiler):
-    code = ModuleCode(None, KEY, compiler.start, set(), FILES)
+    code = ModuleBytecodeCache(None, KEY, compiler.start, set(), FILES)
     assert [await Process().ask(code, "a.py") for _ in range(2)] == [b"A = 1"] * 2
     await code.close()
     assert compiler.sources == [b"a = 1"]

@@ -10,7 +10,7 @@ from test_module import EVERYTHING, SHAPES
 
 from guests import build
 from wetware.errors import WetwareError
-from wetware.wasm.loading.instructions import GrowthFinder, UnknownInstructionError
+from wetware.wasm.loading.instructions import GrowInstructionFinder, UnknownInstructionError
 from wetware.wasm.loading.module import read_module
 from wetware.wasm.loading.runnable import PROVIDED_IMPORTS, check_runnable, module_requirements
 
@@ -98,7 +98,7 @@ def test_arbitrary_bytes_parse_or_are_refused(data):
 @given(st.binary(max_size=300))
 def test_scan_for_grow_instructions_stays_in_bounds_on_arbitrary_bytes(data):
     try:
-        found = GrowthFinder().find(data, 0, len(data))
+        found = GrowInstructionFinder().find(data, 0, len(data))
     except UnknownInstructionError:
         return
     for growth in found:
@@ -113,7 +113,7 @@ def test_scan_for_grow_instructions_tolerates_mutated_code(seed):
             random_.choice(b"\x40\xfc\x0f\x0e\x1c\x1f\xfb\xfd\xfe\x41\x28\x80\xff\0\1\x0b") for _ in range(60)
         )
         try:
-            GrowthFinder().find(code, 0, len(code))
+            GrowInstructionFinder().find(code, 0, len(code))
         except UnknownInstructionError:
             continue
 

@@ -8,7 +8,7 @@ from wetware.wasm.engine import InvalidModuleError, wat_to_wasm
 from wetware.wasm.loading.loader import NotRunnableError
 from wetware.wasm.loading.module import read_module
 from wetware.wasm.loading.output_buffering import BUFFER_MEMORY_EXPORT
-from wetware.wasm.loading.preparation import START_EXPORT, defers_start, prepare
+from wetware.wasm.loading.preparation import START_EXPORT, is_start_function_deferred, prepare
 
 WASI = '(import "wasi_snapshot_preview1" '
 WRITE = WASI + '"fd_write" (func $write (param i32 i32 i32 i32) (result i32)))'
@@ -111,7 +111,7 @@ def test_module_without_a_start_function_or_buffered_writes_is_not_rewritten():
         assert prepare(plain) is plain
     changed = read_module(prepare(wat_to_wasm(SPEAKS.encode())))
     before = read(SPEAKS)
-    assert defers_start(before)
+    assert is_start_function_deferred(before)
     assert changed.start is None
     assert [export.name for export in changed.exports] == [
         *(e.name for e in before.exports),
@@ -119,7 +119,7 @@ def test_module_without_a_start_function_or_buffered_writes_is_not_rewritten():
         BUFFER_MEMORY_EXPORT,
     ]
     named = SPEAKS.replace('(export "memory")', f'(export "memory") (export "{START_EXPORT}")')
-    assert not defers_start(read(named))
+    assert not is_start_function_deferred(read(named))
 
 
 async def test_start_function_with_the_wrong_signature_is_refused(node):

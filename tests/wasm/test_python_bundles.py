@@ -12,7 +12,14 @@ from tiny_wheels import make_wheel
 from wetware.errors import BrokenError, LimitError
 from wetware.wasm.python import fetch as fetching
 from wetware.wasm.python.build import build
-from wetware.wasm.python.bundle import MAX_BUNDLE_BYTES, BundleError, bundle, collect, pack, unbundle
+from wetware.wasm.python.bundle import (
+    MAX_BUNDLE_BYTES,
+    BundleError,
+    bundle,
+    create_archive,
+    read_program_files,
+    unbundle,
+)
 from wetware.wasm.python.declared import read_dependencies
 from wetware.wasm.python.wheels import NativeCodeError, merge, read_wheel
 
@@ -69,7 +76,7 @@ def test_hidden_files_tests_and_build_output_are_left_out_of_the_bundle(app):
             "data.wasm": "",
         }
     )
-    assert sorted(collect(folder)) == ["__main__.py", "data.wasm", "inner/tests/kept.py"]
+    assert sorted(read_program_files(folder)) == ["__main__.py", "data.wasm", "inner/tests/kept.py"]
 
 
 def test_folder_without_main_is_refused_with_advice(tmp_path):
@@ -82,18 +89,18 @@ def test_folder_without_main_is_refused_with_advice(tmp_path):
 
 def test_pack_and_unbundle_round_trip():
     files = {"__main__.py": b"1", "b": bytes(range(256)), "ä/ö": b""}
-    assert unbundle(pack(files)) == files
+    assert unbundle(create_archive(files)) == files
 
 
 def test_archive_size_is_limited():
     with pytest.raises(LimitError, match="bytes"):
-        pack({"__main__.py": bytes(MAX_BUNDLE_BYTES + 1)})
+        create_archive({"__main__.py": bytes(MAX_BUNDLE_BYTES + 1)})
 
 
 def test_compressed_archive_is_refused_if_it_unpacks_to_more_than_the_size_limit(monkeypatch):
     monkeypatch.setattr("wetware.wasm.python.bundle.MAX_INFLATED_BYTES", 1000)
     files, packed = {"__main__.py": bytes(5000)}, io.BytesIO()
-    assert unbundle(pack(files)) == files
+    assert unbundle(create_archive(files)) == files
     with zipfile.ZipFile(packed, "w", zipfile.ZIP_DEFLATED) as archive:
         archive.writestr("__main__.py", files["__main__.py"])
     with pytest.raises(LimitError, match="more than 1000 bytes"):

@@ -83,8 +83,8 @@ def test_packages_that_offer_only_native_wheels_are_identified_from_the_pip_outp
     output.read("  Downloading shapes-2.0-py3-none-any.whl (1 kB)")
     for name, version in (("shapes", "1.9"), ("shapes_core", "2.0"), ("maths", "3.0")):
         output.read(f"{SKIPPED}{INDEX}/{name}-{version}-cp314-cp314-linux_x86_64.whl (from {INDEX})")
-    assert output.native([]) == ["maths", "shapes-core"]
-    assert output.native([("maths", "3.0")]) == ["shapes-core"]
+    assert output.packages_with_skipped_native_wheels([]) == ["maths", "shapes-core"]
+    assert output.packages_with_skipped_native_wheels([("maths", "3.0")]) == ["shapes-core"]
 
 
 def test_skipped_prerelease_is_not_reported_as_a_downgrade():

@@ -26,7 +26,7 @@ async def test_slow_reader_receives_all_output(pipe):
         got += await asyncio.to_thread(os.read, pipe[0], 1 << 16)
     await draining
     assert (got, output.failed) == (content, None)
-    output.forget(self, None)
+    output.forget_process(self, None)
     await output.close(1.0)
 
 

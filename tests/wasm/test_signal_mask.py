@@ -45,7 +45,7 @@ def test_signal_handler_is_wrapped_once_for_many_nodes(handler):
     masks = {name: SignalMask.acquire(name) for name in range(12)}
     for _ in range(3):
         for mask in masks.values():
-            mask.renew()
+            mask.wrap_new_handlers()
     signal.raise_signal(signal.SIGUSR1)
     assert handler.frames == [1]
     for name, mask in masks.items():
@@ -59,9 +59,9 @@ def test_signal_handler_is_wrapped_only_once_even_if_it_is_saved_and_restored_re
     mask = SignalMask.acquire("node")
     for _ in range(12):
         saved = signal.signal(signal.SIGUSR1, lambda *_: None)
-        mask.renew()
+        mask.wrap_new_handlers()
         signal.signal(signal.SIGUSR1, saved)
-        mask.renew()
+        mask.wrap_new_handlers()
     signal.raise_signal(signal.SIGUSR1)
     assert handler.frames == [1]
     mask.release("node")
@@ -94,5 +94,5 @@ def test_signal_handlers_are_wrapped_only_from_the_main_thread(handler):
     thread = threading.Thread(target=lambda: masks.append(SignalMask.acquire("node")))
     thread.start()
     thread.join()
-    masks[0].renew()
+    masks[0].wrap_new_handlers()
     assert signal.getsignal(signal.SIGUSR1) is handler

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from wetware.wasm.wasi2.sockets import CREATE_TCP, LOOKUP, TCP
+from wetware.wasm.wasi2.sockets import NAME_LOOKUP_FUNCTIONS, TCP_CREATE_SOCKET_FUNCTIONS, TCP_FUNCTIONS
 
 V4, V6 = (127, 0, 0, 1), (0,) * 7 + (1,)
 HERE = "ipv4", (0, V4)
@@ -35,11 +35,11 @@ class Socket:
 
     def __init__(self, network=None, family="ipv4"):
         self.caller = SimpleNamespace(network=network or Network())
-        made, self.socket = CREATE_TCP["create-tcp-socket"]._attempt(self.caller, family)
+        made, self.socket = TCP_CREATE_SOCKET_FUNCTIONS["create-tcp-socket"]._attempt(self.caller, family)
         assert made
 
     def __call__(self, name, *arguments):
-        return TCP[f"[method]tcp-socket.{name}"]._attempt(self.caller, self.socket, *arguments)
+        return TCP_FUNCTIONS[f"[method]tcp-socket.{name}"]._attempt(self.caller, self.socket, *arguments)
 
     def connect(self, address=THERE):
         return self("start-connect", None, address)
@@ -124,4 +124,4 @@ def test_socket_options_can_be_set_to_a_positive_value_but_not_to_zero():
 
 def test_invalid_host_name_is_refused():
     caller = SimpleNamespace(network=Network())
-    assert LOOKUP["resolve-addresses"]._attempt(caller, None, "no name") == INVALID
+    assert NAME_LOOKUP_FUNCTIONS["resolve-addresses"]._attempt(caller, None, "no name") == INVALID

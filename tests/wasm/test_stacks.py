@@ -15,7 +15,7 @@ out = ctypes.create_string_buffer(24)
 
 
 def new(made):
-    assert made._new(0, FIBER_STACK_BYTES, 0, ctypes.addressof(out)) == 0
+    assert made._on_new_stack(0, FIBER_STACK_BYTES, 0, ctypes.addressof(out)) == 0
     return int.from_bytes(out.raw[:8], "little")
 
 
@@ -23,14 +23,14 @@ def test_stacks_are_reused_and_the_pool_is_bounded():
     made = Stacks(FIBER_STACK_BYTES)
     first = new(made)
     ctypes.memset(first - FIBER_STACK_BYTES, 1, FIBER_STACK_BYTES)  # the whole stack is writable
-    made._end(first)
+    made._on_stack_dropped(first)
     assert new(made) == first
     others = [new(made) for _ in range(MAX_POOLED_STACKS + 3)]
     assert len({first, *others}) == MAX_POOLED_STACKS + 4
     for top in (first, *others):
-        made._end(top)
+        made._on_stack_dropped(top)
     assert len(made._pool) == MAX_POOLED_STACKS
-    made.free_pooled()
+    made.free_pooled_allocations()
     assert not made._pool
 
 
@@ -75,6 +75,6 @@ def test_invalid_memory_access_in_host_code_causes_a_segfault_instead_of_a_guest
 
 def test_closed_engine_frees_its_stacks():
     engine = Engine()
-    engine._stacks._end(new(engine._stacks))
+    engine._stacks._on_stack_dropped(new(engine._stacks))
     engine.close()
     assert not engine._stacks._pool

@@ -25,8 +25,8 @@ from wetware.wasm.python.interpreter_addresses import InterpreterAddresses
 from wetware.wasm.python.interpreter_files import InterpreterParts
 from wetware.wasm.python.program import PythonProgram
 from wetware.wasm.python.runner import Runner
-from wetware.wasm.streams.inputs import CLOSED
-from wetware.wasm.streams.outputs import NULL
+from wetware.wasm.streams.inputs import CLOSED_INPUT
+from wetware.wasm.streams.outputs import NULL_OUTPUT
 
 PAGE = 65536
 PAGES = 32
@@ -107,9 +107,11 @@ def start(linkage, tmp_path):
         )
         runner = Runner(cid, linkage, linkage.engine.compile_component(source), {}, parts)
         program = Program(BytecodeCache(), runner, cid, 0, {})
-        fiber = Fiber(scheduler, program, Limits(memory=memory), CLOSED, NULL, NULL, None, None)
+        fiber = Fiber(
+            scheduler, program, Limits(memory=memory), CLOSED_INPUT, NULL_OUTPUT, NULL_OUTPUT, None, None
+        )
         fibers.append(fiber)
-        while fiber.advance() not in (BLOCKED, ENDED):
+        while fiber.run_time_slice() not in (BLOCKED, ENDED):
             pass
         return fiber
 
@@ -266,4 +268,4 @@ def test_epoch_tick_while_a_guest_waits_does_not_preempt_it_when_it_resumes(star
     fiber = start(f"{WAIT} (loop)")  # a loop checks the epoch
     linkage.engine.tick()
     fiber.threads.unpark(16, 1)
-    assert fiber.advance() == ENDED
+    assert fiber.run_time_slice() == ENDED

@@ -10,21 +10,24 @@ from wetware.wasm.thread_hop import (
     MAX_THREAD_SWITCH_NS,
     MIN_THREAD_SWITCH_NS,
     SAMPLE_COUNT,
-    Thresholds,
+    LoopThreadThresholds,
     measure_thread_switches,
     median_thread_switch_ns,
 )
 
 
 def test_scheduling_thresholds_are_proportional_to_the_cost_of_a_thread_switch():
-    quick, slow = Thresholds.of(MIN_THREAD_SWITCH_NS), Thresholds.of(2 * MIN_THREAD_SWITCH_NS)
-    for name in Thresholds._fields:
+    quick, slow = (
+        LoopThreadThresholds.from_thread_switch_time(MIN_THREAD_SWITCH_NS),
+        LoopThreadThresholds.from_thread_switch_time(2 * MIN_THREAD_SWITCH_NS),
+    )
+    for name in LoopThreadThresholds._fields:
         assert getattr(slow, name) == 2 * getattr(quick, name)
 
 
 def test_scheduling_thresholds_are_in_ascending_order_and_below_the_preemption_interval():
     for hop in (MIN_THREAD_SWITCH_NS, MAX_THREAD_SWITCH_NS):
-        thresholds = Thresholds.of(hop)
+        thresholds = LoopThreadThresholds.from_thread_switch_time(hop)
         assert thresholds.tiny < thresholds.short < thresholds.long < TICK_SECONDS * 1e9
 
 

@@ -120,7 +120,7 @@ def run(
         raise click.UsageError("--serve and --stdin cannot be used together: a web application has no input")
     cid = cid_of(file)
     if cid is None and http is None and tcp is None and serve is None and not objects:
-        from wetware.wasm.quick_asyncio import import_asyncio_without_tls
+        from wetware.wasm.asyncio_without_tls import import_asyncio_without_tls
 
         import_asyncio_without_tls()
     from wetware.cli.embedded import RunRequest
@@ -212,7 +212,7 @@ def _bundle_if_python_source(content: bytes) -> bytes:
     """Bundle source text as a Python program. Return other content unchanged, for the loader to reject."""
     from wetware.base.text import strip_bom
     from wetware.wasm.loading.file_types import SNIFF_BYTES, may_be_python
-    from wetware.wasm.python.bundle import MAIN, pack
+    from wetware.wasm.python.bundle import MAIN_FILE_NAME, create_archive
 
     source = strip_bom(content)
-    return pack({MAIN: source}) if may_be_python(source[:SNIFF_BYTES]) else content
+    return create_archive({MAIN_FILE_NAME: source}) if may_be_python(source[:SNIFF_BYTES]) else content

@@ -67,7 +67,7 @@ def _script_source(program: Path | bytes) -> bytes:
             return strip_bom(program.read_bytes())
         except OSError:  # loading the file reports the error
             return b""
-    from wetware.wasm.python.bundle import MAIN, is_bundle, unbundle
+    from wetware.wasm.python.bundle import MAIN_FILE_NAME, is_bundle, unbundle
 
     files = unbundle(program) if is_bundle(program) else {}
-    return files[MAIN] if len(files) == 1 else b""
+    return files[MAIN_FILE_NAME] if len(files) == 1 else b""

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
     from wetware.sandbox.snapshots.session_index import SessionEntry, SessionIndex
     from wetware.services.blobs.store import BlobStore
-    from wetware.wasm.python.session_format import Description
+    from wetware.wasm.python.session_format import SessionDescription
 
 __all__ = [
     "ExportResult",
@@ -141,7 +141,7 @@ class SessionDetails:
     """The result of `ww session show`: a saved session, and details such as its memory and files."""
 
     session: SessionEntry
-    description: Description
+    description: SessionDescription
     stream: Literal["stdout", "stderr"] = "stdout"
 
     @property

@@ -42,9 +42,9 @@ class ChannelTransport(asyncio.Transport):
         self._closing = False
         self._lost = False
         self.began = loop.create_future()
-        loop.call_soon(self._begin)
+        loop.call_soon(self._notify_connection_made)
 
-    def _begin(self) -> None:
+    def _notify_connection_made(self) -> None:
         self._protocol.connection_made(self)
         if not self.began.done():
             self.began.set_result(None)
@@ -57,14 +57,14 @@ class ChannelTransport(asyncio.Transport):
     def pause_reading(self) -> None:
         if self._reading:
             self._reading = False
-            self._loop.remove_reader(host.CHANNEL)
+            self._loop.remove_reader(host.CHANNEL_DESCRIPTOR)
 
     def resume_reading(self) -> None:
         if not (self._reading or self._closing or self._read_ended):
             self._reading = True
-            self._loop.add_reader(host.CHANNEL, self._readable)
+            self._loop.add_reader(host.CHANNEL_DESCRIPTOR, self._on_readable)
 
-    def _readable(self) -> None:
+    def _on_readable(self) -> None:
         content = host.read(READ_BYTES)
         protocol = cast("asyncio.Protocol", self._protocol)
         if content and isinstance(self._protocol, asyncio.BufferedProtocol):
@@ -92,13 +92,13 @@ class ChannelTransport(asyncio.Transport):
             if written == len(data):
                 return
             data = memoryview(data)[written:]
-            self._loop.add_writer(host.CHANNEL, self._writable)
+            self._loop.add_writer(host.CHANNEL_DESCRIPTOR, self._on_writable)
         self._buffer += data
         if len(self._buffer) > self._high and not self._write_paused:
             self._write_paused = True
             self._protocol.pause_writing()
 
-    def _writable(self) -> None:
+    def _on_writable(self) -> None:
         try:
             written = host.write(self._buffer)
         except BrokenPipeError as error:
@@ -109,9 +109,9 @@ class ChannelTransport(asyncio.Transport):
             self._write_paused = False
             self._protocol.resume_writing()
         if not self._buffer:
-            self._loop.remove_writer(host.CHANNEL)
+            self._loop.remove_writer(host.CHANNEL_DESCRIPTOR)
             if self._eof_requested:
-                host.end()
+                host.write_eof()
             if self._closing:
                 self._force_close(None)
 
@@ -132,7 +132,7 @@ class ChannelTransport(asyncio.Transport):
         if not self._eof_requested:
             self._eof_requested = True
             if not self._buffer:
-                host.end()
+                host.write_eof()
 
     # --- closing ---
     def get_protocol(self) -> asyncio.BaseProtocol:
@@ -162,9 +162,9 @@ class ChannelTransport(asyncio.Transport):
         self._lost = self._closing = True
         self.pause_reading()
         if self._buffer:
-            self._loop.remove_writer(host.CHANNEL)
+            self._loop.remove_writer(host.CHANNEL_DESCRIPTOR)
             self._buffer.clear()
-        host.end()
+        host.write_eof()
         self._loop.call_soon(self._protocol.connection_lost, error)
 
 

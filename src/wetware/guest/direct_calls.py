@@ -2,8 +2,8 @@
 
 Invariants:
 
-1. If the calling task may block (`GuestLoop.inline_wait`), one host call sends the call and returns its
-   reply. Otherwise the event loop reads the reply, as it would from a socket.
+1. If the calling task may block (`GuestLoop.blocking_wait_events_and_timeout`), one host call sends the call
+   and returns its reply. Otherwise the event loop reads the reply, as it would from a socket.
 2. Cancelling the calling task cancels the call in the host.
 3. Calls that are open in a snapshot fail in the resumed process, like those on its connection.
 """
@@ -30,20 +30,20 @@ _open_calls: Final[dict[int, asyncio.Future[str]]] = {}
 async def call(loop: GuestLoop, name: str, method: str, arguments: str) -> str | None:
     """Make a call, and return its encoded reply (`guest.wit`), or None if the host did not accept it."""
     number = next(_numbers)
-    reply = host.call_object(number, name, method, arguments, *loop.inline_wait())
+    reply = host.call_object(number, name, method, arguments, *loop.blocking_wait_events_and_timeout())
     if reply != "":
         return reply
     future: asyncio.Future[str] = loop.create_future()
     _open_calls[number] = future
     if not loop.is_waiting_for_replies:
-        loop.add_reader(host.CALLS, _read_replies)
+        loop.add_reader(host.CALL_REPLIES_DESCRIPTOR, _read_replies)
     try:
         return await future
     finally:
         if _open_calls.pop(number, None) is not None:
             host.cancel_call(number)
         if not any(each.get_loop() is loop for each in _open_calls.values()):
-            loop.remove_reader(host.CALLS)
+            loop.remove_reader(host.CALL_REPLIES_DESCRIPTOR)
 
 
 def _read_replies() -> None:

@@ -20,7 +20,15 @@ from wetware.base import plain_data
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping
 
-__all__ = ["display", "has_queued", "install", "queue_display", "restore", "show", "take_queued"]
+__all__ = [
+    "display",
+    "has_queued_values",
+    "install",
+    "queue_display",
+    "requeue_values",
+    "show",
+    "take_queued_values",
+]
 
 _REPR_METHODS: Final = {
     "_repr_html_": "text/html",
@@ -52,7 +60,7 @@ def _to_text_or_bytes(media_type: str, content: Any) -> str | bytes:
 
 
 @contextlib.contextmanager
-def _reporting_errors(origin: str) -> Iterator[None]:
+def _print_and_suppress_errors(origin: str) -> Iterator[None]:
     """Print any exception to standard error and continue, so that other representations are still shown."""
     try:
         yield
@@ -65,7 +73,7 @@ def _reporting_errors(origin: str) -> Iterator[None]:
 def _add_representations(forms: dict[str, str | bytes], bundle: Mapping[str, Any], origin: str) -> None:
     for media_type, content in bundle.items():
         if content is not None and media_type != "text/plain":
-            with _reporting_errors(origin):
+            with _print_and_suppress_errors(origin):
                 forms.setdefault(str(media_type), _to_text_or_bytes(str(media_type), content))
 
 
@@ -76,7 +84,7 @@ def _representations(value: Any) -> dict[str, str | bytes]:
         if not callable(getattr(type(value), method, None)) or _REPR_METHODS.get(method) in forms:
             continue
         origin = f"{type(value).__name__}.{method}"
-        with _reporting_errors(origin):
+        with _print_and_suppress_errors(origin):
             function = getattr(value, method)
             found = _call_mime_bundle_method(function) if method == _MIME_BUNDLE_METHOD else function()
             if isinstance(found, tuple):  # the second item is display metadata
@@ -133,12 +141,12 @@ def show(value: object, *_arguments: object, **_options: object) -> None:
         print(repr(value))  # noqa: T201 - as `display`
 
 
-def has_queued() -> bool:
+def has_queued_values() -> bool:
     """Return whether the display queue has any value."""
     return bool(_display_queue)
 
 
-def take_queued(max_bytes: int) -> tuple[list[dict[str, str | bytes]], int]:
+def take_queued_values(max_bytes: int) -> tuple[list[dict[str, str | bytes]], int]:
     """Empty the display queue. Return the values that fit in `max_bytes`, and the total queued size."""
     fitting, total = [], 0
     for forms in _display_queue:
@@ -149,8 +157,8 @@ def take_queued(max_bytes: int) -> tuple[list[dict[str, str | bytes]], int]:
     return fitting, total
 
 
-def restore(shown: list[dict[str, str | bytes]]) -> None:
-    """Put values that `take_queued` returned back at the front of the display queue."""
+def requeue_values(shown: list[dict[str, str | bytes]]) -> None:
+    """Put values that `take_queued_values` returned back at the front of the display queue."""
     _display_queue[:0] = shown
 
 

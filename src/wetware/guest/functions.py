@@ -50,7 +50,7 @@ MIN_SUSPEND_SECONDS: Final = 1.0
 """The shortest wait for which a function is suspended."""
 MAX_REPORTED_LINES: Final = 8
 """The maximum number of source lines in a report."""
-MAX_OPEN_WAITS: Final = 50
+MAX_PENDING_ANSWERS: Final = 50
 """The maximum number of answers that a function can wait for at a time."""
 SLEEP_MARKER: Final = "\0place "
 """The prefix of the line on stderr that reports where the function is sleeping."""
@@ -104,13 +104,13 @@ class _DurableFunctionState:
 
         Raises `LimitError` if too many waits are open.
         """
-        if len(self._waits) >= MAX_OPEN_WAITS:
+        if len(self._waits) >= MAX_PENDING_ANSWERS:
             raise LimitError(
-                f"too many questions are waiting for answers (maximum {MAX_OPEN_WAITS}): "
+                f"too many questions are waiting for answers (maximum {MAX_PENDING_ANSWERS}): "
                 "wait for an answer before asking again",
                 limit="waits",
                 used=len(self._waits),
-                allowed=MAX_OPEN_WAITS,
+                allowed=MAX_PENDING_ANSWERS,
             )
         self._count += 1
         number = str(self._count)
@@ -119,7 +119,7 @@ class _DurableFunctionState:
         return number, self._waits[number].answer
 
     # --- called by the host
-    async def turn(self, answers: Mapping[str, Any], report_interval: float) -> dict[str, Any]:
+    async def run_until_blocked(self, answers: Mapping[str, Any], report_interval: float) -> dict[str, Any]:
         """Deliver answers, run the durable function until it blocks, and return the report for the host."""
         loop = self._loop
         self._advance_clock()
@@ -131,15 +131,15 @@ class _DurableFunctionState:
                 wait.answer.set_result(content)
         self._turn_ended = loop.create_future()
         self._suspend_blockers = None
-        self._report_timer = loop.call_later(report_interval, self._end)
-        self.task.add_done_callback(self._end)
+        self._report_timer = loop.call_later(report_interval, self._on_function_done)
+        self.task.add_done_callback(self._on_function_done)
         loop.on_idle = self._on_idle
         try:
             await self._turn_ended
         finally:
             loop.on_idle = None
             self._report_timer.cancel()
-            self.task.remove_done_callback(self._end)
+            self.task.remove_done_callback(self._on_function_done)
         self._saved_underscore = [self._globals["_"]] if "_" in self._globals else []
         self._defer_outputs_until_result()
         return self._build_status_report()
@@ -147,13 +147,13 @@ class _DurableFunctionState:
     def _defer_outputs_until_result(self) -> None:
         """Keep the files and images produced so far out of the reply, until the function's result is sent."""
         flush_files()
-        if host.files():
+        if host.file_usage_flags():
             self._files.update(name for name, _ in host.changed_files())
-        self._shown += display.take_queued(sys.maxsize)[0]
+        self._shown += display.take_queued_values(sys.maxsize)[0]
 
     def release_outputs(self) -> None:
         """Include all files and images that the function has produced in the next reply."""
-        display.restore(self._shown)
+        display.requeue_values(self._shown)
         for name in self._files:
             # A reply carries only files that were written since the previous one.
             with contextlib.suppress(OSError), open(f"/{name}", "r+b") as file:  # noqa: PTH123 - avoids an import
@@ -172,10 +172,12 @@ class _DurableFunctionState:
             "approvals": [number for number, wait in self._waits.items() if wait.approval],
             "rests": self._can_suspend(),
             "stays": [*_thread_blockers(), *(self._suspend_blockers or ())][:MAX_REPORTED_LINES],
-            "lines": _waiting_lines(asyncio.all_tasks(self._loop) - {asyncio.current_task(self._loop)}),
+            "lines": _source_lines_of_waiting_tasks(
+                asyncio.all_tasks(self._loop) - {asyncio.current_task(self._loop)}
+            ),
         }
 
-    def _end(self, _done: object = None) -> None:
+    def _on_function_done(self, _done: object = None) -> None:
         if self._turn_ended is not None and not self._turn_ended.done():
             self._turn_ended.set_result(None)
 
@@ -186,10 +188,10 @@ class _DurableFunctionState:
         instead.
         """
         if self._can_suspend():
-            self._end()
+            self._on_function_done()
             return True
         # The loop then polls without blocking, runs any results of the workers, and calls this again.
-        return threads.are_running() and self._has_only_long_waits() and threads.end_idle_workers()
+        return threads.has_other_threads() and self._has_only_long_waits() and threads.end_idle_workers()
 
     def _has_only_long_waits(self) -> bool:
         """Return whether the durable function is waiting only for external answers or distant timers."""
@@ -204,7 +206,7 @@ class _DurableFunctionState:
     def _can_suspend(self) -> bool:
         """Return whether everything that the function is waiting for can be restored from a saved session."""
         # In this order, because a thread can schedule a callback and end between the two checks.
-        if threads.are_running() or not self._has_only_long_waits():
+        if threads.has_other_threads() or not self._has_only_long_waits():
             return False
         if (
             self._suspend_blockers is None
@@ -236,16 +238,16 @@ class _DurableFunctionState:
 
 def _thread_blockers() -> list[str]:
     """Describe the threads that keep the function from being suspended."""
-    if not threads.are_running():
+    if not threads.has_other_threads():
         return []
     names = threads.busy_thread_names()
     return [f"the thread {name}" for name in names] if names or threading.active_count() > 1 else ["a thread"]
 
 
-def _waiting_lines(tasks: set[asyncio.Task[Any]]) -> list[str]:
+def _source_lines_of_waiting_tasks(tasks: set[asyncio.Task[Any]]) -> list[str]:
     """Return the source line at which each task is waiting, oldest task first."""
     found = (
-        _waiting_line_of(task)
+        _source_line_of_waiting_task(task)
         for task in sorted(tasks, key=lambda task: (len(task.get_name()), task.get_name()))
     )
     return list(dict.fromkeys(filter(None, found)))[:MAX_REPORTED_LINES]
@@ -271,7 +273,7 @@ def _describe_frame(frame: FrameType) -> str:
     return f"line {frame.f_lineno} of {code.co_name}: {text}"
 
 
-def _waiting_line_of(task: asyncio.Task[Any]) -> str:
+def _source_line_of_waiting_task(task: asyncio.Task[Any]) -> str:
     """Return the source line of a task's innermost frame that is not in asyncio or wetware."""
     inner: Any = task.get_coro()
     found: FrameType | None = None
@@ -314,7 +316,7 @@ async def begin(
         return await value if inspect.isawaitable(value) else value
 
     mine.task = loop.create_task(call(), name="function")
-    return await mine.turn({}, patience)
+    return await mine.run_until_blocked({}, patience)
 
 
 async def go_on(answers: Mapping[str, Any], patience: float) -> dict[str, Any]:
@@ -322,7 +324,7 @@ async def go_on(answers: Mapping[str, Any], patience: float) -> dict[str, Any]:
 
     Each answer is keyed by the number that `_DurableFunctionState.wait` returned for it.
     """
-    return await _mine().turn(answers, patience)
+    return await _mine().run_until_blocked(answers, patience)
 
 
 def result() -> Any:
@@ -355,7 +357,7 @@ class Approval:
         return f"Approval(approved={self.approved}, reason={self.reason!r}, timed_out={self.timed_out})"
 
 
-def _approval_from(answer: object) -> Approval:
+def _approval_from_answer(answer: object) -> Approval:
     if isinstance(answer, bool):
         return Approval(approved=answer)
     if isinstance(answer, dict) and answer.keys() == {"approved", "reason"}:
@@ -389,7 +391,7 @@ async def approve(
         await asyncio.wait([answer], timeout=seconds)
         if not answer.done():
             return Approval(approved=False, reason="no answer before the timeout", timed_out=True)
-        return _approval_from(answer.result())
+        return _approval_from_answer(answer.result())
     finally:
         answer.cancel()  # withdraws the question
 

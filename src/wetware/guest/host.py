@@ -60,38 +60,35 @@ else:
     from wit_world.imports import threads as _threads
 
 __all__ = [
-    "CALLS",
-    "CHANNEL",
-    "FILES",
-    "FILES_OPEN",
+    "CALL_REPLIES_DESCRIPTOR",
+    "CALL_REPLIES_READY",
+    "CHANNEL_DESCRIPTOR",
+    "FILES_ACCESSED_FLAG",
+    "FILES_OPEN_FLAG",
     "READABLE",
-    "REFUSED",
-    "REPLIES",
-    "REQUESTS",
+    "REQUESTS_READABLE",
     "REQUESTS_WRITABLE",
-    "SOCKETS",
+    "SOCKETS_READY",
     "STDIN",
     "STDIN_READABLE",
     "WRITABLE",
-    "appends",
+    "WRITE_REFUSED",
     "call_object",
     "cancel_call",
     "changed_files",
-    "code",
     "describe_threads",
     "disk_space",
-    "disown",
-    "duplicate",
-    "end",
+    "duplicate_descriptor",
     "enter_context",
-    "exchange",
-    "files",
+    "file_usage_flags",
     "finish_snippet",
-    "forget_directories",
-    "make_private",
+    "forget_inherited_handles",
+    "is_in_append_mode",
+    "make_memory_private_to_context",
     "new_context",
     "next_reply",
-    "prepare_rest",
+    "precompiled_code",
+    "prepare_for_snapshot",
     "print_bytes",
     "print_files",
     "process_cpu_ns",
@@ -100,34 +97,37 @@ __all__ = [
     "read_input",
     "read_request",
     "release_context",
-    "run_alone",
+    "reset_preopened_directories",
     "serve",
     "set_interrupt_signal",
+    "set_thread_exclusive",
     "thread_count",
     "thread_cpu_ns",
     "wait",
     "wake_loop",
     "write",
-    "yield_turn",
+    "write_eof",
+    "write_wait_and_read",
+    "yield_to_other_threads",
 ]
 
 STDIN: Final = 0
-CHANNEL: Final = 1 << 30
+CHANNEL_DESCRIPTOR: Final = 1 << 30
 """The pseudo-descriptor by which the event loop refers to the stream to the host."""
-CALLS: Final = CHANNEL + 1
+CALL_REPLIES_DESCRIPTOR: Final = CHANNEL_DESCRIPTOR + 1
 """The pseudo-descriptor that is readable while `next_reply` has a reply."""
 
 READABLE: Final = 1
 WRITABLE: Final = 2
 STDIN_READABLE: Final = 4
-REFUSED: Final = 8
-SOCKETS: Final = 16
-REQUESTS: Final = 32
+WRITE_REFUSED: Final = 8
+SOCKETS_READY: Final = 16
+REQUESTS_READABLE: Final = 32
 REQUESTS_WRITABLE: Final = 64
-REPLIES: Final = 128
+CALL_REPLIES_READY: Final = 128
 
-FILES: Final = 1
-FILES_OPEN: Final = 2
+FILES_ACCESSED_FLAG: Final = 1
+FILES_OPEN_FLAG: Final = 2
 
 
 def read(limit: int) -> bytes | None:
@@ -148,7 +148,7 @@ def write(content: bytes | bytearray | memoryview) -> int:
     return written
 
 
-def end() -> None:
+def write_eof() -> None:
     """Close the writing side of the channel."""
     _host.ends()
 
@@ -158,11 +158,14 @@ def wait(interest: int, seconds: float | None) -> int:
     return _host.wait(interest, None if seconds is None else max(0, int(seconds * 1e9)))
 
 
-def exchange(content: bytes | bytearray, interest: int, seconds: float | None) -> tuple[int, bytes]:
+def write_wait_and_read(
+    content: bytes | bytearray, interest: int, seconds: float | None
+) -> tuple[int, bytes]:
     """Write all of `content`, wait like `wait`, and read, all in one host call.
 
     Returns:
-        The ready events and the bytes read. `REFUSED` means that the content was not accepted and nothing
+        The ready events and the bytes read. `WRITE_REFUSED` means that the content was not accepted and
+        nothing
             else was done. With `READABLE`, empty bytes mean EOF.
     """
     answer = _host.exchange(
@@ -172,7 +175,10 @@ def exchange(content: bytes | bytearray, interest: int, seconds: float | None) -
 
 
 def serve(content: bytes, interest: int, seconds: float | None) -> tuple[int, bytes]:
-    """Like `exchange`, but on the request stream, which is read if `interest` includes `REQUESTS`."""
+    """Like `write_wait_and_read`, but on the request stream.
+
+    It is read if `interest` includes `REQUESTS_READABLE`.
+    """
     answer = _host.serve(
         str(content, "latin-1"), interest, -1 if seconds is None else max(0, int(seconds * 1e9))
     )
@@ -244,15 +250,16 @@ def set_interrupt_signal(signal: int) -> None:
     _host.interrupts(signal)
 
 
-def code(path: str) -> bytes:
+def precompiled_code(path: str) -> bytes:
     """Return the precompiled code of one of this program's files, or b"" if the guest must compile it."""
     return _host.code(path).encode("latin-1")
 
 
-def files() -> int:
+def file_usage_flags() -> int:
     """Return bit flags that describe this process's use of files.
 
-    `FILES` is set once the process has accessed any file. `FILES_OPEN` is set while a file is open.
+    `FILES_ACCESSED_FLAG` is set once the process has accessed any file. `FILES_OPEN_FLAG` is set while a file
+    is open.
     """
     return _host.files()
 
@@ -278,13 +285,13 @@ def print_files(size: int) -> None:
         start += _check_errno(_host.print_files(start))
 
 
-def forget_directories() -> None:
+def reset_preopened_directories() -> None:
     """Close all open files and directories, and make libc look up the preopened directories again."""
     _host.forget_directories()
 
 
-def prepare_rest() -> list[tuple[int, str, bool, bool]]:
-    """Prepare this process to be saved in a snapshot the next time it is idle ("at rest").
+def prepare_for_snapshot() -> list[tuple[int, str, bool, bool]]:
+    """Prepare this process to be saved in a snapshot the next time it is idle.
 
     Returns a list of the in-memory files that are open, with their paths in a resumed process.
     Each entry is (inode, path, readable, writable). An unlinked file is given the path that it will have in a
@@ -299,12 +306,12 @@ def disk_space(path: str) -> list[int] | None:
     return sizes
 
 
-def disown() -> None:
+def forget_inherited_handles() -> None:
     """Make the C library forget the handles that it inherited from a snapshot, without closing them."""
     _host.disown()
 
 
-def duplicate(descriptor: int) -> int:
+def duplicate_descriptor(descriptor: int) -> int:
     """Return a new descriptor for the same open file. Raises `OSError`."""
     new = _host.duplicate(descriptor)
     if new < 0:
@@ -312,7 +319,7 @@ def duplicate(descriptor: int) -> int:
     return new
 
 
-def appends(descriptor: int) -> bool:
+def is_in_append_mode(descriptor: int) -> bool:
     """Return whether a descriptor is in append mode."""
     return _host.appends(descriptor)
 
@@ -327,17 +334,17 @@ def thread_cpu_ns() -> int:
     return _host.thread_cpu()
 
 
-def yield_turn() -> None:
+def yield_to_other_threads() -> None:
     """Yield to all other runnable threads."""
     _threads.yield_turn()
 
 
 def wake_loop(thread: int) -> None:
-    """Wake another thread from its current or next call of `wait`, `exchange` or `serve`."""
+    """Wake another thread from its current or next call of `wait`, `write_wait_and_read` or `serve`."""
     _threads.wake_loop(thread)
 
 
-def run_alone(*, alone: bool) -> None:
+def set_thread_exclusive(*, alone: bool) -> None:
     """If `alone` is true, let other threads run only while the calling thread is waiting for a lock."""
     _threads.run_alone(alone)
 
@@ -370,7 +377,7 @@ def enter_context(context: int) -> int:
     return _threads.enter_context(context)
 
 
-def make_private(context: int, address: int, size: int) -> None:
+def make_memory_private_to_context(context: int, address: int, size: int) -> None:
     """Give a thread context (see `new_context`) its own copy of a memory range. Raises `MemoryError`."""
     if not _threads.make_private(context, address, size):
         raise MemoryError

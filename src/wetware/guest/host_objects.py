@@ -21,13 +21,13 @@ from wetware.capnp.rpc.exceptions import UnimplementedError, call_error
 from wetware.errors import LocalError
 from wetware.guest import direct_calls, threads
 from wetware.guest.loop import GuestLoop
-from wetware.guest.relay import RELAYS
+from wetware.guest.relay import ACTIVE_RELAYS
 from wetware.schema.host_object_capnp import HostObject
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-__all__ = ["GrantedObject", "ObjectClient", "resolve_granted"]
+__all__ = ["GrantedObject", "ObjectClient", "resolve_granted_object"]
 
 MAX_DIRECT_ARGUMENT_BYTES: Final = 128 << 10
 """Larger arguments are sent over the RPC connection, which has flow control."""
@@ -44,10 +44,10 @@ class ObjectClient(Client):
     def __getattr__(self, method: str) -> Any:
         if method.startswith("_"):
             raise AttributeError(f"a capability has no attribute {method!r}")
-        return partial(_call, self, method)
+        return partial(_call_host_object, self, method)
 
     async def __call__(self, *args: object, **named: object) -> Any:
-        return await _call(self, "", *args, **named)
+        return await _call_host_object(self, "", *args, **named)
 
 
 class GrantedObject:
@@ -67,23 +67,25 @@ class GrantedObject:
     def __getattr__(self, method: str) -> Any:
         if method.startswith("_"):
             raise AttributeError(f"{self._name} has no method {method!r}")
-        return partial(_call, self, method)
+        return partial(_call_host_object, self, method)
 
     async def __call__(self, *args: object, **named: object) -> Any:
-        return await _call(self, "", *args, **named)
+        return await _call_host_object(self, "", *args, **named)
 
     def __repr__(self) -> str:
         return f"<{self._name} of the host>"
 
 
-async def resolve_granted(what: object) -> object:
+async def resolve_granted_object(what: object) -> object:
     """Resolve a `GrantedObject` to its capability, so that it can be passed to a child."""
     return await what._find(what._name) if isinstance(what, GrantedObject) else what  # noqa: SLF001 - of this file
 
 
-async def _call(what: ObjectClient | GrantedObject, method: str, /, *args: object, **named: object) -> Any:
-    if RELAYS and RELAYS[0].is_needed():
-        return RELAYS[0].run(_call(what, method, *args, **named))
+async def _call_host_object(
+    what: ObjectClient | GrantedObject, method: str, /, *args: object, **named: object
+) -> Any:
+    if ACTIVE_RELAYS and ACTIVE_RELAYS[0].is_needed():
+        return ACTIVE_RELAYS[0].run(_call_host_object(what, method, *args, **named))
     arguments = plain_data.encode([args, named])
     try:
         if isinstance(what, GrantedObject) and (loop := _loop_for_direct_call(method, arguments)) is not None:
@@ -125,7 +127,7 @@ def _decode_reply(reply: str) -> Any:
 async def _call_over_connection(what: ObjectClient | GrantedObject, method: str, arguments: bytes) -> Any:
     _calls_on_connection.append(None)
     try:
-        client: Any = await resolve_granted(what)
+        client: Any = await resolve_granted_object(what)
         answer = await client._as(HostObject).call(method=method, arguments=arguments)  # noqa: SLF001 - its way to cast
     finally:
         _calls_on_connection.pop()

@@ -35,7 +35,7 @@ _CANCEL_MESSAGE: Final = "interrupted by the host"
 _INTERRUPT_SIGNAL: Final = 30
 _MONITORING_TOOL: Final = 4
 """A `sys.monitoring` tool id that debuggers and profilers do not use."""
-_HANDLE_RUN_CODE: Final = Handle._run.__code__  # noqa: SLF001 - there is no other way
+_ASYNCIO_HANDLE_RUN_CODE: Final = Handle._run.__code__  # noqa: SLF001 - there is no other way
 """The function that runs each callback of an event loop."""
 _SNIPPET_RUNNER_MODULE: Final = "wetware.guest.snippets"
 _UNINTERRUPTIBLE_MODULE_PREFIXES: Final = ("wetware.", "asyncio.")
@@ -73,13 +73,13 @@ class Interruption:
         self.active = True
 
     # --- in the event loop
-    def watch(self, loop: asyncio.AbstractEventLoop, task: asyncio.Task[Any]) -> None:
-        """Cancel `task` if an interrupt request arrives before `unwatch` is called."""
+    def cancel_task_on_interrupt(self, loop: asyncio.AbstractEventLoop, task: asyncio.Task[Any]) -> None:
+        """Cancel `task` if an interrupt request arrives before `stop_watching_for_interrupts` is called."""
         self._task = task
         if self.active:
             loop.add_reader(host.STDIN, self._cancel_task_repeatedly, loop)
 
-    def unwatch(self, loop: asyncio.AbstractEventLoop) -> None:
+    def stop_watching_for_interrupts(self, loop: asyncio.AbstractEventLoop) -> None:
         """Stop watching for interrupt requests, because the event loop has stopped."""
         self._task = None
         loop.remove_reader(host.STDIN)
@@ -102,7 +102,7 @@ class Interruption:
 
     # --- the handler
     def _handle_signal(self, _signal: int, frame: FrameType | None) -> None:
-        if not self.active or time.monotonic() < self._not_before or not self._request_pending():
+        if not self.active or time.monotonic() < self._not_before or not self._is_interrupt_requested():
             return
         place, in_step = _interruptible_frame(frame)
         if self._task is not None and not self._not_before:
@@ -114,7 +114,7 @@ class Interruption:
         else:
             self._interrupt_on_return(place.f_code)
 
-    def _request_pending(self) -> bool:
+    def _is_interrupt_requested(self) -> bool:
         """Return whether the host has sent a request. During a snippet, that is always an interrupt."""
         # Polling gives other threads a turn, in which the host triggers the handler again. If that call also
         # polled, handlers would nest without end while another thread computes.
@@ -146,7 +146,7 @@ class Interruption:
             if not threads.is_main():  # another thread is running the same function
                 return
             monitoring.set_local_events(_MONITORING_TOOL, code, 0)
-            if self.active and time.monotonic() >= self._not_before and self._request_pending():
+            if self.active and time.monotonic() >= self._not_before and self._is_interrupt_requested():
                 self._interrupt()
 
         if monitoring.get_tool(_MONITORING_TOOL) is None:
@@ -164,7 +164,7 @@ def _interruptible_frame(frame: FrameType | None) -> tuple[FrameType | None, boo
     """
     found = None
     while frame is not None:
-        if frame.f_code is _HANDLE_RUN_CODE:
+        if frame.f_code is _ASYNCIO_HANDLE_RUN_CODE:
             return found, True
         module = str(frame.f_globals.get("__name__"))
         if module == _SNIPPET_RUNNER_MODULE:

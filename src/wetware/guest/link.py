@@ -59,7 +59,7 @@ class GuestLink(Link):
         self._flushed: asyncio.Future[None] | None = None
         self._is_shut_down = False
         self.interest = host.READABLE
-        loop.attach(self)
+        loop.attach_connection(self)
 
     # --- called by the event loop
     def take_outgoing(self) -> bytes | bytearray:
@@ -137,8 +137,8 @@ class GuestLink(Link):
         """Detach from the event loop. Data that the host has not accepted is lost."""
         if not self._is_shut_down:
             self._is_shut_down = True
-            self._loop.detach(self)
-            host.end()
+            self._loop.detach_connection(self)
+            host.write_eof()
             if self._flushed is not None:
                 self._flushed.set_result(None)
                 self._flushed = None
@@ -150,7 +150,7 @@ class GuestLink(Link):
         This is used after resuming from a snapshot, when the process has a new host.
         """
         self._is_shut_down = True
-        self._loop.detach(self)
+        self._loop.detach_connection(self)
         self.kill(why)
 
     def kill(self, why: str) -> None:

@@ -7,14 +7,17 @@ Invariants:
 2. A host call costs as much as a loop iteration, so they are avoided. The clock is read only if there is a
    timer. While callbacks are ready and there is nothing to write, the host is polled only every
    `MAX_ITERATIONS_WITHOUT_POLL` iterations.
-3. The RPC connection (`attach`) is written and read within the poll itself, before anything else runs.
+3. The RPC connection (`attach_connection`) is written and read within the poll itself, before anything else
+   runs.
 4. If a task awaits an RPC result while nothing else is ready, it polls from within its own step
-   (`wait_inline`), which saves a round trip through the loop. This is skipped if it could delay anything:
-   while callbacks are ready, inside a plain callback, or in a task that was started eagerly by another task.
+   (`wait_without_yielding`), which saves a round trip through the loop. This is skipped if it could delay
+   anything: while callbacks are ready, inside a plain callback, or in a task that was started eagerly by
+   another task.
 5. The RPC connection outlives its loop: after that loop is closed, `new_event_loop` reopens it. So every
    `asyncio.run` of a program can use the granted capabilities.
-6. `add_reader` and `add_writer` support `host.CHANNEL`, `host.CALLS`, standard input and sockets. The host
-   wakes the loop if any socket is ready, and the loop uses `poll` to find out which (`sockets.py`).
+6. `add_reader` and `add_writer` support `host.CHANNEL_DESCRIPTOR`, `host.CALL_REPLIES_DESCRIPTOR`, standard
+   input and sockets. The host wakes the loop if any socket is ready, and the loop uses `poll` to find out
+   which (`sockets.py`).
 """
 
 from __future__ import annotations
@@ -80,7 +83,7 @@ class _HostSelector(selectors.BaseSelector):
         descriptor = self._descriptor(fileobj)
         if descriptor in self._keys:
             raise KeyError(f"file descriptor {descriptor} is already registered")
-        if descriptor not in {host.STDIN, host.CHANNEL, host.CALLS}:
+        if descriptor not in {host.STDIN, host.CHANNEL_DESCRIPTOR, host.CALL_REPLIES_DESCRIPTOR}:
             self._sockets.register(descriptor, events)
         key = self._keys[descriptor] = selectors.SelectorKey(fileobj, descriptor, events, data)
         self.update_interest()
@@ -95,13 +98,13 @@ class _HostSelector(selectors.BaseSelector):
     def update_interest(self) -> None:
         """Recompute the set of events to wait for."""
         interest = 0 if self.link is None else self.link.interest
-        interest |= host.SOCKETS if self._sockets else 0
+        interest |= host.SOCKETS_READY if self._sockets else 0
         for descriptor, key in self._keys.items():
             if descriptor == host.STDIN:
                 interest |= host.STDIN_READABLE
-            elif descriptor == host.CALLS:
-                interest |= host.REPLIES
-            elif descriptor == host.CHANNEL:
+            elif descriptor == host.CALL_REPLIES_DESCRIPTOR:
+                interest |= host.CALL_REPLIES_READY
+            elif descriptor == host.CHANNEL_DESCRIPTOR:
                 interest |= host.READABLE if key.events & selectors.EVENT_READ else 0
                 interest |= host.WRITABLE if key.events & selectors.EVENT_WRITE else 0
         self._interest = interest
@@ -140,10 +143,10 @@ class _HostSelector(selectors.BaseSelector):
         """Poll the host, handle the RPC connection's I/O, and return the other ready events."""
         if not self._sockets:
             return self._poll(timeout)
-        ready = self._sockets.ready()
+        ready = self._sockets.ready_sockets()
         events = self._poll(0 if ready else timeout)
         return [
-            (self._keys[fd], mask) for fd, mask in ready or self._sockets.ready() if fd in self._keys
+            (self._keys[fd], mask) for fd, mask in ready or self._sockets.ready_sockets() if fd in self._keys
         ] + events
 
     def _poll(self, timeout: float | None) -> list[_Event]:
@@ -155,8 +158,8 @@ class _HostSelector(selectors.BaseSelector):
             ready = host.wait(self._interest, timeout)
         else:
             out = link.take_outgoing()
-            ready, content = host.exchange(out, self._interest, timeout)
-            if ready & host.REFUSED:
+            ready, content = host.write_wait_and_read(out, self._interest, timeout)
+            if ready & host.WRITE_REFUSED:
                 link.write(out)
                 return []
             if ready & host.READABLE:
@@ -164,25 +167,29 @@ class _HostSelector(selectors.BaseSelector):
                 self._context.run(link.feed, content)
             if ready & host.WRITABLE:
                 self._context.run(link.writable)
-            ready &= host.STDIN_READABLE | host.REPLIES
-        ready &= ~host.SOCKETS
+            ready &= host.STDIN_READABLE | host.CALL_REPLIES_READY
+        ready &= ~host.SOCKETS_READY
         return self._events(ready) if ready else []
 
     def _poll_with_requests(self, requests: RequestStream, timeout: float | None) -> list[_Event]:
         """Like `_poll`, but exchange data on the HTTP request stream instead of the RPC channel."""
         link = self.link
-        if link is not None and (out := link.take_outgoing()) and host.exchange(out, 0, 0)[0] & host.REFUSED:
+        if (
+            link is not None
+            and (out := link.take_outgoing())
+            and host.write_wait_and_read(out, 0, 0)[0] & host.WRITE_REFUSED
+        ):
             link.write(out)
         content = requests.take_outgoing()
         if requests.out:
             timeout = 0
         ready, received = host.serve(content, self._interest | requests.interest, timeout)
-        if ready & host.REFUSED:
+        if ready & host.WRITE_REFUSED:
             requests.requeue_unsent(content)
             return []
         if ready & host.REQUESTS_WRITABLE:
             requests.writable()
-        if ready & host.REQUESTS:
+        if ready & host.REQUESTS_READABLE:
             self._context.run(requests.feed, received)
         if link is not None:
             if ready & host.READABLE and (got := host.read(READ_SIZE)) is not None:
@@ -190,19 +197,19 @@ class _HostSelector(selectors.BaseSelector):
             if ready & host.WRITABLE:
                 self._context.run(link.writable)
             ready &= ~(host.READABLE | host.WRITABLE)
-        ready &= host.READABLE | host.WRITABLE | host.STDIN_READABLE | host.REPLIES
+        ready &= host.READABLE | host.WRITABLE | host.STDIN_READABLE | host.CALL_REPLIES_READY
         return self._events(ready) if ready else []
 
     def _events(self, ready: int) -> list[_Event]:
         events = []
         if ready & host.STDIN_READABLE:
             events.append((self._keys[host.STDIN], selectors.EVENT_READ))
-        if ready & host.REPLIES:
-            events.append((self._keys[host.CALLS], selectors.EVENT_READ))
+        if ready & host.CALL_REPLIES_READY:
+            events.append((self._keys[host.CALL_REPLIES_DESCRIPTOR], selectors.EVENT_READ))
         if ready & (host.READABLE | host.WRITABLE):
             mask = selectors.EVENT_READ if ready & host.READABLE else 0
             mask |= selectors.EVENT_WRITE if ready & host.WRITABLE else 0
-            events.append((self._keys[host.CHANNEL], mask))
+            events.append((self._keys[host.CHANNEL_DESCRIPTOR], mask))
         return events
 
     def invalidate_descriptors(self, descriptors: Collection[int]) -> list[selectors.SelectorKey]:
@@ -234,17 +241,17 @@ class GuestLoop(asyncio.SelectorEventLoop):
     # --- the connection with the host
     def check_no_connection(self) -> None:
         """Raise `LocalError` if the channel to the host is already in use."""
-        if self._host.link is not None or host.CHANNEL in self._host.get_map():
+        if self._host.link is not None or host.CHANNEL_DESCRIPTOR in self._host.get_map():
             raise LocalError("this program is already connected to its host; only one connection is allowed")
 
-    def attach(self, link: GuestLink) -> None:
+    def attach_connection(self, link: GuestLink) -> None:
         """Start handling the I/O of an RPC connection."""
         self.check_no_connection()
         self._host.link = link
         self._host.update_interest()
         _connected_loops[:] = [self]
 
-    def detach(self, link: GuestLink) -> None:
+    def detach_connection(self, link: GuestLink) -> None:
         """Stop handling the I/O of an RPC connection."""
         if self._host.link is link:
             self._host.link = None
@@ -295,7 +302,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
     @property
     def is_waiting_for_replies(self) -> bool:
         """Whether a direct call (`direct_calls.py`) is in flight."""
-        return bool(self._host.interest & host.REPLIES)
+        return bool(self._host.interest & host.CALL_REPLIES_READY)
 
     @property
     def on_idle(self) -> Callable[[], bool] | None:
@@ -306,8 +313,8 @@ class GuestLoop(asyncio.SelectorEventLoop):
     def on_idle(self, called: Callable[[], bool] | None) -> None:
         self._host.on_idle = called
 
-    def _stepping_task(self) -> asyncio.Task[Any] | None:
-        """Return the current task if it may block the event loop, otherwise None.
+    def _current_task_if_it_may_block(self) -> asyncio.Task[Any] | None:
+        """Return the current task if it is allowed to block the event loop, otherwise None.
 
         See invariant 4 in the module docstring.
         """
@@ -319,12 +326,12 @@ class GuestLoop(asyncio.SelectorEventLoop):
         # that task.
         return task if step is not None and getattr(step._callback, "__self__", None) is task else None  # noqa: SLF001 - private to asyncio
 
-    def inline_wait(self) -> tuple[int, float | None]:
-        """Return the events and the timeout (in seconds) that end a wait in which a task blocks the loop.
+    def blocking_wait_events_and_timeout(self) -> tuple[int, float | None]:
+        """Return the events to watch and the timeout, in seconds, for a task that blocks the loop to wait.
 
         The timeout is 0 if the loop has anything else to do, or to write.
         """
-        selector, task = self._host, self._stepping_task()
+        selector, task = self._host, self._current_task_if_it_may_block()
         link = selector.link
         if (
             task is None
@@ -338,9 +345,9 @@ class GuestLoop(asyncio.SelectorEventLoop):
             return 0, 0
         return selector.interest, self._seconds_until_timer()
 
-    def wait_inline(self, answer: Answer) -> None:
+    def wait_without_yielding(self, answer: Answer) -> None:
         """Wait for an RPC result without yielding to the loop, as long as nothing else is ready to run."""
-        task, step, selector = self._stepping_task(), self._step, self._host
+        task, step, selector = self._current_task_if_it_may_block(), self._step, self._host
         if task is None:
             return
         ready = self._ready  # type: ignore[attr-defined]  # private to asyncio
@@ -373,7 +380,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
     def run_forever(self) -> None:
         is_main = threads.is_main()  # there is one shortcut for the whole process
         if is_main:
-            set_inline_waiter(self.wait_inline)
+            set_inline_waiter(self.wait_without_yielding)
         try:
             super().run_forever()
         finally:
@@ -446,7 +453,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
         Running such calls synchronously is faster, and keeps the session saveable. However, a synchronous
         call would deadlock if it waited for a thread that needs the event loop.
         """
-        return self._default_executor is not None or threads.are_running()
+        return self._default_executor is not None or threads.has_other_threads()
 
     def run_in_executor(self, executor: Any, func: Callable[..., Any], *args: Any) -> asyncio.Future[Any]:  # type: ignore[override]  # generic in both
         """Run the function in the executor.

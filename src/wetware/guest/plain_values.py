@@ -24,7 +24,9 @@ def to_plain(value: Any, max_items: int) -> Any:
     if isinstance(value, list | tuple):
         return [to_plain(item, max_items) for item in value]
     if isinstance(value, dict):
-        converted = {_key(key, max_items): to_plain(item, max_items) for key, item in value.items()}
+        converted = {
+            _to_plain_dict_key(key, max_items): to_plain(item, max_items) for key, item in value.items()
+        }
         return converted if len(converted) == len(value) else value  # two keys must not become one
     if _is_instance_of(value, "numpy", "generic", "ndarray") and value.size <= max_items:
         # `tolist` would turn times with nanoseconds into integers
@@ -35,7 +37,9 @@ def to_plain(value: Any, max_items: int) -> Any:
     return str(value) if _is_instance_of(value, "decimal", "Decimal") else value
 
 
-def _key(key: Any, max_items: int) -> Any:
+def _to_plain_dict_key(key: Any, max_items: int) -> Any:
     return (
-        tuple(_key(part, max_items) for part in key) if isinstance(key, tuple) else to_plain(key, max_items)
+        tuple(_to_plain_dict_key(part, max_items) for part in key)
+        if isinstance(key, tuple)
+        else to_plain(key, max_items)
     )

@@ -29,7 +29,7 @@ from wetware.guest.worker_state import WorkerState
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-__all__ = ["ProcessPoolExecutor", "Workers", "adapt_pool"]
+__all__ = ["ProcessPoolExecutor", "Workers", "patch_pool_to_use_threads"]
 
 MAX_QUEUED_CALLS: Final = 1000
 """How far a pool reads ahead in an iterable, which may be endless."""
@@ -80,7 +80,7 @@ class _WorkerSetup:
     def __call__(self) -> None:
         _this_thread.state = state = WorkerState(self.directory)
         if self._initializer is not None:
-            with state.entered():
+            with state.activate():
                 self._initializer(*(get() for get in self._getters))
 
 
@@ -93,7 +93,7 @@ def _make_copy_function(value: object) -> Callable[[], object]:
 
 def _call_pickled(content: bytes) -> Any:
     """Call a pickled function with its arguments, and return a copy of the result."""
-    with _this_thread.state.entered():  # the pool's callbacks also run in this thread, but outside its state
+    with _this_thread.state.activate():  # the pool's callbacks also run in this thread, but outside its state
         function, arguments, named = pickle.loads(content)  # noqa: S301 - pickled by this process
         result = pickle.dumps(function(*arguments, **named))
     return pickle.loads(result)  # noqa: S301 - as above
@@ -102,7 +102,9 @@ def _call_pickled(content: bytes) -> Any:
 class ProcessPoolExecutor(ThreadPoolExecutor):
     """A replacement for `concurrent.futures.ProcessPoolExecutor` that uses threads instead of processes."""
 
-    BROKEN: type[Exception]  # raised after an initializer has failed; `runner/package_patches.py` sets it
+    BROKEN_POOL_ERROR: type[
+        Exception
+    ]  # raised after an initializer has failed; `runner/package_patches.py` sets it
 
     def __init__(
         self,
@@ -165,7 +167,9 @@ class Workers:
         return not self._calls and self._idle_count == len(self._threads)
 
     def submit(self, call: Callable[[BaseException | None], object], *, wait_for_space: bool = False) -> None:
-        """Queue a call. The call receives the exception that its thread's initializer raised, or None.
+        """Queue a function for a worker thread to call.
+
+        The function gets one argument: the exception that the thread's initializer raised, or None.
 
         Raises `RuntimeError` if there is no thread, and none can be started.
         """
@@ -358,7 +362,7 @@ class _PoolMethods:
         self._taskqueue.join()
 
 
-def adapt_pool(module: Any) -> None:
+def patch_pool_to_use_threads(module: Any) -> None:
     """Make the classes of `multiprocessing.pool` run on threads."""
     for name in ("__init__", "close", "terminate", "join"):
         setattr(module.Pool, name, getattr(_PoolMethods, name))

@@ -15,9 +15,9 @@ from wetware.guest import threads
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
 
-__all__ = ["RELAYS", "Relay"]
+__all__ = ["ACTIVE_RELAYS", "Relay"]
 
-TURN_SECONDS: Final = 0.02
+LOOP_TIME_SLICE_SECONDS: Final = 0.02
 """The longest that a thread runs the loop, or waits, before it lets another thread take the loop."""
 
 
@@ -71,7 +71,7 @@ class Relay:
         loop.call_soon_threadsafe(start)
         while not is_done.is_set():
             if not self._run_loop_briefly(loop):
-                is_done.wait(TURN_SECONDS)
+                is_done.wait(LOOP_TIME_SLICE_SECONDS)
         return finished[0].result()
 
     def _run_loop_briefly(self, loop: asyncio.AbstractEventLoop) -> bool:
@@ -86,7 +86,7 @@ class Relay:
         assert own_task is not None
         asyncio._leave_task(own_loop, own_task)  # noqa: SLF001 - for extensions of asyncio
         asyncio._set_running_loop(None)  # noqa: SLF001 - as above
-        timer = loop.call_later(TURN_SECONDS, loop.stop)
+        timer = loop.call_later(LOOP_TIME_SLICE_SECONDS, loop.stop)
         self._is_borrowed = True
         try:
             loop.run_forever()
@@ -99,5 +99,5 @@ class Relay:
         return True
 
 
-RELAYS: Final[list[Relay]] = []
+ACTIVE_RELAYS: Final[list[Relay]] = []
 """The relay of this process, if it runs snippets."""

@@ -28,7 +28,7 @@ from wetware.capnp.rpc.transport import Options
 from wetware.capnp.rpc.vat import Connection, Vat
 from wetware.errors import LocalError, WetwareError
 from wetware.guest.direct_calls import fail_open_calls
-from wetware.guest.host_objects import GrantedObject, ObjectClient, resolve_granted
+from wetware.guest.host_objects import GrantedObject, ObjectClient, resolve_granted_object
 from wetware.guest.link import GuestLink
 from wetware.guest.loop import GuestLoop
 from wetware.guest.process import Process
@@ -156,7 +156,9 @@ class Host:
         """
         check_arguments(spec, ChildSpec)
         if capabilities := spec.get("capabilities"):
-            spec["capabilities"] = {name: await resolve_granted(held) for name, held in capabilities.items()}
+            spec["capabilities"] = {
+                name: await resolve_granted_object(held) for name, held in capabilities.items()
+            }
         request = new_spawn_request(spec, self, output="inherit", inherits=True)
         if program is not None:
             request.program.bytecode = program
@@ -194,7 +196,7 @@ class Host:
 
     @contextlib.asynccontextmanager
     async def _block(self) -> AsyncIterator[Host]:
-        """Count one `async with connect()` block as open while its body runs.
+        """Keep count of the open `async with connect()` blocks. Each block enters this context manager.
 
         When the last block exits, the capabilities that the program offers are withdrawn.
         """
@@ -219,13 +221,13 @@ class _PauseResumeServer(Events.Server):
         self._resume = resume
 
     async def pause(self, *, context: Any) -> None:  # noqa: ARG002 - the schema's
-        await _call(self._pause)
+        await _call_event_handler(self._pause)
 
     async def resume(self, *, context: Any) -> None:  # noqa: ARG002 - the schema's
-        await _call(self._resume)
+        await _call_event_handler(self._resume)
 
 
-async def _call(handler: Handler) -> None:
+async def _call_event_handler(handler: Handler) -> None:
     answer = handler()
     if answer is not None:
         await answer
@@ -238,7 +240,7 @@ _host: Final[list[Host]] = []
 
 @contextlib.asynccontextmanager
 async def connect(*, seconds: float = LOGIN_TIMEOUT_SECONDS) -> AsyncIterator[Host]:
-    """Connect to the host and log in. Nested and successive blocks share one connection.
+    """Connect to the host and log in. Nested and successive `async with` blocks share one connection.
 
     Raises:
         LocalError: The program already uses the raw channel (`guest/channel.py`), or is connected in another

@@ -71,11 +71,11 @@ def record_open_resources() -> Collection[str]:
     _files.clear()
     _lost.clear()
     _lost_files.clear()
-    host.prepare_rest()
-    if not host.files() & ~host.FILES:
+    host.prepare_for_snapshot()
+    if not host.file_usage_flags() & ~host.FILES_ACCESSED_FLAG:
         return ()
     named = {each.fileno(): each for each in gc.get_objects() if type(each) is io.FileIO and not each.closed}
-    for descriptor in range(3, os_functions.descriptor_bound()):
+    for descriptor in range(3, os_functions.descriptor_upper_bound()):
         try:
             state = os.fstat(descriptor)
         except OSError as error:
@@ -84,13 +84,13 @@ def record_open_resources() -> Collection[str]:
             continue
         object_ = named.get(descriptor)
         is_socket = stat.S_ISSOCK(state.st_mode)
-        if not is_socket and (found := json.loads(file_control.command(descriptor, "describe"))):
+        if not is_socket and (found := json.loads(file_control.run_command(descriptor, "describe"))):
             path, reads, writes, lock, blocking = found
             flags = os.O_RDWR if reads and writes else os.O_WRONLY if writes else os.O_RDONLY
-            if host.appends(descriptor):
+            if host.is_in_append_mode(descriptor):
                 flags |= os.O_APPEND
             offset = 0 if stat.S_ISFIFO(state.st_mode) else os.lseek(descriptor, 0, os.SEEK_CUR)
-            number = int(file_control.command(descriptor, "number"))
+            number = int(file_control.run_command(descriptor, "number"))
             _files.append(_File(descriptor, f"/{path}", flags, offset, state.st_ino, lock, blocking, number))
         elif is_socket:
             _lost[descriptor] = "a connection"
@@ -105,7 +105,7 @@ def restore_resources(loop: GuestLoop | None) -> None:
 
     A resource that cannot be reopened raises an error when it is used.
     """
-    host.disown()
+    host.forget_inherited_handles()
     forget_host("this session was resumed in another process")
     os_functions.restore_umask()
     if _files or _lost or _lost_files:
@@ -131,14 +131,14 @@ def _reopen(files: Collection[_File]) -> tuple[set[int], list[_File]]:
     spare: set[int] = set()
     reopened: dict[int, int] = {}  # a descriptor for each open file, by its former number in the host
     while descriptor < last:
-        descriptor = file_control.open_special("lost")  # this takes the lowest free number
+        descriptor = file_control.open_descriptor_by_command("lost")  # this takes the lowest free number
         if (file := wanted.get(descriptor)) is not None:
             os.close(descriptor)
             if _try_reopen(file, reopened.get(file.number)):
                 reopened[file.number] = descriptor
                 del wanted[descriptor]
                 continue
-            file_control.open_special("lost")
+            file_control.open_descriptor_by_command("lost")
         spare.add(descriptor)
     for path in {file.path for file in files if file.path.startswith(_UNLINKED_FILE_PREFIX)}:
         with contextlib.suppress(OSError):
@@ -149,7 +149,7 @@ def _reopen(files: Collection[_File]) -> tuple[set[int], list[_File]]:
 def _try_reopen(file: _File, duplicate_of: int | None) -> bool:
     try:
         if duplicate_of is not None:
-            host.duplicate(duplicate_of)
+            host.duplicate_descriptor(duplicate_of)
             return True
         descriptor = os.open(file.path, file.flags)
     except OSError:
@@ -159,7 +159,7 @@ def _try_reopen(file: _File, duplicate_of: int | None) -> bool:
     if not file.blocking:
         os.set_blocking(descriptor, False)
     if file.lock != file_control.UNLOCKED:
-        file_control.command(descriptor, "flock", file.lock)
+        file_control.run_command(descriptor, "flock", file.lock)
     return True
 
 
@@ -213,7 +213,7 @@ class _LostFile(io.RawIOBase):
 
 
 def _invalidate_lost_descriptors(lost: dict[int, str], objects: list[Any], loop: GuestLoop | None) -> None:
-    """Make every object that uses a lost descriptor fail when it is used.
+    """Disable every object whose descriptor could not be restored, so that using the object raises an error.
 
     Otherwise such an object would access a new file that reuses the descriptor's number.
     """

@@ -62,7 +62,7 @@ def _run(source: str, values: dict[str, object]) -> None:
     runner = SnippetRunner()
     try:
         request = read_request()
-        runner.begin(request)
+        runner.apply_initial_settings(request)
         try:
             runner.reply(runner.run(request))
         except ZeroDivisionError as error:

@@ -35,11 +35,11 @@ from wetware.errors import LocalError
 from wetware.guest import display, host, snapshot_resources, threads
 from wetware.guest.interruption import Interruption
 from wetware.guest.plain_values import to_plain
-from wetware.guest.relay import RELAYS, Relay
+from wetware.guest.relay import ACTIVE_RELAYS, Relay
 from wetware.guest.runner import preload, time_zone
 from wetware.guest.runner.ending import end_program, flush_files
 from wetware.guest.runner.output import flush_output, open_output
-from wetware.guest.runner.report import is_out_of_memory, report, restore_reserve
+from wetware.guest.runner.report import is_out_of_memory, report, restore_emergency_memory_reserve
 from wetware.guest.session import granted
 
 if TYPE_CHECKING:
@@ -79,7 +79,7 @@ class SnippetRunner:
 
     def install(self) -> None:
         """Patch asyncio to use one shared event loop, and patch `os._exit` to send a reply before exiting."""
-        RELAYS[:] = [self._relay]
+        ACTIVE_RELAYS[:] = [self._relay]
         real_exit = os._exit
 
         def reply_and_exit(status: int) -> None:
@@ -93,7 +93,7 @@ class SnippetRunner:
         # likewise
         asyncio.create_task = asyncio.tasks.create_task = self.create_task  # type: ignore[assignment]
 
-    def begin(self, first: dict[str, Any]) -> None:
+    def apply_initial_settings(self, first: dict[str, Any]) -> None:
         """Apply the settings in the first request. They stay in effect for all later requests."""
         self._token = first["token"]
         self._max_value = first["max_value"]
@@ -167,7 +167,7 @@ class SnippetRunner:
                     asyncio._set_running_loop(None)  # noqa: SLF001 - as above
         return value
 
-    def end(self) -> None:
+    def finalize_process(self) -> None:
         """Finalize the process after its last snippet, as at the end of a program."""
         del self.module
         end_program()
@@ -176,10 +176,10 @@ class SnippetRunner:
         """Send a snippet's outcome, and the files that it changed."""
         if flush:
             flush_output()
-        files = host.changed_files() if host.files() else []
+        files = host.changed_files() if host.file_usage_flags() else []
         if files:
             reply["files"] = files
-        shown, size = display.take_queued(self._max_value)
+        shown, size = display.take_queued_values(self._max_value)
         if shown:
             reply["display"] = shown
         if size > self._max_value:
@@ -244,7 +244,7 @@ class SnippetRunner:
         asyncio._set_running_loop(None)  # noqa: SLF001 - `_evaluate` has set it
         others = asyncio.all_tasks(loop) if others is None else others
         task = loop.create_task(work, context=context)
-        self._interruption.watch(loop, task)
+        self._interruption.cancel_task_on_interrupt(loop, task)
         try:
             return loop.run_until_complete(task)
         except Exception:
@@ -257,7 +257,7 @@ class SnippetRunner:
                 task.exception()  # mark it as retrieved: it is raised here
             raise
         finally:
-            self._interruption.unwatch(loop)
+            self._interruption.stop_watching_for_interrupts(loop)
             if not keep_tasks:
                 _cancel_and_wait(loop, asyncio.all_tasks(loop) - others - self._relay.tasks)
             asyncio._set_running_loop(running)  # noqa: SLF001 - as above
@@ -278,7 +278,7 @@ class SnippetRunner:
 
     def handle_request(self) -> None:
         """Read and handle the next request."""
-        restore_reserve()
+        restore_emergency_memory_reserve()
         request = read_request()
         if "token" in request:
             self.resume(request)
@@ -298,7 +298,7 @@ class SnippetRunner:
         except SystemExit as error:
             left = SystemExit(error.code)  # a new exception, for the reason given in `main`
         if left is not None:
-            self.end()
+            self.finalize_process()
             self.reply({})
             raise left
         threads.pause_others(last_turn=True)
@@ -317,7 +317,7 @@ class SnippetRunner:
         flush_output()
         content = f'{{"done":true,"value":{self._short_value}}}'
         reply = f"{self._token}{len(content):08x}{content}"
-        return not display.has_queued() and host.finish_snippet(reply, self._token)
+        return not display.has_queued_values() and host.finish_snippet(reply, self._token)
 
     def _run_and_report(self, request: dict[str, Any]) -> dict[str, Any]:
         interruption = self._interruption
@@ -367,7 +367,9 @@ def _compile(source: str, name: str) -> list[CodeType]:
     by `_VALUE_VARIABLE`.
     """
     linecache.cache[name] = len(source), None, source.splitlines(keepends=True), name
-    return _compile_last_line_separately(source, name) or [_compile_storing_value(source, name)]
+    return _compile_last_line_separately(source, name) or [
+        _compile_with_last_expression_assigned(source, name)
+    ]
 
 
 def _compile_last_line_separately(source: str, name: str) -> list[CodeType]:
@@ -391,7 +393,7 @@ def _compile_last_line_separately(source: str, name: str) -> list[CodeType]:
     return [] if first.co_flags & _COROUTINE_FLAG else [first, code]
 
 
-def _compile_storing_value(source: str, name: str) -> CodeType:
+def _compile_with_last_expression_assigned(source: str, name: str) -> CodeType:
     tree = ast.parse(source, name)
     if tree.body and isinstance(last := tree.body[-1], ast.Expr):
         target = ast.copy_location(ast.Name(_VALUE_VARIABLE, ast.Store()), last)
@@ -435,7 +437,7 @@ def _write_all(descriptor: int, content: bytes) -> None:
         rest = rest[host.print_bytes(descriptor, rest[:_MAX_WRITE_BYTES]) :]
 
 
-def begin() -> None:
+def prepare_snippet_runner() -> None:
     """Perform the setup that is the same for all processes. It runs before the first request."""
     runner = SnippetRunner()
     runner.install()
@@ -459,12 +461,12 @@ def go_on() -> bool:
 
 
 def main() -> None:
-    """Handle the first request. In a persistent interpreter, `go_on` handles the later ones."""
+    """Handle the first request. In a persistent interpreter, the function `go_on()` handles later ones."""
     if not _runners:
-        begin()
+        prepare_snippet_runner()
     runner = _runners[0]
     request = read_request()
-    runner.begin(request)
+    runner.apply_initial_settings(request)
     if runner.persistent:
         runner.load_inputs(request)
         return
@@ -480,7 +482,7 @@ def main() -> None:
         if is_out_of_memory(error) or isinstance(error, KeyboardInterrupt):  # they have their own exit codes
             sys.excepthook = lambda *_: None  # the traceback is already printed
             end = MemoryError() if isinstance(error, MemoryError) else KeyboardInterrupt()
-    runner.end()
+    runner.finalize_process()
     runner.reply(reply)
     if end is not None:
         raise end

@@ -43,7 +43,7 @@ class Sockets:
         for descriptor in list(self._masks):
             self.unregister(descriptor)
 
-    def ready(self) -> list[tuple[int, int]]:
+    def ready_sockets(self) -> list[tuple[int, int]]:
         """Return the ready sockets, each with its ready events."""
         import select
 

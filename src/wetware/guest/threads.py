@@ -23,9 +23,9 @@ if TYPE_CHECKING:
     from types import CodeType
 
 __all__ = [
-    "are_running",
     "busy_thread_names",
     "end_idle_workers",
+    "has_other_threads",
     "install",
     "is_main",
     "join_all",
@@ -34,7 +34,7 @@ __all__ = [
     "resume_others",
 ]
 
-MAX_EXIT_TURNS: Final = 10
+MAX_YIELDS_FOR_THREAD_EXIT: Final = 10
 """The maximum number of turns that threads get to leave the host, after their Python code has ended."""
 
 _EXECUTOR_MODULE: Final = "concurrent.futures.thread"
@@ -51,7 +51,7 @@ def install() -> None:
     thread.native_id = thread.ident
 
 
-def are_running() -> bool:
+def has_other_threads() -> bool:
     """Return whether the process has threads besides the main thread."""
     return _thread._count() > 0  # noqa: SLF001 - unlike `threading`, it includes those of `_thread`
 
@@ -63,7 +63,7 @@ def is_main() -> bool:
 
 def join_all() -> None:
     """Wait for all threads that are not daemons, as Python does at exit."""
-    if are_running():
+    if has_other_threads():
         threading._shutdown()  # type: ignore[attr-defined]  # noqa: SLF001 - the interpreter itself does not end
 
 
@@ -73,17 +73,17 @@ def pause_others(*, last_turn: bool = False) -> None:
     With `last_turn`, the other threads first get one more chance to run, so that a thread that was just told
     to stop can end.
     """
-    if are_running():
+    if has_other_threads():
         if last_turn:
-            host.yield_turn()
-        host.run_alone(alone=True)
+            host.yield_to_other_threads()
+        host.set_thread_exclusive(alone=True)
         _pauses[:] = [None]
 
 
 def resume_others() -> None:
     """Undo `pause_others`."""
     if _pauses:
-        host.run_alone(alone=False)
+        host.set_thread_exclusive(alone=False)
         _pauses.clear()
 
 
@@ -106,17 +106,17 @@ def end_idle_workers() -> bool:
 
 
 def prepare_snapshot() -> None:
-    """End idle workers, and report the remaining threads to the host, which then refuses the snapshot."""
+    """End idle pool workers. If other threads remain, report them to the host, which refuses the snapshot."""
     if not host.thread_count():
         return
     end_idle_workers()
     names = busy_thread_names()
     host.describe_threads(", ".join(names))
-    if not names and not are_running():
+    if not names and not has_other_threads():
         resume_others()
-        for _ in range(MAX_EXIT_TURNS):
+        for _ in range(MAX_YIELDS_FOR_THREAD_EXIT):
             if host.thread_count():
-                host.yield_turn()
+                host.yield_to_other_threads()
 
 
 def _idle_pools() -> dict[threading.Thread, Any]:

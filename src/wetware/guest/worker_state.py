@@ -22,7 +22,7 @@ from wetware.guest import host
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-__all__ = ["WorkerState", "separate_numpy_generators"]
+__all__ = ["WorkerState", "give_workers_own_numpy_rngs"]
 
 _NORMAL_VARIATE_CACHE_OFFSET: Final = 40
 _LOCK_BYTES: Final = 8
@@ -55,7 +55,7 @@ class WorkerState:
         self._context = host.new_context()
         _GLOBAL_RANDOM_GENERATOR.__class__ = _GlobalRandom
         _workers.add(self)
-        with self.entered():
+        with self.activate():
             with contextlib.suppress(OSError):
                 os.chdir(directory)
             self._make_memory_worker_local(
@@ -63,13 +63,13 @@ class WorkerState:
             )
             random.seed()
             if hasattr(module := sys.modules.get("numpy.random"), "seed"):  # else its import is unfinished
-                self.separate_numpy_generator(module)
+                self.create_own_numpy_rng(module)
 
     def __del__(self) -> None:
         host.release_context(self._context)
 
     @contextlib.contextmanager
-    def entered(self) -> Iterator[None]:
+    def activate(self) -> Iterator[None]:
         """Make this worker's state the calling thread's state for the duration of a `with` block."""
         previous = host.enter_context(self._context)
         _this_thread.state = self
@@ -81,9 +81,9 @@ class WorkerState:
 
     def _make_memory_worker_local(self, owner: object, start: int, end: int) -> None:
         _exchanged_objects.add(owner)
-        host.make_private(self._context, id(owner) + start, end - start)
+        host.make_memory_private_to_context(self._context, id(owner) + start, end - start)
 
-    def separate_numpy_generator(self, module: Any) -> None:
+    def create_own_numpy_rng(self, module: Any) -> None:
         """Give this worker its own, newly seeded global generator of `numpy.random`."""
         legacy, bits = module.mtrand._rand, module.get_bit_generator()  # noqa: SLF001 - it has no API for this
         if self._has_numpy or type(bits) is not module.MT19937:
@@ -100,14 +100,14 @@ class WorkerState:
             host.enter_context(previous)
 
 
-def separate_numpy_generators(module: Any) -> None:
+def give_workers_own_numpy_rngs(module: Any) -> None:
     """Give the existing workers their own generators, because `numpy.random` has just been imported."""
     for worker in list(_workers):
-        worker.separate_numpy_generator(module)
+        worker.create_own_numpy_rng(module)
 
 
 class _GlobalRandom(random.Random):
-    """The class that the global generator of `random` takes on once there are pool workers.
+    """Replaces the class of the `random` module's global generator once there are pool workers.
 
     It keeps `gauss_next` per worker, because that attribute lies outside the memory that each worker has a
     private copy of.

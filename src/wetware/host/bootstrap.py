@@ -68,7 +68,7 @@ class Offer:
             raise LocalError(
                 "this process cannot offer a capability: it was spawned without an RPC channel to its host"
             )
-        if channel.claimed and process.connection is None:
+        if channel.has_receiver and process.connection is None:
             raise LocalError(
                 "this process cannot offer a capability: it was spawned with a raw channel instead of RPC"
             )

@@ -100,7 +100,7 @@ class ClientSession:
 
     def owns_process(self, entry: Entry) -> bool:
         """Return whether a process was spawned through this session, or descends from one that was."""
-        return any(entry.is_within(process.entry) for process in self)
+        return any(entry.is_in_subtree_of(process.entry) for process in self)
 
     def __iter__(self) -> Iterator[Process]:
         """Iterate over the live processes that were spawned through this session."""

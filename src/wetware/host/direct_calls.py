@@ -104,7 +104,7 @@ class DirectCalls:
         self._schedule(waker)
         return True
 
-    def take(self, waker: Waker, number: int) -> str | None:
+    def take_reply(self, waker: Waker, number: int) -> str | None:
         with self._lock:
             reply = self._replies.pop(number, None)
             if reply is None:
@@ -117,7 +117,7 @@ class DirectCalls:
             self._schedule(waker)
         return reply
 
-    def first_answered(self, waker: Waker) -> int | None:
+    def oldest_answered_call(self, waker: Waker) -> int | None:
         with self._lock:
             number = next(iter(self._replies), None)
             if number is None:

@@ -24,15 +24,15 @@ from wetware.host.prestarted import PrestartedProcesses
 from wetware.host.process import Process
 from wetware.host.process_streams import OutputFilterFactory, ProcessStreams, new_channel
 from wetware.host.spawn_plan import SpawnPlan
-from wetware.process.budget import TOTAL_CPU
+from wetware.process.budget import TOTAL_CPU_LIMIT_NAME
 from wetware.process.entry import INIT_PID, Entry
 from wetware.process.instructions import (
     AnswerWait,
     Continue,
     DeliverPause,
     DeliverResume,
-    EndForeign,
     Instruction,
+    NotifyForeignLink,
     NotifyMonitor,
     Release,
     Start,
@@ -56,7 +56,7 @@ from wetware.wasm.signal_mask import check_recursion_headroom
 from wetware.wasm.streams.inputs import Input
 from wetware.wasm.streams.outputs import FileOutput, Output
 from wetware.wasm.streams.shared_output import SharedOutput
-from wetware.wasm.wasi.setup import WasiSetup, granted
+from wetware.wasm.wasi.setup import WasiSetup, normalize_granted_directories
 
 if TYPE_CHECKING:
     from wetware.capnp.runtime import Server
@@ -112,7 +112,7 @@ class Executor:
         self.memory = NodeMemory(default_node_memory_limit() if max_memory is None else max_memory)
         self._scheduler = Scheduler(engine, self._on_end, self.memory, runners)
         self._ahead = PrestartedProcesses(self._scheduler, standby)
-        self._heap = HeapTrimmer(engine.free_pooled)
+        self._heap = HeapTrimmer(engine.free_pooled_allocations)
         self._workers: Workers | None = None
         self._stimuli: deque[Stimulus] = deque()
         self._handling = False
@@ -154,7 +154,7 @@ class Executor:
         program, link = plan["program"], plan.get("link")
         if self._closed:
             raise ClosedError("cannot start a process: the executor is closed")
-        if not self._engine.includes(program.engine):
+        if not self._engine.is_self_or_companion(program.engine):
             raise LocalError(
                 "this program was loaded by another node, or before a restart; "
                 "load the program again on this node"
@@ -197,7 +197,7 @@ class Executor:
                 ppid, time.time(), process, by, linked, (), limits.children, owner, under, limits.budget
             )
             fiber.budgets = self.table.budgets(spawn)
-            self._scheduler.signal_mask.renew()
+            self._scheduler.signal_mask.wrap_new_handlers()
             with self._scheduler.signal_mask:  # a signal handler raising here would leak the reservation
                 self._reserve(fiber)
                 try:
@@ -218,7 +218,7 @@ class Executor:
                     output.close()
             raise
         if connect is not None and channel is not None:
-            channel.offer(partial(connect, process))
+            channel.notify_on_first_write(partial(connect, process))
         return process
 
     def run_now(self, wake: Callable[[], object] | None = None) -> None:
@@ -248,7 +248,7 @@ class Executor:
     ) -> Fiber | IsolatedGuest:
         """Create the engine's execution context (fiber) for a new process."""
         program, isolated, wasi = plan["program"], plan.get("isolated"), None
-        dirs = granted(plan.get("dirs"))
+        dirs = normalize_granted_directories(plan.get("dirs"))
         if program.uses_native_wasi or dirs:
             cid = str(process.cid)
             words = ("", "", cid, *process.args) if process.numbered else (process.name, *process.args)
@@ -262,7 +262,7 @@ class Executor:
             fiber = IsolatedGuest(program, isolated, limits, *streams, wasi, process, self.memory)
         process.fiber = fiber
         if requests := plan.get("requests"):
-            fiber.serve(requests, plan.get("application", ""))
+            fiber.attach_request_stream(requests, plan.get("application", ""))
         return fiber
 
     def _reserve(self, fiber: Fiber | IsolatedGuest) -> None:
@@ -292,12 +292,12 @@ class Executor:
 
     def _open_output_files(self, spawn: Spawn, outputs: Sequence[Output]) -> None:
         """Validate the spawn, and only then open its output files, so a refused spawn modifies no file."""
-        self.table.check(spawn)
+        self.table.validate_spawn(spawn)
         files = [output for output in outputs if type(output) is FileOutput]
         for file in files:
             file.open()
         for file in files:
-            file.begin()
+            file.truncate()
 
     def _runner_of(self, fiber: Fiber | IsolatedGuest) -> Any:
         """Return the object that runs a fiber: the in-process scheduler, or the isolated worker processes."""
@@ -383,7 +383,7 @@ class Executor:
                 self._runner_of(fiber).resume(fiber)
             elif kind is DeliverPause or kind is DeliverResume:
                 self.deliver(_process_of_entry(item.entry), kind is DeliverPause)
-            elif kind is EndForeign:
+            elif kind is NotifyForeignLink:
                 self.on_linked_exit(item.entry, item.peer, item.reason)
             else:  # pragma: no cover - the list is exhaustive
                 raise RuntimeError(f"unhandled instruction {item!r}")
@@ -415,7 +415,9 @@ class Executor:
         self._stimuli.append(Stopped(entry, reason))
         for budget in fiber.budgets:
             if budget.is_cpu_exceeded and budget.root is not None:
-                self._stimuli.append(Kill(budget.root, Limit(TOTAL_CPU, budget.spent / 1e9, budget.cpu)))
+                self._stimuli.append(
+                    Kill(budget.root, Limit(TOTAL_CPU_LIMIT_NAME, budget.spent / 1e9, budget.cpu))
+                )
 
     def _on_end(self, fiber: Fiber | IsolatedGuest, reason: ExitReason) -> None:
         if fiber.owner is None and isinstance(fiber, Fiber):
@@ -500,7 +502,7 @@ class Executor:
             await self._streams.close(OUTPUT_GRACE_SECONDS)
             await self._ahead.close()
         except BaseException:
-            self._scheduler.abandon()
+            self._scheduler.stop_without_waiting()
             raise
         finally:
             if self._workers is not None:

@@ -119,7 +119,7 @@ class ExecutorFacade(Executor_Server):
         without waiting for other compilations.
         """
         self.check()
-        if isinstance(source, Cid) and (ready := self._guests.loader.loaded(source)) is not None:
+        if isinstance(source, Cid) and (ready := self._guests.loader.get_if_loaded(source)) is not None:
             return ready
         if isinstance(source, Cid) and not self._guests.loader.has(source):
             async with self._fetch_slots:
@@ -170,7 +170,7 @@ class ExecutorFacade(Executor_Server):
         if self.whole:
             return self.tenant is None or self._guests.owner_of(entry) is self.tenant
         if self.root is not None:
-            return entry.is_within(self.root.entry)
+            return entry.is_in_subtree_of(self.root.entry)
         return self.client_session is not None and self.client_session.owns_process(entry)
 
     def parent_of(self, ppid: int) -> int:
@@ -258,7 +258,7 @@ class ExecutorFacade(Executor_Server):
         """
         if not asked and (self.root is None or not self.root.isolated):
             return None
-        return await self._guests.loader.worker_code_cache.of(program)
+        return await self._guests.loader.worker_code_cache.get_or_compile(program)
 
     def _start(
         self,
@@ -415,7 +415,7 @@ class ExecutorFacade(Executor_Server):
         return {"state": await states.capture_when_idle(found)}
 
     async def saved(self, *, cid: Any, context: Any) -> Any:
-        return {"state": await self._session_states().saved(bytes(cid))}
+        return {"state": await self._session_states().state_for_cid(bytes(cid))}
 
     async def _resumed_program(self, request: SpawnRequest) -> Program:
         """Return the program to spawn in order to resume the saved session that the request specifies."""

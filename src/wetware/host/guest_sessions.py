@@ -207,7 +207,7 @@ class Guests:
 
         `trace` is called with one line per message.
         """
-        if process.channel is not None and not process.channel.claimed and process.entry.live:
+        if process.channel is not None and not process.channel.has_receiver and process.entry.live:
             process.connection = GuestConnection(
                 process,
                 process.channel,

@@ -112,7 +112,7 @@ class _Compiler:
         self._channel.receive(self._receive, self._end)
 
     @property
-    def cpu(self) -> float:
+    def cpu_seconds(self) -> float:
         return self._process.info().cpu
 
     async def compile(self, source: bytes) -> bytes:

@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.process.reasons import Shutdown
 from wetware.wasm.fiber import Fiber
 from wetware.wasm.limits import Limits
-from wetware.wasm.streams.outputs import NULL
+from wetware.wasm.streams.outputs import NULL_OUTPUT
 from wetware.wasm.wasi.setup import WasiSetup
 
 if TYPE_CHECKING:
@@ -82,7 +82,7 @@ class PrestartedProcesses:
         process: Process,
     ) -> Fiber:
         """Return the execution context (fiber) for a new process, using a pre-started one if one matches."""
-        if program.reads_first and wasi is not None and wasi.has_only_argument(process.name):
+        if program.reads_first and wasi is not None and wasi.has_only_program_name(process.name):
             wanted = program, limits.memory, process.name
             if wanted == self._last_request:
                 found = next((fiber for fiber in self._prestarted if fiber.state == "waiting"), None)
@@ -97,7 +97,7 @@ class PrestartedProcesses:
                 asyncio.get_running_loop().call_later(0, self._refill, *wanted)
             self._last_request = wanted
             if found is not None:
-                found.adopt(limits, *streams, wasi, process)
+                found.assign_to_process(limits, *streams, wasi, process)
                 return found
         return Fiber(self._scheduler, program, limits, *streams, wasi, process)
 
@@ -124,7 +124,7 @@ class PrestartedProcesses:
             self._idle_timer = loop.call_later(IDLE_TIMEOUT_SECONDS, self._expire_idle)
         missing = max(DEFAULT_STANDBY_PROCESSES, self._standby) - len(self._prestarted)
         for _ in range(missing if self._standby else min(missing, 1)):
-            nothing = _BlockingInput(), NULL, NULL
+            nothing = _BlockingInput(), NULL_OUTPUT, NULL_OUTPUT
             begun = Fiber(self._scheduler, program, Limits(memory=memory), *nothing, WasiSetup((name,)), None)
             self._prestarted.append(begun)
             self._scheduler.prestart(begun)

@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Any
 
 from wetware.errors import LocalError
 from wetware.wasm.streams.channel import Channel
-from wetware.wasm.streams.inputs import CLOSED, BytesInput, InheritedInput, Input, PipeInput
-from wetware.wasm.streams.outputs import NULL, BorrowedOutput, Capture, FileOutput, Output, PipeOutput
+from wetware.wasm.streams.inputs import CLOSED_INPUT, BytesInput, InheritedInput, Input, PipeInput
+from wetware.wasm.streams.outputs import NULL_OUTPUT, BorrowedOutput, Capture, FileOutput, Output, PipeOutput
 from wetware.wasm.streams.shared_output import LineOutput, SharedOutput
 
 if TYPE_CHECKING:
@@ -42,7 +42,7 @@ class ProcessStreams:
     def input(self, spec: Any) -> Input:
         """Create a process's stdin. Raises `LocalError` if `spec` is invalid or unavailable."""
         if spec == "closed":
-            return CLOSED
+            return CLOSED_INPUT
         if isinstance(spec, bytes):
             return BytesInput(spec)
         if spec == "pipe":
@@ -69,7 +69,7 @@ class ProcessStreams:
         if spec == "pipe":
             return PipeOutput()
         if spec == "null":
-            return NULL
+            return NULL_OUTPUT
         if isinstance(spec, Path):
             return FileOutput(spec)
         if isinstance(spec, BorrowedOutput):

@@ -14,7 +14,7 @@ from wetware.errors import LocalError
 from wetware.host.process import Process
 from wetware.services.outbound.grants import NETWORK, with_network_capabilities
 from wetware.spawn.spec import SpawnSpec
-from wetware.wasm.wasi.setup import granted
+from wetware.wasm.wasi.setup import normalize_granted_directories
 
 if TYPE_CHECKING:
     from wetware.cluster.keys.identity import PeerId
@@ -129,10 +129,10 @@ def build_spawn_plan(
         connect: gives a process its session. It is called with the process, the plan and `trace`.
     """
     plan: SpawnPlan = {**cast("SpawnPlan", spec), "program": program}
-    if dirs := granted(spec.get("dirs")):
+    if dirs := normalize_granted_directories(spec.get("dirs")):
         plan["dirs"] = dirs
         for directory in dirs:
-            if cache is not None and cache.overlaps(directory.host):
+            if cache is not None and cache.overlaps_directory(directory.host):
                 raise LocalError(
                     f"{directory.host} contains the compilation cache ({cache.directory}); "
                     "grant another directory, or move the cache with WW_CACHE"

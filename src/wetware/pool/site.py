@@ -26,7 +26,7 @@ from wetware.client.supervisor import Backoff, Child, Supervisor
 from wetware.errors import BrokenError, ClosedError, LocalError, NodeLostError, RemoteError
 from wetware.pool.relay import Relay, SocketStream
 from wetware.process.reasons import NodeLost, Shutdown
-from wetware.sandbox.running import collect
+from wetware.sandbox.running import read_until_eof
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -168,7 +168,7 @@ class PoolSite:
             tell(decoder.decode(bytes(content)))
             content.clear()
 
-        task = asyncio.create_task(collect(stream, content, read_new_output))
+        task = asyncio.create_task(read_until_eof(stream, content, read_new_output))
         self._output_tasks.add(task)
         task.add_done_callback(self._output_tasks.discard)
         return task

@@ -26,11 +26,19 @@ from wetware.process.reasons import Limit
 if TYPE_CHECKING:
     from wetware.process.entry import Entry
 
-__all__ = ["TOTAL_CPU", "TOTAL_MEMORY", "TOTAL_PROCESSES", "Budget", "Budgets", "charge_cpu", "charge_memory"]
+__all__ = [
+    "TOTAL_CPU_LIMIT_NAME",
+    "TOTAL_MEMORY_LIMIT_NAME",
+    "TOTAL_PROCESSES_LIMIT_NAME",
+    "Budget",
+    "Budgets",
+    "charge_cpu",
+    "charge_memory",
+]
 
-TOTAL_PROCESSES: Final = "total-processes"
-TOTAL_MEMORY: Final = "total-memory"
-TOTAL_CPU: Final = "total-cpu"
+TOTAL_PROCESSES_LIMIT_NAME: Final = "total-processes"
+TOTAL_MEMORY_LIMIT_NAME: Final = "total-memory"
+TOTAL_CPU_LIMIT_NAME: Final = "total-cpu"
 """The names of these limits in errors and exit reasons."""
 
 
@@ -68,7 +76,7 @@ class Budget:
             raise LimitError(
                 f"process limit reached: {self.live} of {self.processes} for {self}; end some processes or "
                 "raise the limit",
-                limit=TOTAL_PROCESSES,
+                limit=TOTAL_PROCESSES_LIMIT_NAME,
                 used=self.live,
                 allowed=self.processes,
             )
@@ -96,7 +104,7 @@ def charge_memory(budgets: Budgets, count: int) -> Limit | None:
     for budget in budgets:
         wanted = budget.held + count
         if count > 0 and budget.memory is not None and wanted > budget.memory:
-            return Limit(TOTAL_MEMORY, wanted, budget.memory)
+            return Limit(TOTAL_MEMORY_LIMIT_NAME, wanted, budget.memory)
     for budget in budgets:
         budget.held += count
     return None
@@ -108,5 +116,5 @@ def charge_cpu(budgets: Budgets, nanoseconds: int) -> Limit | None:
     for budget in budgets:
         budget.spent += nanoseconds
         if budget.is_cpu_exceeded:
-            over = Limit(TOTAL_CPU, budget.spent / 1e9, budget.cpu)
+            over = Limit(TOTAL_CPU_LIMIT_NAME, budget.spent / 1e9, budget.cpu)
     return over

@@ -14,10 +14,10 @@ from wetware.process.states import ENDING
 if TYPE_CHECKING:
     from wetware.process.entry import Entry
 
-__all__ = ["end", "enter_ending_state", "linked_exit_reason"]
+__all__ = ["enter_ending_state", "linked_exit_reason", "start_ending_process"]
 
 
-def end(entry: Entry, cause: ExitReason, out: list[Instruction]) -> None:
+def start_ending_process(entry: Entry, cause: ExitReason, out: list[Instruction]) -> None:
     """Start ending a process, and append a `Stop` instruction for the process to the list `out`.
 
     No effect if it is already ending.
@@ -33,7 +33,7 @@ def enter_ending_state(entry: Entry) -> None:
 
     From then on, its requests are ignored, and neither it nor its descendants can spawn processes.
     """
-    entry.enter(ENDING)
+    entry.transition_to(ENDING)
     entry.suspended = False
     if entry.may_spawn:
         _forbid_spawns(entry)

@@ -125,7 +125,7 @@ class Entry:
         self.memory_bytes = 0
         self.output_bytes = 0
 
-    if TYPE_CHECKING:  # a plain slot, declared read-only so that only `enter` writes it
+    if TYPE_CHECKING:  # a plain slot, declared read-only so that only `transition_to` writes it
 
         @property
         def state(self) -> Lifecycle:
@@ -134,7 +134,7 @@ class Entry:
             The scheduler's states `running`, `runnable` and `waiting` are all reported as `alive`.
             """
 
-    def enter(self, state: Lifecycle) -> None:
+    def transition_to(self, state: Lifecycle) -> None:
         """Change the state. Raises `InternalError` for a transition that is not in `TRANSITIONS`."""
         if state not in NEXT_STATES[self.state]:
             raise InternalError(f"invalid transition to state {state}, please report this: {self.describe()}")
@@ -145,7 +145,7 @@ class Entry:
         """Whether the process is neither ending nor exited. Only a live process's requests take effect."""
         return self.state in _LIVE_STATES
 
-    def is_within(self, root: Entry) -> bool:
+    def is_in_subtree_of(self, root: Entry) -> bool:
         """Return whether the process is `root` or one of its descendants. Takes O(depth) time."""
         entry: Entry | None = self
         while entry is not None and entry is not root:

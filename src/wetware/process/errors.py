@@ -14,7 +14,13 @@ from wetware.process.entry import INIT_PID
 if TYPE_CHECKING:
     from wetware.process.entry import Entry
 
-__all__ = ["EndingError", "InitError", "illegal_stimulus_error", "init_process_error", "limit_reached_error"]
+__all__ = [
+    "EndingError",
+    "InitError",
+    "illegal_stimulus_error",
+    "limit_reached_error",
+    "not_allowed_on_init_error",
+]
 
 
 class EndingError(ClosedError):
@@ -25,7 +31,7 @@ class InitError(LocalError):
     """The request was refused because process 1 (INIT) cannot be killed, paused, linked or watched."""
 
 
-def init_process_error(verb: str) -> InitError:
+def not_allowed_on_init_error(verb: str) -> InitError:
     """Return the error for an operation that is not allowed on process 1 (INIT)."""
     return InitError(f"process {INIT_PID} is the root of the process tree and cannot be {verb}")
 

@@ -26,8 +26,8 @@ __all__ = [
     "Continue",
     "DeliverPause",
     "DeliverResume",
-    "EndForeign",
     "Instruction",
+    "NotifyForeignLink",
     "NotifyMonitor",
     "Release",
     "Start",
@@ -103,7 +103,7 @@ class NotifyMonitor:
 
 
 @record(slots=True)
-class EndForeign:
+class NotifyForeignLink:
     """An instruction to report a local process's exit to the node that runs a process linked to it.
 
     Attributes:
@@ -127,5 +127,5 @@ Instruction = (
     | DeliverResume
     | AnswerWait
     | NotifyMonitor
-    | EndForeign
+    | NotifyForeignLink
 )

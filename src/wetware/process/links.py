@@ -17,10 +17,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import InternalError
-from wetware.process.ending import end, linked_exit_reason
+from wetware.process.ending import linked_exit_reason, start_ending_process
 from wetware.process.entry import is_live_requester
-from wetware.process.errors import init_process_error, limit_reached_error
-from wetware.process.instructions import EndForeign, Instruction
+from wetware.process.errors import limit_reached_error, not_allowed_on_init_error
+from wetware.process.instructions import Instruction, NotifyForeignLink
 from wetware.process.reasons import Linked, NodeLost
 from wetware.process.states import EXITED
 
@@ -56,7 +56,7 @@ class Links:
             raise limit_reached_error("links", used, self.allowed, f"process {entry.pid}")
 
     @staticmethod
-    def connect(a: Entry, b: Entry) -> None:
+    def link_local_processes(a: Entry, b: Entry) -> None:
         """Link two processes of this table."""
         a.links = a.links or {}
         b.links = b.links or {}
@@ -69,18 +69,18 @@ class Links:
         if not is_live_requester(stimulus.by):
             return _NO_INSTRUCTIONS
         if a is self._init or b is self._init:
-            raise init_process_error("linked")
+            raise not_allowed_on_init_error("linked")
         if a is b:
             return _NO_INSTRUCTIONS
         for dead, other in ((a, b), (b, a)):
             if dead.state == EXITED:
                 out: list[Instruction] = []
-                end(other, linked_exit_reason(dead), out)
+                start_ending_process(other, linked_exit_reason(dead), out)
                 return out
         if a.links is None or b not in a.links:
             self.check_limit(a)
             self.check_limit(b)
-            self.connect(a, b)
+            self.link_local_processes(a, b)
         return _NO_INSTRUCTIONS
 
     def unlink(self, stimulus: Unlink) -> Sequence[Instruction]:
@@ -96,13 +96,13 @@ class Links:
         if not is_live_requester(stimulus.by):
             return _NO_INSTRUCTIONS
         if entry is self._init:
-            raise init_process_error("linked")
+            raise not_allowed_on_init_error("linked")
         if isinstance(peer, int):
             raise InternalError(
                 f"a remote process cannot be identified by an integer: {peer} would be read as a local pid"
             )
         if entry.state == EXITED and entry.reason is not None:
-            return (EndForeign(entry, peer, entry.reason),)
+            return (NotifyForeignLink(entry, peer, entry.reason),)
         if entry.foreign is None or peer not in entry.foreign:
             self.check_limit(entry)
             entry.foreign = entry.foreign or {}
@@ -131,7 +131,7 @@ class Links:
         for entry in self.peers.pop(peer, ()):
             if entry.foreign is not None:
                 del entry.foreign[peer]
-            end(entry, signal, out)
+            start_ending_process(entry, signal, out)
         return out
 
     # --- the end of a process ---
@@ -142,11 +142,11 @@ class Links:
             for other in entry.links:
                 if other.links is not None:
                     del other.links[entry]
-                end(other, signal, out)
+                start_ending_process(other, signal, out)
         if entry.foreign and entry.reason is not None:
             for peer in entry.foreign:
                 self._remove_from_peer_index(entry, peer)
-                out.append(EndForeign(entry, peer, entry.reason))
+                out.append(NotifyForeignLink(entry, peer, entry.reason))
         entry.links = entry.foreign = None
 
     def _remove_from_peer_index(self, entry: Entry, peer: Hashable) -> None:

@@ -32,7 +32,7 @@ _NO_INSTRUCTIONS: Final[tuple[Instruction, ...]] = ()
 
 def start(entry: Entry) -> Sequence[Instruction]:
     """Mark a process as started: it becomes `alive`, or `paused` if a pause was already requested."""
-    entry.enter(ALIVE)
+    entry.transition_to(ALIVE)
     if entry.pending_pause is None:
         return _NO_INSTRUCTIONS
     return pause(entry, force=entry.pending_pause)
@@ -44,7 +44,7 @@ def pause(entry: Entry, *, force: bool) -> Sequence[Instruction]:
         entry.pending_pause = force or bool(entry.pending_pause)
         return _NO_INSTRUCTIONS
     if entry.state == ALIVE:
-        entry.enter(PAUSED)
+        entry.transition_to(PAUSED)
         if entry.handler and not force:
             entry.pause_delivered = True
             return (DeliverPause(entry),)
@@ -60,7 +60,7 @@ def resume(entry: Entry) -> Sequence[Instruction]:
         entry.pending_pause = None
     if entry.state != PAUSED:
         return _NO_INSTRUCTIONS
-    entry.enter(ALIVE)
+    entry.transition_to(ALIVE)
     out: list[Instruction] = []
     if entry.suspended:
         entry.suspended = False

@@ -117,12 +117,12 @@ class Exited(ExitReason):
 
     @property
     def wait_code(self) -> int:
-        """The program's own code."""
+        """The exit code that the program chose."""
         return self.code
 
     @property
     def exit_status(self) -> int:
-        """The program's own code, capped at 255 to fit an operating-system exit status."""
+        """The program's exit code, capped at 255 to fit an operating-system exit status."""
         return min(self.code, _MAX_EXIT_STATUS)
 
     def __str__(self) -> str:

@@ -75,12 +75,12 @@ class Recorder:
         self.add = self._ring.append
         """Records a stimulus that is about to be handled."""
 
-    def spawned(self, entry: Entry, stimulus: Spawn) -> None:
+    def record_spawn(self, entry: Entry, stimulus: Spawn) -> None:
         """Replace the last recorded event, a `Spawn`, with a record of the process that was created."""
         if self._ring:
             self._ring[-1] = (entry, stimulus.by, stimulus.link_to, stimulus.monitors)
 
-    def failed(self, error: Exception, *, refused: bool) -> None:
+    def record_failure(self, error: Exception, *, refused: bool) -> None:
         """Record that the last event was refused, or triggered a bug that a replay should reproduce."""
         if not self._ring:
             return
@@ -155,7 +155,7 @@ class _TranscriptWriter:
             entry, by, link_to, monitors = record
             options = self._format_process_option("by", by) + self._format_process_option("link", link_to)
             if monitors:
-                options += f" monitor={','.join(map(self._token, monitors))}"
+                options += f" monitor={','.join(map(self._token_label, monitors))}"
             yield from self._format_spawn_lines(entry, options)
         elif type(record) is RefusalRecord:
             what = (
@@ -181,11 +181,11 @@ class _TranscriptWriter:
         words[0] = {"shutdown-all": "shutdown"}.get(words[0], words[0])
         for name in ("entry", "a", "b"):
             if hasattr(stimulus, name):
-                words.append(self._name(getattr(stimulus, name)))
+                words.append(self._process_label(getattr(stimulus, name)))
         if hasattr(stimulus, "peer"):
             words.append(_escape_word(stimulus.peer))
         if hasattr(stimulus, "token"):
-            words.append(self._token(stimulus.token))
+            words.append(self._token_label(stimulus.token))
         if hasattr(stimulus, "reason"):
             words.append(_format_reason(stimulus.reason))
         if kind is Pause and stimulus.force:
@@ -195,14 +195,14 @@ class _TranscriptWriter:
         return " ".join(words) + self._format_process_option("by", getattr(stimulus, "by", None))
 
     def _format_process_option(self, name: str, entry: Entry | None) -> str:
-        return "" if entry is None else f" {name}={self._name(entry)}"
+        return "" if entry is None else f" {name}={self._process_label(entry)}"
 
-    def _name(self, entry: Entry) -> str:
+    def _process_label(self, entry: Entry) -> str:
         """Return a process's pid, followed by `~` if the pid has since been reused."""
         known = self._holders.get(entry.pid, entry)
         return f"{entry.pid}{'' if known is entry else '~'}"
 
-    def _token(self, token: Hashable) -> str:
+    def _token_label(self, token: Hashable) -> str:
         return self._tokens.setdefault(token, f"t{len(self._tokens) + 1}")
 
 

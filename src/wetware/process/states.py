@@ -5,8 +5,8 @@ Invariants:
 1. The table tracks the *lifecycle*: `starting`, `alive`, `paused`, `ending`, `exited`. Whether an alive
    process is runnable, running or waiting changes thousands of times a second, and only the scheduler knows
    it. `ProcessTable.snapshot(activity)` queries the scheduler, and shows that state instead of `alive`.
-2. `TRANSITIONS` lists every transition of the lifecycle. `Entry.enter` is the only place that changes a
-   state, and raises `InternalError` for a transition that is not listed. The simulation checks that each
+2. `TRANSITIONS` lists every transition of the lifecycle. `Entry.transition_to` is the only place that changes
+   a state, and raises `InternalError` for a transition that is not listed. The simulation checks that each
    listed one occurs, and the diagram in the documentation is generated from the list.
 3. `ending` leads only to `exited`, which is final: a process exits once.
 """

@@ -205,9 +205,9 @@ class Unlink:
 
 @record(slots=True)
 class LinkForeign:
-    """Link a local process to a remote process, on this node only. In other respects, this is like `Link`.
+    """Like `Link`, but link a local process to a remote one. Only this node's side of the link is recorded.
 
-    If the process has ended, `EndForeign` is returned immediately.
+    If the process has ended, `NotifyForeignLink` is returned immediately.
 
     Refused:
         InitError: the process is INIT.

@@ -27,13 +27,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import ClosedError, InternalError, WetwareError
-from wetware.process.ending import end, enter_ending_state
+from wetware.process.ending import enter_ending_state, start_ending_process
 from wetware.process.entry import FIRST_PID, INIT_PID, MAX_PID, Entry, is_live_requester
 from wetware.process.errors import (
     EndingError,
     illegal_stimulus_error,
-    init_process_error,
     limit_reached_error,
+    not_allowed_on_init_error,
 )
 from wetware.process.instructions import Instruction, Release, Start
 from wetware.process.links import Links
@@ -63,7 +63,7 @@ from wetware.process.stimuli import (
     UnlinkForeign,
     Wait,
 )
-from wetware.process.views import Row, TreeRow, listing, subtree, tree
+from wetware.process.views import Row, TreeRow, listing, subtree, tree_rows
 from wetware.process.watchers import Watchers
 
 if TYPE_CHECKING:
@@ -109,7 +109,7 @@ class ProcessTable:
         self.max_processes = max_processes
         self.max_children = max_children
         self.init = Entry(INIT_PID, None, 0.0, None, None)
-        self.init.enter(ALIVE)
+        self.init.transition_to(ALIVE)
         self.closed = False
         self._recorder = Recorder(recorded)
         self._by_pid: dict[int, Entry] = {}
@@ -169,7 +169,7 @@ class ProcessTable:
         self, activity: Callable[[Entry], Activity] | None = None, *, root: Entry | None = None
     ) -> list[TreeRow]:
         """Return the rows of `snapshot` in tree order, with their depths."""
-        return tree(root or self.init, activity)
+        return tree_rows(root or self.init, activity)
 
     def transcript(self) -> str:
         """Return the most recent input events as a transcript that can be replayed (see `recorder.py`)."""
@@ -198,14 +198,14 @@ class ProcessTable:
             return handler(stimulus)
         except Exception as error:
             refused = isinstance(error, WetwareError) and not isinstance(error, InternalError)
-            self._recorder.failed(error, refused=refused)
+            self._recorder.record_failure(error, refused=refused)
             if not refused:
                 error.add_note(f"the last events of the process table were:\n{self.transcript()}")
             raise
 
     # --- spawns -----------------------------------------------------------------------------------------
 
-    def check(self, stimulus: Spawn) -> Entry:
+    def validate_spawn(self, stimulus: Spawn) -> Entry:
         """Validate a spawn without performing it, and return the parent that it would get.
 
         Raises the same errors as `handle` would.
@@ -222,7 +222,7 @@ class ProcessTable:
             raise EndingError(f"process {parent.pid} {ended}; choose another parent")
         if link_to is not None:
             if link_to is self.init:
-                raise init_process_error("linked")
+                raise not_allowed_on_init_error("linked")
             if not link_to.live:
                 raise EndingError(f"cannot link to process {link_to.pid}: it is ending")
             self.links.check_limit(link_to)
@@ -238,7 +238,7 @@ class ProcessTable:
                 raise limit_reached_error(
                     ACCOUNT_PROCESSES_LIMIT_NAME, owned, owner.max_processes, f"the account {owner.name}"
                 )
-        for budget in self._budgets(parent, stimulus):
+        for budget in self._budgets_for_child(parent, stimulus):
             budget.check_process_limit()
         if stimulus.monitors and len(dict.fromkeys(stimulus.monitors)) > self.watchers.max_monitors:
             raise limit_reached_error(
@@ -258,18 +258,18 @@ class ProcessTable:
 
     def budgets(self, stimulus: Spawn) -> Budgets:
         """Return the budgets that the spawned process would count against."""
-        return self._budgets(self._parent(stimulus), stimulus)
+        return self._budgets_for_child(self._parent(stimulus), stimulus)
 
     @staticmethod
-    def _budgets(parent: Entry, stimulus: Spawn) -> Budgets:
+    def _budgets_for_child(parent: Entry, stimulus: Spawn) -> Budgets:
         by, own, budgets = stimulus.by, stimulus.budget, parent.budgets
         if by is not None and by.budgets and by.budgets is not budgets:
             budgets = tuple(dict.fromkeys((*budgets, *by.budgets)))
         return budgets if own is None else (*budgets, own)
 
     def _spawn(self, stimulus: Spawn) -> Sequence[Instruction]:
-        parent = self.check(stimulus)
-        budgets = self._budgets(parent, stimulus)
+        parent = self.validate_spawn(stimulus)
+        budgets = self._budgets_for_child(parent, stimulus)
         # Nothing below may raise: a refused spawn must leave the table unchanged.
         by_pid = self._by_pid
         pid = self._next_pid
@@ -286,7 +286,7 @@ class ProcessTable:
         by_pid[pid] = parent.children[pid] = entry
         entry.monitors = dict.fromkeys(stimulus.monitors) if stimulus.monitors else None
         if stimulus.link_to is not None:
-            self.links.connect(entry, stimulus.link_to)
+            self.links.link_local_processes(entry, stimulus.link_to)
         owner = stimulus.owner or (None if stimulus.by is None else stimulus.by.owner)
         if owner is not None:
             entry.owner = owner
@@ -296,7 +296,7 @@ class ProcessTable:
             budget.live += 1
         if stimulus.budget is not None:
             stimulus.budget.root = entry
-        self._recorder.spawned(entry, stimulus)
+        self._recorder.record_spawn(entry, stimulus)
         return (Start(entry),)
 
     def _on_started(self, stimulus: Started) -> Sequence[Instruction]:
@@ -313,9 +313,9 @@ class ProcessTable:
         if not is_live_requester(stimulus.by):
             return _NO_INSTRUCTIONS
         if stimulus.entry is self.init:
-            raise init_process_error("killed")
+            raise not_allowed_on_init_error("killed")
         out: list[Instruction] = []
-        end(stimulus.entry, stimulus.reason, out)
+        start_ending_process(stimulus.entry, stimulus.reason, out)
         return out
 
     def _shutdown_all(self, _stimulus: ShutdownAll) -> Sequence[Instruction]:
@@ -323,7 +323,7 @@ class ProcessTable:
         reason = Shutdown()
         out: list[Instruction] = []
         for entry in self:
-            end(entry, reason, out)
+            start_ending_process(entry, reason, out)
         return out
 
     def _on_stopped(self, stimulus: Stopped) -> Sequence[Instruction]:
@@ -343,7 +343,7 @@ class ProcessTable:
         if reason is None or parent is None or parent.children is None:  # not stopped yet, or gone already
             raise illegal_stimulus_error(stimulus, entry)
         pid = entry.pid
-        entry.enter(EXITED)
+        entry.transition_to(EXITED)
         entry.parent = None
         del self._by_pid[pid], parent.children[pid]
         if entry.owner is not None:
@@ -364,7 +364,7 @@ class ProcessTable:
             for child in entry.children.values():
                 child.parent = self.init
                 orphans[child.pid] = child
-                end(child, killed, out)
+                start_ending_process(child, killed, out)
             entry.children = None
         return out
 
@@ -374,14 +374,14 @@ class ProcessTable:
         if not is_live_requester(stimulus.by):
             return _NO_INSTRUCTIONS
         if stimulus.entry is self.init:
-            raise init_process_error("paused")
+            raise not_allowed_on_init_error("paused")
         return pause(stimulus.entry, force=stimulus.force)
 
     def _resume(self, stimulus: Resume) -> Sequence[Instruction]:
         if not is_live_requester(stimulus.by):
             return _NO_INSTRUCTIONS
         if stimulus.entry is self.init:
-            raise init_process_error("resumed")
+            raise not_allowed_on_init_error("resumed")
         return resume(stimulus.entry)
 
     def _on_handler_registered(self, stimulus: HandlerRegistered) -> Sequence[Instruction]:

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
     from wetware.process.states import Activity, DisplayState
 
-__all__ = ["Row", "TreeRow", "listing", "subtree", "tree"]
+__all__ = ["Row", "TreeRow", "listing", "subtree", "tree_rows"]
 
 
 class Row(NamedTuple):
@@ -71,7 +71,7 @@ class TreeRow(NamedTuple):
     row: Row
 
 
-def row(entry: Entry, activity: Callable[[Entry], Activity] | None) -> Row:
+def process_row(entry: Entry, activity: Callable[[Entry], Activity] | None) -> Row:
     """Return the row of one process. Without `activity`, an alive process is shown as runnable."""
     state: DisplayState = "runnable"
     if entry.state != ALIVE:
@@ -96,7 +96,7 @@ def row(entry: Entry, activity: Callable[[Entry], Activity] | None) -> Row:
 
 def listing(entries: Iterable[Entry], activity: Callable[[Entry], Activity] | None) -> list[Row]:
     """Return the rows of these processes, ordered by pid."""
-    return [row(entry, activity) for entry in sorted(entries, key=_pid)]
+    return [process_row(entry, activity) for entry in sorted(entries, key=_pid)]
 
 
 def subtree(root: Entry) -> Iterator[tuple[Entry, int, bool]]:
@@ -118,9 +118,9 @@ def subtree(root: Entry) -> Iterator[tuple[Entry, int, bool]]:
             stack += reversed(below)
 
 
-def tree(root: Entry, activity: Callable[[Entry], Activity] | None) -> list[TreeRow]:
+def tree_rows(root: Entry, activity: Callable[[Entry], Activity] | None) -> list[TreeRow]:
     """Return the rows of a process and its descendants as a tree."""
-    return [TreeRow(depth, last, row(entry, activity)) for entry, depth, last in subtree(root)]
+    return [TreeRow(depth, last, process_row(entry, activity)) for entry, depth, last in subtree(root)]
 
 
 def _pid(entry: Entry) -> int:

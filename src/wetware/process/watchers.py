@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from wetware.process.errors import illegal_stimulus_error, init_process_error, limit_reached_error
+from wetware.process.errors import illegal_stimulus_error, limit_reached_error, not_allowed_on_init_error
 from wetware.process.instructions import AnswerWait, Instruction, NotifyMonitor
 from wetware.process.states import EXITED
 
@@ -42,7 +42,7 @@ class Watchers:
         entry, token = stimulus.entry, stimulus.token
         if entry.state == EXITED and entry.reason is not None:
             return (AnswerWait(token, entry.reason),)
-        entry.waits = self._add(stimulus, entry.waits, "waits", self.max_waits)
+        entry.waits = self._add_watcher(stimulus, entry.waits, "waits", self.max_waits)
         return _NO_INSTRUCTIONS
 
     def monitor(self, stimulus: Monitor) -> Sequence[Instruction]:
@@ -50,15 +50,15 @@ class Watchers:
         entry, token = stimulus.entry, stimulus.token
         if entry.state == EXITED and entry.reason is not None:
             return (NotifyMonitor(token, entry.reason),)
-        entry.monitors = self._add(stimulus, entry.monitors, "monitors", self.max_monitors)
+        entry.monitors = self._add_watcher(stimulus, entry.monitors, "monitors", self.max_monitors)
         return _NO_INSTRUCTIONS
 
-    def _add(
+    def _add_watcher(
         self, stimulus: Wait | Monitor, held: dict[Hashable, None] | None, name: str, allowed: int
     ) -> dict[Hashable, None]:
         entry, token = stimulus.entry, stimulus.token
         if entry is self._init:
-            raise init_process_error("waited for" if name == "waits" else "monitored")
+            raise not_allowed_on_init_error("waited for" if name == "waits" else "monitored")
         tokens = held or {}
         if token in tokens:
             raise illegal_stimulus_error(stimulus, entry)

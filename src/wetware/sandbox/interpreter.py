@@ -31,7 +31,13 @@ from wetware.capnp.client import Client
 from wetware.errors import ClosedError, LocalError
 from wetware.host.process import Process
 from wetware.process.reasons import Exited, Killed, Limit
-from wetware.sandbox.replies import exceeded_limit, framed, new_token, request, result_fields
+from wetware.sandbox.replies import (
+    encode_request,
+    exceeded_limit,
+    new_token,
+    result_fields,
+    with_length_prefix,
+)
 from wetware.sandbox.result import Result
 from wetware.sandbox.run import (
     DEFAULT_DEADLINE_SECONDS,
@@ -57,7 +63,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.snapshots.saved import SavedSession, Start
     from wetware.sandbox.traced_calls import TracedCalls
 
-__all__ = ["NEW_SESSION_ARGUMENTS", "Interpreter", "expiry"]
+__all__ = ["NEW_SESSION_ARGUMENTS", "Interpreter", "expiry_time"]
 
 _CREATION_ONLY_ARGUMENTS: Final = ("packages", "imports")
 NEW_SESSION_ARGUMENTS: Final = ("values", "files", "packages", "imports", "env")
@@ -66,7 +72,7 @@ INTERRUPT_GRACE_SECONDS: Final = 1.0
 """How long an interrupted snippet may take to stop before the interpreter is killed."""
 
 
-def _seconds(name: str, given: float | str) -> float:
+def _duration_in_seconds(name: str, given: float | str) -> float:
     """Convert the duration argument `name` to seconds. Raises `LocalError` if it is invalid."""
     try:
         return parse_duration(given) if isinstance(given, str) else float(given)
@@ -74,15 +80,15 @@ def _seconds(name: str, given: float | str) -> float:
         raise LocalError(f"{name}: {error}") from None
 
 
-def expiry(after: float | str | None) -> float:
+def expiry_time(after: float | str | None) -> float:
     """Return the Unix time at which a session expires, or 0 for never. Raises `LocalError`."""
-    return 0.0 if after is None else time.time() + _seconds("expires", after)
+    return 0.0 if after is None else time.time() + _duration_in_seconds("expires", after)
 
 
 def _snippet_request(source: str, name: str, inputs: dict[str, object]) -> bytes:
     if inputs:
-        return request({"source": source, "name": name, **inputs})
-    return framed(snippet_request.encode_persistent_request(source, name))
+        return encode_request({"source": source, "name": name, **inputs})
+    return with_length_prefix(snippet_request.encode_persistent_request(source, name))
 
 
 class Interpreter:
@@ -107,7 +113,7 @@ class Interpreter:
         renewed: bool = False,
     ) -> None:
         check_names(spec, RunSpec, "interpreter")
-        self._idle = _seconds("idle", idle)
+        self._idle = _duration_in_seconds("idle", idle)
         if "stdin" in spec:
             raise LocalError("each snippet has its own stdin: pass `stdin` to `run` instead")
         if "on_output" in spec:
@@ -144,7 +150,7 @@ class Interpreter:
         if self._entered:
             raise LocalError("this interpreter was already started; create a new one")
         if self._process is None:  # a fork is already running
-            await self._begin()
+            await self._start_process()
         self._entered = True
         return self
 
@@ -152,12 +158,12 @@ class Interpreter:
     def _output_limit(self) -> int:
         return DEFAULT_OUTPUT_BYTES if self._limits.output is None else self._limits.output
 
-    async def _begin(self) -> None:
+    async def _start_process(self) -> None:
         options: dict[str, Any] = {**self._spec}
         if self._start is not None:
             sessions = saved_sessions_of(self._node)
             start = await sessions.find(self._start)
-            self._limits = self._limits_from(start)
+            self._limits = self._limits_for_resumed_session(start)
             program: Any = await sessions.program(start, self._limits)
         self._calls = trace_calls(options)
         first = initial_request(self._token, options)
@@ -172,13 +178,13 @@ class Interpreter:
         self._is_starting, self._cpu_used = True, None
         try:
             # Send this now, so that the interpreter is ready when the first snippet arrives.
-            await self._streams.send(request(first))
+            await self._streams.send(encode_request(first))
         except BaseException:
             await self.close()
             raise
         self._start_idle_timer()
 
-    def _limits_from(self, start: SavedSession) -> Limits:
+    def _limits_for_resumed_session(self, start: SavedSession) -> Limits:
         return start.narrowed(self._spec.get("limits"))
 
     async def __aexit__(self, *_error: object) -> None:
@@ -243,7 +249,7 @@ class Interpreter:
             ClosedError: The interpreter has ended; the message says why.
             LocalError: An argument is invalid.
         """
-        seconds = _seconds("timeout", timeout)
+        seconds = _duration_in_seconds("timeout", timeout)
         inputs: dict[str, object] = {}
         if (content := as_bytes(stdin)) or values or files or not isinstance(source, str):
             inputs = {
@@ -257,15 +263,20 @@ class Interpreter:
                 self._count += 1
                 encoded = _snippet_request(source, f"<snippet {self._count}>", inputs)
                 with traced_snippet(self._node, self._calls) as traced:
-                    result = await (self._run_first if self._is_starting else self._run)(encoded, seconds)
+                    result = await (self._run_first_snippet if self._is_starting else self._run)(
+                        encoded, seconds
+                    )
                     if traced is not None:
                         traced.ended(result.reason, ok=result.ok)
                 return result
             finally:
                 self._start_idle_timer()
 
-    async def _run_first(self, message: bytes, seconds: float) -> Result:
-        """Run a process's first snippet after an empty one, so that it is not charged for process startup."""
+    async def _run_first_snippet(self, message: bytes, seconds: float) -> Result:
+        """Run a process's first snippet.
+
+        An empty snippet runs beforehand, so that the real one is not charged for the startup of the process.
+        """
         self._is_starting = False
         startup = await self._run(_snippet_request("None", "<start>", {}), seconds)
         if not self.alive or (isinstance(startup.reason, Limit) and startup.reason.which == "deadline"):
@@ -308,7 +319,7 @@ class Interpreter:
         """
         if replicas < 1:
             raise LocalError(f"replicas must be at least 1, not {replicas}")
-        until, sessions = expiry(expires), saved_sessions_of(self._node)
+        until, sessions = expiry_time(expires), saved_sessions_of(self._node)
         return await sessions.keep(await self._capture_state(), copies=replicas, expires=until)
 
     async def _capture_state(self) -> SavedSession:
@@ -329,7 +340,7 @@ class Interpreter:
         The caller must hold the lock.
         """
         self._cpu_used = None  # the next snippet must not be charged for the snapshot
-        prepare = self._streams.send(request({"rest": True}))
+        prepare = self._streams.send(encode_request({"rest": True}))
         return await saved_sessions_of(self._node).capture_when_idle(self._process, prepare)
 
     async def fork(self, count: int = 1, *, same_random: bool = False) -> list[Interpreter]:
@@ -354,7 +365,7 @@ class Interpreter:
         ]
         try:
             for fork in forks:
-                await fork._begin()  # noqa: SLF001 - of this class
+                await fork._start_process()  # noqa: SLF001 - of this class
         except BaseException:
             started_forks = [fork for fork in forks if fork._process is not None]  # noqa: SLF001 - as above
             await asyncio.gather(*(fork.close() for fork in started_forks))
@@ -423,7 +434,7 @@ class Interpreter:
         """Interrupt the snippet and return its reply, or None if the process had to be killed."""
         try:
             async with asyncio.timeout(INTERRUPT_GRACE_SECONDS):
-                await self._streams.send(request({"interrupt": True}))
+                await self._streams.send(encode_request({"interrupt": True}))
                 reply = await self._streams.wait_for_reply(self._output_limit, checked=False)
             if reply is not None:
                 return reply

@@ -19,7 +19,7 @@ import time
 from typing import TYPE_CHECKING, Any
 
 from wetware.errors import LocalError, WetwareError
-from wetware.sandbox.interpreter import NEW_SESSION_ARGUMENTS, Interpreter, expiry
+from wetware.sandbox.interpreter import NEW_SESSION_ARGUMENTS, Interpreter, expiry_time
 from wetware.sandbox.snapshots.session_index import NoSessionError
 from wetware.wasm.limits import Limits
 
@@ -60,13 +60,13 @@ class NamedInterpreter(Interpreter):
         self._suspended = False
 
     @property
-    def _sessions(self) -> SessionStore:
+    def _session_store(self) -> SessionStore:
         # only a `Node` has named sessions
         sessions: SessionStore = self._node.sessions  # type: ignore[attr-defined]
         return sessions
 
-    async def _begin(self) -> None:
-        kept = await self._sessions.index()
+    async def _start_process(self) -> None:
+        kept = await self._session_store.index()
         if self._session_lock is None:
             self._session_lock = await asyncio.to_thread(kept.lock, self._name)
         try:
@@ -80,7 +80,7 @@ class NamedInterpreter(Interpreter):
                 self._spec = given
             except NoSessionError:
                 self._start, self._spec = None, self._full_spec
-            await super()._begin()
+            await super()._start_process()
         except BaseException:
             self._session_lock.release()
             self._session_lock = None
@@ -94,9 +94,9 @@ class NamedInterpreter(Interpreter):
 
     async def _wake(self) -> None:
         if self._suspended:
-            await self._begin()
+            await self._start_process()
 
-    def _limits_from(self, start: SavedSession) -> Limits:
+    def _limits_for_resumed_session(self, start: SavedSession) -> Limits:
         # The owner of a named session may also raise its limits.
         given = self._spec.get("limits")
         return start.limits if given is None else Limits.of(given)
@@ -118,9 +118,9 @@ class NamedInterpreter(Interpreter):
 
     async def _save_under_name(self) -> None:
         """Save the session. The caller must hold the lock."""
-        sessions = self._sessions
+        sessions = self._session_store
         taken = await sessions.snapshot_from_capture(await self._capture_process(), self._limits)
-        await sessions.keep(taken, self._name, expires=expiry(self._expires))
+        await sessions.keep(taken, self._name, expires=expiry_time(self._expires))
 
     async def close(self) -> None:
         """Save the session, and end its process."""

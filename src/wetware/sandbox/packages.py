@@ -1,4 +1,4 @@
-"""Packages for snippets: builds a list of requirements into a program once, and caches it per user.
+"""Builds the program that runs snippets with a given list of packages. It is built once, and cached per user.
 
 Invariants:
 
@@ -30,7 +30,7 @@ from wetware.capnp.rpc.exceptions import OverloadedError
 from wetware.errors import LocalError
 from wetware.wasm.limits import Limits
 from wetware.wasm.python import data_package
-from wetware.wasm.python.bundle import MAIN, BundleError, pack, unbundle
+from wetware.wasm.python.bundle import MAIN_FILE_NAME, BundleError, create_archive, unbundle
 from wetware.wasm.python.compression import mentions_compression, with_compression
 from wetware.wasm.python.declared import is_index_requirement, script_requirements
 from wetware.wasm.python.preloading import IMPORTS_FILE, encode_imports_file
@@ -91,7 +91,7 @@ async def program_with_packages(
     if known is not None and known.is_file():
         return known
     path, made = await asyncio.to_thread(_get_or_build_program, requirements, links, modules)
-    uncompiled = made and (bool(links) or data_package.resolve(requirements) is None)
+    uncompiled = made and (bool(links) or data_package.resolve_to_installed_wheels(requirements) is None)
     if uncompiled and node is not None and not modules and path.stat().st_size >= PRECOMPILE_THRESHOLD_BYTES:
         await compile_modules(node, given)
     if not links:
@@ -127,7 +127,7 @@ def script_with_packages(source: bytes, say: Callable[[str], object]) -> bytes |
     if not requirements:
         return None
     path, _ = _get_or_build_program(sorted(set(requirements)), [], b"", say)
-    return pack({**unbundle(path.read_bytes()), MAIN: source})
+    return create_archive({**unbundle(path.read_bytes()), MAIN_FILE_NAME: source})
 
 
 async def compile_modules(node: Any, packages: Iterable[str | Path]) -> None:
@@ -149,7 +149,7 @@ def _get_or_build_program(
 ) -> tuple[Path, bool]:
     """Return the program's path in the cache, and whether this call built it."""
     # Without the extras in the key, a list that was cached before their installation would not use them.
-    extras = data_package.folders(data_package.WHEELS) if requirements else []
+    extras = data_package.installed_folders(data_package.WHEELS_FOLDER) if requirements else []
     found = _find_wheels([*links, *extras])
     wheels = [(str(wheel), wheel.stat().st_size, wheel.stat().st_mtime_ns) for wheel in found]
     made_of = [
@@ -180,7 +180,7 @@ def _build_program(
 
     more = {IMPORTS_FILE: imports} if imports else {}
     if not requirements and not links:
-        return pack({MAIN: SNIPPET_RUNNER_SOURCE, **more})
+        return create_archive({MAIN_FILE_NAME: SNIPPET_RUNNER_SOURCE, **more})
     # If only directories are given, install all wheels in them.
     named = requirements
     if set(named) <= {COMPRESSION}:
@@ -188,7 +188,7 @@ def _build_program(
     if not named:
         raise LocalError(f"there are no wheels in {', '.join(map(str, links))}")
     with tempfile.TemporaryDirectory(prefix="ww-packages-") as scratch:
-        program = Path(scratch, MAIN)
+        program = Path(scratch, MAIN_FILE_NAME)
         declared = f"# /// script\n# dependencies = {json.dumps(named)}\n# ///\n"
         program.write_bytes(declared.encode() + SNIPPET_RUNNER_SOURCE)
         return build(program, links=links, say=say, more=more, index_only=True).content

@@ -17,7 +17,7 @@ from wetware.base import plain_data
 from wetware.base.snippet_request import MAX_VALUE_BYTES
 from wetware.errors import LocalError
 from wetware.process.reasons import Limit
-from wetware.wasm.python.bundle import MAIN, BundleError, check_name, pack
+from wetware.wasm.python.bundle import MAIN_FILE_NAME, BundleError, check_name, create_archive
 from wetware.wasm.python.program import SNIPPET_RUNNER_SOURCE
 
 if TYPE_CHECKING:
@@ -25,15 +25,15 @@ if TYPE_CHECKING:
 
 __all__ = [
     "SNIPPET_RUNNER_PROGRAM",
+    "encode_request",
     "exceeded_limit",
     "extract_reply",
-    "framed",
     "new_token",
-    "request",
     "result_fields",
+    "with_length_prefix",
 ]
 
-SNIPPET_RUNNER_PROGRAM: Final = pack({MAIN: SNIPPET_RUNNER_SOURCE})
+SNIPPET_RUNNER_PROGRAM: Final = create_archive({MAIN_FILE_NAME: SNIPPET_RUNNER_SOURCE})
 
 MAX_REPLY_BYTES: Final = 3 * MAX_VALUE_BYTES
 """The maximum size of a reply in bytes: the value, displayed items and file names, but not file contents."""
@@ -49,12 +49,12 @@ def new_token() -> str:
     return secrets.token_hex(16)
 
 
-def request(content: Mapping[str, object]) -> bytes:
+def encode_request(content: Mapping[str, object]) -> bytes:
     """Encode a request with a length prefix. Raises `LocalError` if it is not plain data."""
-    return framed(plain_data.encode(content))
+    return with_length_prefix(plain_data.encode(content))
 
 
-def framed(encoded: bytes) -> bytes:
+def with_length_prefix(encoded: bytes) -> bytes:
     """Prefix an encoded request with its length."""
     if len(encoded) >= 1 << 32:
         raise LocalError("the snippet, its values and its files are larger than 4 GiB")

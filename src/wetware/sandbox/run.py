@@ -24,12 +24,12 @@ from wetware.errors import LimitError, LocalError
 from wetware.process.reasons import Exited, Limit
 from wetware.sandbox.replies import (
     SNIPPET_RUNNER_PROGRAM,
+    encode_request,
     exceeded_limit,
     extract_reply,
-    framed,
     new_token,
-    request,
     result_fields,
+    with_length_prefix,
 )
 from wetware.sandbox.result import Result
 from wetware.sandbox.running import ActiveRun
@@ -194,8 +194,8 @@ async def _start_snippet(
     on_output: Callable[[str], object] | None,
     options: dict[str, Any],
 ) -> ActiveRun:
-    """Start an interpreter, with the snippet and its stdin as its standard input."""
-    output, allowed = limits.output or 0, _with_reply_allowance(limits)
+    """Start an interpreter process whose standard input holds the snippet and the snippet's own input."""
+    output, allowed = limits.output or 0, _with_extra_output_for_reply(limits)
     # Without this, the space for the reply alone would make a node refuse the run under a policy.
     if (ceiling := getattr(node, "max_output", None)) is not None and ceiling < (allowed.output or 0):
         allowed = replace(allowed, output=ceiling)
@@ -203,12 +203,12 @@ async def _start_snippet(
     token = new_token()
     _add_compression(source, options)
     if any(map(options.get, _REQUEST_ARGUMENTS)):
-        content = request({**initial_request(token, options), "source": source})
+        content = encode_request({**initial_request(token, options), "source": source})
     else:
         for name in ("values", "files"):
             options.pop(name, None)
         options.setdefault("name", _PROGRAM_NAME)
-        content = framed(snippet_request.encode(token, source))
+        content = with_length_prefix(snippet_request.encode(token, source))
     content += stdin
     options["limits"] = allowed
     program = await snippet_runner_for(node, options)
@@ -291,7 +291,7 @@ def apply_output_limit(reason: ExitReason, output: bytearray, errors: bytearray,
 
 
 @lru_cache(64)
-def _with_reply_allowance(limits: Limits) -> Limits:
+def _with_extra_output_for_reply(limits: Limits) -> Limits:
     """Return the limits of a snippet's process, with extra output allowance for the reply."""
     return replace(limits, output=(limits.output or 0) + 2 * MAX_FILE_BYTES)
 

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
     from wetware.spawn.process_info import ProcessInfo
 
-__all__ = ["ActiveRun", "EndedRun", "collect"]
+__all__ = ["ActiveRun", "EndedRun", "read_until_eof"]
 
 READ_CHUNK_BYTES: Final = 1 << 18
 STOP_GRACE_SECONDS: Final = 2.0
@@ -103,8 +103,12 @@ class ActiveRun:
                 return reason, self.process.info()
         end = asyncio.ensure_future(self.process.monitor())
         streams = [
-            asyncio.ensure_future(collect(self.process.stdout, self.output, self._deliver_and_limit_output)),
-            asyncio.ensure_future(collect(self.process.stderr, self.errors, self._deliver_and_limit_output)),
+            asyncio.ensure_future(
+                read_until_eof(self.process.stdout, self.output, self._deliver_and_limit_output)
+            ),
+            asyncio.ensure_future(
+                read_until_eof(self.process.stderr, self.errors, self._deliver_and_limit_output)
+            ),
         ]
         try:
             await _wait_for_all_tasks([end, *streams])
@@ -226,7 +230,7 @@ class _OutputForwarder:
             self._callback(text)
 
 
-async def collect(stream: Any, into: bytearray, check: Callable[[], None]) -> bool:
+async def read_until_eof(stream: Any, into: bytearray, check: Callable[[], None]) -> bool:
     """Read a stream into a buffer until EOF. Return False if its node is lost first.
 
     `check` is called after each chunk.

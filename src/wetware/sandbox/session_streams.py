@@ -17,7 +17,7 @@ from wetware.base.snippet_request import MAX_FILE_BYTES
 from wetware.errors import BrokenError, ClosedError, RemoteError
 from wetware.host.process import Process
 from wetware.sandbox.replies import extract_reply
-from wetware.sandbox.running import collect
+from wetware.sandbox.running import read_until_eof
 
 __all__ = ["SessionStreams"]
 
@@ -110,7 +110,7 @@ class SessionStreams:
             is_replying = self._reply is not None or self._token.encode() in self.output
             if checked and size > max_output and not is_replying:
                 return None
-            await self._changed()
+            await self._next_output_or_exit()
             self._read_available()
         return reply
 
@@ -126,14 +126,16 @@ class SessionStreams:
         await asyncio.gather(self.exit, *self._readers, return_exceptions=True)
 
     def _start_readers(self) -> list[asyncio.Task[bool]]:
-        return [asyncio.create_task(collect(stream, into, self._wake)) for stream, into in self._sources]
+        return [
+            asyncio.create_task(read_until_eof(stream, into, self._wake)) for stream, into in self._sources
+        ]
 
     def _read_available(self) -> None:
         if self._is_local:
             for stream, into in self._sources:
                 into.extend(stream.read_nowait())
 
-    def _changed(self) -> asyncio.Future[None]:
+    def _next_output_or_exit(self) -> asyncio.Future[None]:
         """Return a future that is done once there is more output, or the process ends."""
         self._waiter = waiter = self.exit.get_loop().create_future()
         if self._is_local:

@@ -54,7 +54,7 @@ class TracedCalls:
             if exported_method_names(given) is not None:
                 wrapped[name] = _TracedObject(self, name, given)
             else:
-                wrapped[name] = Membrane(partial(self._start, name), done=self._end).wrap(given)
+                wrapped[name] = Membrane(partial(self._start, name), done=self._end_call_span).wrap(given)
         for name in NETWORK & wrapped.keys():
             options[name] = wrapped.pop(name)
         if wrapped:
@@ -87,7 +87,7 @@ class TracedCalls:
             name, kind, attributes = _describe_call_span(granted_as, crossing)
             self._open[crossing] = self.tracer.start_span(name, self.parent, kind, attributes)
 
-    def _end(self, crossing: Crossing, error: BaseException | None) -> None:
+    def _end_call_span(self, crossing: Crossing, error: BaseException | None) -> None:
         if (span := self._open.pop(crossing, None)) is None:
             return
         try:

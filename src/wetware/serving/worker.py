@@ -75,7 +75,7 @@ class Worker(WorkerSlot):
     @property
     def is_backlogged(self) -> bool:
         """Whether the process has such a large backlog that its clients should be paused."""
-        return self._channel.unread > MAX_BACKLOG_BYTES
+        return self._channel.unread_byte_count > MAX_BACKLOG_BYTES
 
     def begin(self, requests: list[PendingRequest]) -> None:
         """Send requests to the process."""

@@ -5,9 +5,9 @@ Invariants:
 1. The guest buffers writes to a stream from the first one that the host accepts until its next host call of
    another kind. So a prompt appears before the input is read, and writing to a closed descriptor fails.
 2. A guest that keeps computing delays its buffered output by at most one time slice.
-3. Buffering is allowed only for outputs that accept any amount at once (`add`), and only while a full buffer
-   would stay within the output limit. It is disabled while a slow reader has no capacity, so the guest blocks
-   in its write as usual.
+3. Buffering is allowed only for outputs that accept any amount at once (`write_all`), and only while a full
+   buffer would stay within the output limit. It is disabled while a slow reader has no capacity, so the guest
+   blocks in its write as usual.
 4. A failure to write buffered output is reported by the next write or, if there is none, in the exit reason.
 5. A malicious module can write to the buffer directly, so the stream number and size found there are
    validated. The bytes themselves are output that the process could have printed anyway.
@@ -85,9 +85,9 @@ class BufferedGuestOutput:
         self.lost: OSError | None = None
 
     # --- called while the process is not running ---
-    def allow(self, descriptor: int, output: Output) -> None:
+    def allow_buffering(self, descriptor: int, output: Output) -> None:
         """Allow the guest to buffer further writes to a stream. Call this after the host accepts a write."""
-        if hasattr(output, "add") and self.lost is None and self._is_below_output_limit():
+        if hasattr(output, "write_all") and self.lost is None and self._is_below_output_limit():
             self._header[BUFFERED_STREAMS_MASK_OFFSET // 4] = 1 << descriptor
             if self._watch is not None:
                 self._watch.start_watching(self)
@@ -98,7 +98,7 @@ class BufferedGuestOutput:
         self.disable_buffering()
 
     def disable_buffering(self) -> None:
-        """Make the guest stop buffering its output until the next call of `self.allow()`."""
+        """Make the guest stop buffering its output until the next call of `allow_buffering`."""
         self._header[BUFFERED_STREAMS_MASK_OFFSET // 4] = 0
 
     def flush(self) -> None:
@@ -108,7 +108,7 @@ class BufferedGuestOutput:
                 self._write(min(self._header[0], BUFFER_BYTES))
                 self._header[0] = self._flushed_bytes = 0
 
-    def take(self) -> None:
+    def forward_buffered_bytes(self) -> None:
         """Write the buffered bytes to their stream, but do not empty the buffer.
 
         The guest may have been preempted in the middle of a write. When it resumes, it appends at the
@@ -125,7 +125,7 @@ class BufferedGuestOutput:
         return limit is None or self._caller.output_used + BUFFER_BYTES <= limit
 
     def close(self) -> None:
-        """Stop reading the memory, which is about to be freed."""
+        """Stop reading the output buffer, because the guest's memory is about to be freed."""
         with self._lock:
             self._closed = True
 
@@ -152,13 +152,16 @@ class BufferedGuestOutput:
     def _write(self, size: int) -> None:
         header, begin = self._header, self._flushed_bytes
         output: Any = self._caller.outputs.get(header[STREAM_OFFSET // 4])
-        if size <= begin or not hasattr(output, "add"):
+        if size <= begin or not hasattr(output, "write_all"):
             return
-        if self._caller.refused_memory and self._caller.program.corruption(self._caller) is not None:
+        if (
+            self._caller.refused_memory
+            and self._caller.program.memory_corruption_reason(self._caller) is not None
+        ):
             return  # the buffer may hold a wrong result, and the process is about to be ended
         self._caller.output_used += size - begin
         try:
-            output.add(ctypes.string_at(self._address + CONTENT_OFFSET + begin, size - begin))
+            output.write_all(ctypes.string_at(self._address + CONTENT_OFFSET + begin, size - begin))
             if not (output.writable(self._caller) and self._is_below_output_limit()):
                 self.disable_buffering()
         except OSError as error:

@@ -1,4 +1,4 @@
-"""The views of a `Fiber` that host code depends on, as protocols.
+"""Protocols that describe the parts of a `Fiber` that host code uses.
 
 Streams need the least (`streams/waker.py`), host functions need more (`Caller`), and programs also set up the
 process's wasmtime store (`Guest`).
@@ -49,10 +49,10 @@ class ObjectCalls(Protocol):
     def send(self, waker: Waker, number: int, name: str, method: str, arguments: bytes) -> bool:
         """Queue a call under a number that the guest has chosen. Return False if it is not accepted."""
 
-    def take(self, waker: Waker, number: int) -> str | None:
-        """Remove and return a call's reply. Return None if there is none yet; the fiber will be woken."""
+    def take_reply(self, waker: Waker, number: int) -> str | None:
+        """Remove and return a call's reply, or return None and wake the fiber once the reply arrives."""
 
-    def first_answered(self, waker: Waker) -> int | None:
+    def oldest_answered_call(self, waker: Waker) -> int | None:
         """Return the call number of the oldest unread reply.
 
         If there is none, return None; the fiber is woken when a reply arrives.
@@ -155,7 +155,7 @@ class Caller(Waker, Protocol):
         """Count a short write. After several short writes, the guest starts buffering its output."""
 
     def interrupt_if_requested(self) -> bool:
-        """Interrupt the guest if its stdin is readable or at EOF.
+        """Interrupt the guest if the host has requested it, by writing to the guest's stdin or closing it.
 
         Return True if the guest was interrupted.
         """
@@ -163,7 +163,7 @@ class Caller(Waker, Protocol):
     def wake_at(self, deadline: int) -> None:
         """Schedule a wake-up at a `time.monotonic_ns` time."""
 
-    def use_threads(self) -> Threads:
+    def get_or_create_threads(self) -> Threads:
         """Return the scheduler of the process's threads, creating it on first use."""
 
     def run_loop_callbacks(self) -> bool:

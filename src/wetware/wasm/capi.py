@@ -30,7 +30,7 @@ from wetware.errors import InternalError, LocalError
 
 __all__ = ["VERSION"]
 
-SUPPORTED_MAJOR: Final = 51
+SUPPORTED_WASMTIME_MAJOR_VERSION: Final = 51
 
 
 def _find_wasmtime_library() -> tuple[Path, str]:
@@ -53,9 +53,10 @@ def _find_wasmtime_library() -> tuple[Path, str]:
 
 
 _path, VERSION = _find_wasmtime_library()
-if int(VERSION.split(".")[0]) != SUPPORTED_MAJOR:
+if int(VERSION.split(".")[0]) != SUPPORTED_WASMTIME_MAJOR_VERSION:
     raise LocalError(
-        f"wasmtime {VERSION} is installed, but wetware needs {SUPPORTED_MAJOR}.x; reinstall wetware"
+        f"wasmtime {VERSION} is installed, but wetware needs {SUPPORTED_WASMTIME_MAJOR_VERSION}.x; "
+        "reinstall wetware"
     )
 
 _library_releasing_gil = ctypes.CDLL(str(_path))
@@ -313,7 +314,7 @@ ASYNC_CALLBACK = ctypes.CFUNCTYPE(None, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr
 #               wasmtime_error_t **error, wasmtime_async_continuation_t *continuation)
 COMPONENT_CALLBACK = ctypes.CFUNCTYPE(None, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr)
 # wasmtime_error_t *callback(the same up to `nresults`)
-COMPONENT_QUICK_CALLBACK = ctypes.CFUNCTYPE(_ptr, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr)
+COMPONENT_NO_ARGUMENTS_CALLBACK = ctypes.CFUNCTYPE(_ptr, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr)
 # wasmtime_error_t *destructor(void *env, wasmtime_context_t *context, uint32_t rep)
 RESOURCE_DESTRUCTOR = ctypes.CFUNCTYPE(_ptr, _ptr, _ptr, ctypes.c_uint32)
 # wasmtime_error_t *new_memory(void *env, const wasmtime_memory_request_t *request,
@@ -377,7 +378,7 @@ def take_trap(trap: int) -> tuple[int | None, str]:
     return (code.value if known else None), text.take().rstrip(b"\0").decode(errors="replace")
 
 
-def check(error: int) -> None:
+def raise_if_error(error: int) -> None:
     """Raise `InternalError` if a wasmtime call returned an error.
 
     Use this function only for calls whose failure cannot be caused by a guest.

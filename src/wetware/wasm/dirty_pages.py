@@ -16,7 +16,13 @@ from typing import TYPE_CHECKING, Final
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-__all__ = ["DIRTY_PAGE_SCANNER", "MAX_RESIDENT_BYTES", "DirtyPageScanner", "OwnedFile", "regions"]
+__all__ = [
+    "DIRTY_PAGE_SCANNER",
+    "MAX_RESIDENT_BYTES",
+    "DirtyPageScanner",
+    "OwnedFile",
+    "page_ranges_from_scan",
+]
 
 PAGE_BYTES: Final = mmap.PAGESIZE
 MAX_RESIDENT_BYTES: Final = 4 << 20
@@ -40,7 +46,7 @@ class OwnedFile:
             close(self.descriptor)
 
 
-def regions(found: bytes) -> Iterator[tuple[int, int]]:
+def page_ranges_from_scan(found: bytes) -> Iterator[tuple[int, int]]:
     """Yield the (start, end) of each page range that `DirtyPageScanner.find` returned."""
     return ((begin, end) for begin, end, _ in _REGION_LAYOUT.iter_unpack(found))
 
@@ -54,7 +60,7 @@ class DirtyPageScanner:
         self._map: OwnedFile | None = None
         self._pid = 0
 
-    def _open(self) -> OwnedFile:
+    def _open_pagemap(self) -> OwnedFile:
         """Return this process's pagemap file.
 
         The file is reopened after a fork, because the old descriptor describes the parent's pages. Pages
@@ -67,8 +73,9 @@ class DirtyPageScanner:
     def find(self, start: int, end: int) -> tuple[bytes, int] | None:
         """Scan an address range for dirty pages.
 
-        Returns the dirty ranges (see `regions`) and the address at which the scan stopped, or None if
-        scanning is unsupported. The scan stops early once it has found more than `MAX_RESIDENT_BYTES`.
+        Returns the dirty ranges (see `page_ranges_from_scan`) and the address at which the scan stopped, or
+        None if scanning is unsupported. The scan stops early once it has found more than
+        `MAX_RESIDENT_BYTES`.
         """
         with self._lock:
             try:
@@ -87,28 +94,30 @@ class DirtyPageScanner:
                         *(MAX_RESIDENT_BYTES // PAGE_BYTES, _FILE, _FILE, _PRESENT | _SWAPPED, 0),
                     )
                 )
-                count = fcntl.ioctl(self._open().descriptor, _PAGEMAP_SCAN, wanted)
+                count = fcntl.ioctl(self._open_pagemap().descriptor, _PAGEMAP_SCAN, wanted)
             except OSError:
                 return None
             return ctypes.string_at(
                 self._regions_buffer, count * _REGION_LAYOUT.size
             ), _SCAN_ARGUMENT_LAYOUT.unpack(wanted)[4]
 
-    def all(self, start: int, end: int) -> Iterator[tuple[int, int]]:
+    def dirty_ranges(self, start: int, end: int) -> Iterator[tuple[int, int]]:
         """Yield the (start, end) of each dirty range, or the whole range if scanning is unsupported."""
         while start < end:
             found = self.find(start, end)
             if found is None:
                 yield start, end
                 return
-            yield from regions(found[0])
+            yield from page_ranges_from_scan(found[0])
             start = found[1]
 
-    def changed(self, start: int, size: int) -> int:
+    def count_dirty_bytes(self, start: int, size: int) -> int:
         """Return how many bytes of a memory mapping differ from the mapped file, or 0 if unknown."""
         try:
             with self._lock:
-                entries = os.pread(self._open().descriptor, size // PAGE_BYTES * 8, start // PAGE_BYTES * 8)
+                entries = os.pread(
+                    self._open_pagemap().descriptor, size // PAGE_BYTES * 8, start // PAGE_BYTES * 8
+                )
         except OSError:
             return 0
         # In an entry's highest byte, 0x80 is "present", 0x20 "file-backed", and 1 "exclusively mapped".

@@ -45,7 +45,7 @@ __all__ = [
     "Module",
     "compiler_message",
     "configuration",
-    "target",
+    "describe_target_machine",
 ]
 
 KIB: Final = 1024
@@ -73,7 +73,7 @@ PROCESSOR_FEATURES: Final = {
 }
 """Processor features that portable native code may use, by architecture."""
 MAX_DEFERRED_STORES: Final = 4
-"""The maximum number of stores whose deletion is deferred to `reclaim`."""
+"""The maximum number of stores whose deletion is deferred to `reclaim_memories`."""
 
 
 class InvalidModuleError(LocalError):
@@ -93,7 +93,7 @@ def configuration(*, worker: bool = False, command: bool = False) -> str:
     )
 
 
-def target() -> str:
+def describe_target_machine() -> str:
     """Describe this machine's OS and CPU features. The engine checks both again when it loads native code."""
     with contextlib.suppress(OSError):
         for line in Path("/proc/cpuinfo").read_text(encoding="ascii", errors="replace").splitlines():
@@ -120,7 +120,7 @@ class Module:
     def serialize(self) -> bytes:
         """Return the native code, for the disk cache."""
         vector = capi.ByteVec()
-        capi.check(capi.module_serialize(self.address, ctypes.addressof(vector)))
+        capi.raise_if_error(capi.module_serialize(self.address, ctypes.addressof(vector)))
         return vector.take()
 
 
@@ -140,7 +140,7 @@ class Component:
     def serialize(self) -> bytes:
         """Return the native code, for the disk cache."""
         vector = capi.ByteVec()
-        capi.check(capi.component_serialize(self.address, ctypes.addressof(vector)))
+        capi.raise_if_error(capi.component_serialize(self.address, ctypes.addressof(vector)))
         return vector.take()
 
 
@@ -187,12 +187,12 @@ class Engine:
         self.memories: Any = memories or Memories()
         self._companions: tuple[Engine, ...] = ()
         self._deferred_stores: deque[tuple[int, object]] = deque()
-        self.target = PORTABLE_TARGET if interpreted else target()
+        self.target = PORTABLE_TARGET if interpreted else describe_target_machine()
         if interpreted:
-            capi.check(capi.config_target(config, PORTABLE_TARGET.encode()))
+            capi.raise_if_error(capi.config_target(config, PORTABLE_TARGET.encode()))
         if portable:
             machine = os.uname().machine
-            capi.check(capi.config_target(config, f"{machine}-unknown-linux-gnu".encode()))
+            capi.raise_if_error(capi.config_target(config, f"{machine}-unknown-linux-gnu".encode()))
             for feature in PROCESSOR_FEATURES[machine]:
                 capi.config_processor_feature(config, feature.encode())
         if not worker:
@@ -217,8 +217,8 @@ class Engine:
         capi.config_memory_creator(config, self.memories.address)
         self.address = capi.engine_new(config)
 
-    def with_memories(self, memories: Memories, *, command: bool = False) -> Engine:
-        """Create a companion engine that has its own memory allocator.
+    def create_companion_engine(self, memories: Memories, *, command: bool = False) -> Engine:
+        """Create a second engine (a "companion") that is tied to this one, but has its own memory allocator.
 
         The epochs of both engines advance together, and both engines are closed together. If this is a worker
         engine, so is the companion. Otherwise `command` selects the companion's configuration.
@@ -233,8 +233,8 @@ class Engine:
         self._companions += (other,)
         return other
 
-    def includes(self, engine: Engine) -> bool:
-        """Return whether `engine` is this engine or one of its companions from `with_memories`."""
+    def is_self_or_companion(self, engine: Engine) -> bool:
+        """Return whether `engine` is this engine or one of its companions from `create_companion_engine`."""
         return engine is self or engine in self._companions
 
     def close(self) -> None:
@@ -293,7 +293,7 @@ class Engine:
         return out.value
 
     def defer_store_deletion(self, store: int, held: object) -> None:
-        """Defer the deletion of a wasmtime store until `reclaim` is called.
+        """Defer the deletion of a wasmtime store until `reclaim_memories` is called.
 
         `held` is an object that the store refers to. That object is kept alive until the store is deleted.
         """
@@ -309,13 +309,13 @@ class Engine:
                 return
             capi.store_delete(store)
 
-    def reclaim(self) -> None:
+    def reclaim_memories(self) -> None:
         """Delete the stores of ended interpreters, and reset their memories for reuse."""
         for other in self._companions:
             other._delete_deferred_stores()  # noqa: SLF001 - of this class
             other.memories.reclaim()
 
-    def free_pooled(self) -> None:
+    def free_pooled_allocations(self) -> None:
         """Free the memories and stacks that are pooled for reuse."""
         self._free_pools()
         for other in self._companions:
@@ -323,8 +323,8 @@ class Engine:
             other._free_pools()  # noqa: SLF001 - as above
 
     def _free_pools(self) -> None:
-        self.memories.free_pooled()
-        self._stacks.free_pooled()
+        self.memories.free_pooled_allocations()
+        self._stacks.free_pooled_allocations()
 
     def tick(self) -> None:
         """Advance the epoch, so that running fibers yield at their next loop iteration or function call."""
@@ -342,8 +342,8 @@ def wat_to_wasm(text: bytes) -> bytes:
     return vector.take()
 
 
-def compile_for_interpreter(wasm: bytes) -> bytes:
-    """Like `compile_for_cache`, for an interpreting engine."""
+def compile_for_pulley(wasm: bytes) -> bytes:
+    """Like `compile_for_cache`, for an engine that runs programs on Pulley, wasmtime's interpreter."""
     return compile_for_cache(wasm, interpreted=True)
 
 
@@ -352,12 +352,12 @@ def compile_for_worker(wasm: bytes) -> bytes:
     return compile_for_cache(wasm, worker=True)
 
 
-def compile_for_interpreting_worker(wasm: bytes) -> bytes:
+def compile_for_pulley_worker(wasm: bytes) -> bytes:
     """Like `compile_for_cache`, for a worker's engine that interprets programs."""
     return compile_for_cache(wasm, interpreted=True, worker=True)
 
 
-def compile_for_command(wasm: bytes) -> bytes:
+def compile_for_cli_engine(wasm: bytes) -> bytes:
     """Like `compile_for_cache`, for an engine with the `COMMAND` configuration."""
     return compile_for_cache(wasm, command=True)
 

@@ -2,7 +2,7 @@
 
 Invariants:
 
-1. The thread that polls a fiber owns it: only one thread at a time calls `advance` or `close` (the
+1. The thread that polls a fiber owns it: only one thread at a time calls `run_time_slice` or `close` (the
    scheduler's invariant 1).
 2. A poll that does not finish means either that the time slice ran out (an epoch), or that a host call is
    pending (`attempt` is set). A host call is attempted immediately, off the fiber's stack; the thread is
@@ -10,7 +10,8 @@ Invariants:
 3. Once `ending` is set, no further attempt is made, so no more host calls take effect.
 4. Only what the program imports is set up: wasmtime's WASI state exists only for its native functions.
 5. The native block holds every out-pointer for the lifetime of the store.
-6. A Python process with threads has a store for each, and `threads.py` polls them instead of `advance`.
+6. A Python process with threads has a store for each, and `threads.py` polls them instead of
+   `run_time_slice`.
 """
 
 from __future__ import annotations
@@ -25,13 +26,13 @@ from wetware.process.reasons import Exited, ExitReason, Limit, Trapped
 from wetware.wasm import capi
 from wetware.wasm.buffered_output import BufferedGuestOutput, OutputWatcher
 from wetware.wasm.fiber_streams import FiberStreams
-from wetware.wasm.hostcall import CURRENT_FIBERS, PENDING, Fault
+from wetware.wasm.hostcall import CURRENT_FIBERS, PENDING, MemoryFaultError
 from wetware.wasm.limits import Limits
-from wetware.wasm.slices import BLOCKED, ENDED, SPENT
+from wetware.wasm.slices import BLOCKED, ENDED, SLICE_EXPIRED
 from wetware.wasm.threads import Threads
 from wetware.wasm.traps import trap_reason
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi.descriptor_router import ROUTED
+from wetware.wasm.wasi.descriptor_router import ROUTED_FUNCTIONS
 from wetware.wasm.wasi.functions import EndOfProcess
 
 if TYPE_CHECKING:
@@ -48,7 +49,7 @@ if TYPE_CHECKING:
     from wetware.wasm.wasi.setup import WasiSetup
     from wetware.wasm.wasi2.network import Network
 
-__all__ = ["BLOCKED", "ENDED", "SPENT", "Fiber"]
+__all__ = ["BLOCKED", "ENDED", "SLICE_EXPIRED", "Fiber"]
 
 SHORT_WRITES_BEFORE_BUFFERING: Final = 4
 """The number of short writes after which a process buffers its output. Quiet programs rarely write more."""
@@ -65,9 +66,9 @@ _EXTERN_OFFSET: Final = 32
 _CALL_DONE_FLAG_OFFSET: Final = 64
 _CONTINUATION_OFFSET: Final = 72
 _MEMORY_OFFSET: Final = 96  # where host calls cache the memory export
-_VALUE_OFFSET: Final = 128
-_NATIVE_BLOCK_BYTES: Final = 160
-_Block = ctypes.c_uint8 * _NATIVE_BLOCK_BYTES
+_WASM_VALUE_OFFSET: Final = 128
+_NATIVE_STATE_BYTES: Final = 160
+_Block = ctypes.c_uint8 * _NATIVE_STATE_BYTES
 
 _ADDRESS_STRUCT: Final = struct.Struct("<Q")
 _PACKED_RESULT_BY_ERRNO: Final = [struct.pack("<B7xi", capi.KIND_I32, errno) for errno in range(80)]
@@ -80,7 +81,7 @@ class LoopCallbacks(Protocol):
 
     def call(self, fiber: Fiber, callback: Callable[[], object]) -> None: ...
     def run_callbacks(self, fiber: Fiber) -> bool: ...
-    def should_take_over(self, fiber: Fiber) -> bool: ...
+    def should_take_over_fiber(self, fiber: Fiber) -> bool: ...
 
 
 class FiberScheduler(Protocol):
@@ -97,7 +98,7 @@ class FiberScheduler(Protocol):
     def wake(self, fiber: Fiber) -> None:
         """Make a waiting fiber runnable. Thread-safe."""
 
-    def charge_growth(self, fiber: Fiber) -> Limit | None:
+    def charge_memory_growth(self, fiber: Fiber) -> Limit | None:
         """Charge a fiber's memory growth to its node. Return the limit that would be exceeded, if any."""
 
 
@@ -194,7 +195,7 @@ class Fiber(FiberStreams):
         self.on_rest: IdleCallback | None = None
         self.threads: Threads | None = None
 
-    def adopt(
+    def assign_to_process(
         self, limits: Limits, stdin: Input, stdout: Output, stderr: Output, wasi: WasiSetup, owner: Any
     ) -> None:
         """Assign a prestarted, waiting fiber to a process, and reset the fiber's clocks."""
@@ -243,10 +244,12 @@ class Fiber(FiberStreams):
 
     def should_move_to_loop(self) -> bool:
         """Return whether the fiber should yield now, so that it can continue on the event loop's thread."""
-        return self._loop_thread.should_take_over(self)
+        return self._loop_thread.should_take_over_fiber(self)
 
     def interrupt_if_requested(self) -> bool:
-        """Interrupt the guest if its stdin is readable or at EOF. Return True if it was interrupted.
+        """Interrupt the guest if the host has requested it, and return whether the guest was interrupted.
+
+        The host makes the request by writing to the guest's stdin or closing it.
 
         Does nothing unless the guest has enabled interrupts. Only the main thread is interrupted.
         """
@@ -262,7 +265,7 @@ class Fiber(FiberStreams):
         else:
             self.threads.current.deadline = deadline
 
-    def use_threads(self) -> Threads:
+    def get_or_create_threads(self) -> Threads:
         """Return the scheduler of the process's threads, creating it on first use."""
         if self.threads is None:
             self.threads = Threads(self, self._scheduler.clock.wake_at)
@@ -285,7 +288,7 @@ class Fiber(FiberStreams):
         if self.short_writes == SHORT_WRITES_BEFORE_BUFFERING and self.program.gathers:
             self.for_host = True  # or the output buffer would count against the guest's limit
             address = self.program.start_output_buffering(
-                self, self.block + _INSTANCE_OFFSET, self.block + _VALUE_OFFSET
+                self, self.block + _INSTANCE_OFFSET, self.block + _WASM_VALUE_OFFSET
             )
             self.for_host = False
             if address:
@@ -307,17 +310,17 @@ class Fiber(FiberStreams):
         capi.context_epoch_yield_and_update(context, 1)
         capi.store_limiter(store, -1, table_cap, *program.counts)  # `charge_memory` limits memories
 
-    def out_pointers(self) -> tuple[int, int]:
+    def instance_and_error_addresses(self) -> tuple[int, int]:
         """Return the addresses at which wasmtime writes the new instance and the future's error."""
         return self.block + _INSTANCE_OFFSET, self.block + _ERROR_OFFSET
 
-    def _create(self) -> None:
+    def _create_store_and_instantiate(self) -> None:
         program = self.program
         budget = program.budget(self.limits.memory)
         self.max_memory = budget.memory_bytes
         table_cap = budget.table_elements
-        if program.uses_router(self):
-            table_cap = max(table_cap, len(ROUTED))  # its trampolines have a table of their own
+        if program.uses_descriptor_router(self):
+            table_cap = max(table_cap, len(ROUTED_FUNCTIONS))  # its trampolines have a table of their own
         self.new_store(table_cap)
         block = self.block
         if self.wasi is not None:
@@ -327,8 +330,8 @@ class Fiber(FiberStreams):
             self, block + _INSTANCE_OFFSET, block + _TRAP_OFFSET, block + _ERROR_OFFSET
         )
 
-    def advance(self) -> int:
-        """Run until the process ends (`ENDED`), its slice is over (`SPENT`) or it must wait (`BLOCKED`)."""
+    def run_time_slice(self) -> int:
+        """Run the process, and return why it stopped: `ENDED`, `SLICE_EXPIRED` or `BLOCKED` (must wait)."""
         begun = time.thread_time_ns()
         until = time.monotonic_ns() + SLICE_NS  # ten times cheaper to read than the thread's CPU clock
         thread = get_ident()
@@ -336,7 +339,7 @@ class Fiber(FiberStreams):
         CURRENT_FIBERS[thread] = self  # the engine's callbacks have no other way to find their process
         try:
             if not self.store:
-                self._create()
+                self._create_store_and_instantiate()
             elif self.interrupt is not None and self.future:  # an idle guest is about to read that input
                 self.interrupt_if_requested()
             if self.attempt is not None:
@@ -344,23 +347,23 @@ class Fiber(FiberStreams):
                 capi.context_set_epoch_deadline(self.context, 1)
             threads = self.threads
             if threads is not None:
-                return threads.advance(until)
+                return threads.run_time_slice(until)
             while True:
                 attempt = self.attempt
                 if attempt is not None:
                     # Without this check, a host call could take effect after a kill (invariant 3).
                     if self.ending is not None:
-                        return SPENT
+                        return SLICE_EXPIRED
                     try:
                         errno = attempt(self, *self.arguments)
-                    except Fault:
+                    except MemoryFaultError:
                         errno = abi.EFAULT
                     except EndOfProcess as end:
                         self.reason = end.reason
                         return ENDED
                     if errno is None:
                         if self.threads is not None:  # this call has created them
-                            return self.threads.advance(until)
+                            return self.threads.run_time_slice(until)
                         # The host may be able to respond immediately. Otherwise each response would cost an
                         # iteration of the event loop.
                         if self.run_loop_callbacks() and self.woken:
@@ -370,19 +373,19 @@ class Fiber(FiberStreams):
                     self.complete_call(errno)
                     if self.yield_now:
                         self.yield_now = False
-                        return SPENT
+                        return SLICE_EXPIRED
                     if time.monotonic_ns() > until:
-                        return SPENT
+                        return SLICE_EXPIRED
                 if capi.call_future_poll(self.future):
                     if self.next_phase():
                         return ENDED
                 elif self.attempt is None:
-                    return SPENT
+                    return SLICE_EXPIRED
         finally:
             if self.gathered is not None:
-                self.gathered.take()
+                self.gathered.forward_buffered_bytes()
             if self.refused_memory:  # the process may have exited, or may never call the host again
-                self.over = self.over or self.program.corruption(self)
+                self.over = self.over or self.program.memory_corruption_reason(self)
             del CURRENT_FIBERS[thread]
             spent = time.thread_time_ns() - begun - self.host_ns
             # No call comes between these three lines, so no thread switch: `cpu_now_ns` sees all or none.
@@ -400,7 +403,10 @@ class Fiber(FiberStreams):
         return trap_reason(trap, error) if trap or error else None
 
     def next_phase(self) -> bool:
-        """Collect the finished future's result, and start the next phase. Return True if no phase is left."""
+        """Collect the result of the phase that has just finished, such as instantiation, and start the next.
+
+        Return True if no phase is left.
+        """
         if (failure := self.finish_future()) is not None:
             self.reason = failure
             return True
@@ -418,15 +424,18 @@ class Fiber(FiberStreams):
     def call(self, name: bytes) -> int:
         """Start calling an export that has no parameters or results, and return the call's future."""
         block = self.block
-        if self._export(None, name) != capi.EXTERN_FUNC:
+        if self._look_up_export(None, name) != capi.EXTERN_FUNC:
             raise RuntimeError(f"the instance has no export named {name.decode()}")
         function = block + _EXTERN_OFFSET + 8
         return capi.func_call_async(
             self.context, function, 0, 0, 0, 0, block + _TRAP_OFFSET, block + _ERROR_OFFSET
         )
 
-    def _export(self, instance: int | None, name: bytes) -> int:
-        """Look up an export, and store its handle in `block`. Return its kind, or -1 if it does not exist."""
+    def _look_up_export(self, instance: int | None, name: bytes) -> int:
+        """Look up an export, and return its kind, or -1 if it does not exist.
+
+        The export's handle is stored in the fiber's native state (`self.block`).
+        """
         block = self.block
         at = instance or block + _INSTANCE_OFFSET
         found = capi.instance_export_get(self.context, at, name, len(name), block + _EXTERN_OFFSET)
@@ -451,7 +460,7 @@ class Fiber(FiberStreams):
             abnormal = isinstance(reason, Trapped) or (isinstance(reason, Exited) and reason.code)
             if abnormal:
                 reason = self.program.abnormal_exit_reason(self, reason)
-            ready = self.program.guest_instance_ready(self, self._phase)
+            ready = self.program.is_guest_instantiated(self, self._phase)
             if ready and abnormal and isinstance(reason, Trapped | Exited):
                 reason = self._exit_reason_from_limit(reason)
             if later:
@@ -477,7 +486,7 @@ class Fiber(FiberStreams):
         self.memory_bytes += more
         # A prestarted fiber's memory (`host/prestarted.py`) is charged to the node only once a process adopts
         # it.
-        over = None if self.owner is None else self._scheduler.charge_growth(self)
+        over = None if self.owner is None else self._scheduler.charge_memory_growth(self)
         if over is not None:
             self.memory_bytes -= more
             self.over = over
@@ -491,13 +500,15 @@ class Fiber(FiberStreams):
         """Recount the dirty pages of the image. Return the memory limit that is now exceeded, if any."""
         self.recount_at = self.cpu_ns + DIRTY_PAGE_COUNT_INTERVAL_NS
         self.unchanged = self.program.engine.memories.unmodified_bytes(self)
-        return None if self.owner is None else self._scheduler.charge_growth(self)
+        return None if self.owner is None else self._scheduler.charge_memory_growth(self)
 
     def _exit_reason_from_limit(self, reason: Trapped | Exited) -> ExitReason:
         """Return a `Limit` exit reason if a limit denied a request of the failed process, else `reason`."""
-        for instance, export, which in self.program.refusals(self):
-            if self._export(instance, export) == capi.EXTERN_GLOBAL:
-                capi.global_get(self.context, self.block + _EXTERN_OFFSET + 8, self.block + _VALUE_OFFSET)
-                if struct.unpack_from("<i", self._native, _VALUE_OFFSET + capi.VAL_PAYLOAD_OFFSET)[0]:
+        for instance, export, which in self.program.refusal_counters(self):
+            if self._look_up_export(instance, export) == capi.EXTERN_GLOBAL:
+                capi.global_get(
+                    self.context, self.block + _EXTERN_OFFSET + 8, self.block + _WASM_VALUE_OFFSET
+                )
+                if struct.unpack_from("<i", self._native, _WASM_VALUE_OFFSET + capi.VAL_PAYLOAD_OFFSET)[0]:
                     return Limit(which, None, getattr(self.limits, which), str(reason))
         return reason

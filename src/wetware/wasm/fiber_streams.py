@@ -38,7 +38,7 @@ class FiberStreams:
     def __init__(self, stdin: Input, stdout: Output, stderr: Output) -> None:
         self.inputs: dict[int, Input] = {0: stdin}
         self.outputs: dict[int, Output] = {1: stdout, 2: stderr}
-        self.streams = abi.CHANNEL  # how many of the lowest descriptors are initially streams
+        self.streams = abi.CHANNEL_DESCRIPTOR  # how many of the lowest descriptors are initially streams
         self.deferred_channel: tuple[Channel, bool] | None = None  # True: behind a listener
         self._reader: Reader | None = None  # the guest's end of the stream from its host
         self._emptied = 0  # the number of responses at the last `take_response_count`
@@ -56,30 +56,30 @@ class FiberStreams:
         self.deferred_channel = (channel, listening)
         self._reader = channel.reader
         if not late:
-            self.streams = abi.CHANNEL + 1
+            self.streams = abi.CHANNEL_DESCRIPTOR + 1
         if not late or self.store:  # a prestarted fiber's store was set up without a late channel
-            self.open_channel(abi.CHANNEL)
+            self.open_channel(abi.CHANNEL_DESCRIPTOR)
 
     def open_channel(self, descriptor: int) -> bool:
-        """If `descriptor` refers to the deferred channel, connect that channel and return True."""
-        if descriptor != abi.CHANNEL or self.deferred_channel is None:
+        """If `descriptor` is the channel to the host and is not connected yet, connect it and return True."""
+        if descriptor != abi.CHANNEL_DESCRIPTOR or self.deferred_channel is None:
             return False
         (channel, listening), self.deferred_channel = self.deferred_channel, None
         if listening:
-            self.inputs[abi.CHANNEL] = Listener(channel)
+            self.inputs[abi.CHANNEL_DESCRIPTOR] = Listener(channel)
         else:
-            self.inputs[abi.CHANNEL] = channel.reader
-            self.outputs[abi.CHANNEL] = channel.writer
+            self.inputs[abi.CHANNEL_DESCRIPTOR] = channel.reader
+            self.outputs[abi.CHANNEL_DESCRIPTOR] = channel.writer
         return True
 
-    def serve(self, requests: Channel, application: str) -> None:
+    def attach_request_stream(self, requests: Channel, application: str) -> None:
         """Make the guest serve a web application, with a request stream in addition to its channel.
 
         `application` is `MODULE:NAME` or `NAME`.
         """
         self.application = application
-        self.inputs[abi.REQUESTS] = self._reader = requests.reader
-        self.outputs[abi.REQUESTS] = requests.writer
+        self.inputs[abi.REQUEST_STREAM_KEY] = self._reader = requests.reader
+        self.outputs[abi.REQUEST_STREAM_KEY] = requests.writer
 
     def is_stream(self, descriptor: int) -> bool:
         """Return whether a descriptor is a stream, rather than a file or directory."""
@@ -93,7 +93,7 @@ class FiberStreams:
             output.suspend()
 
     def take_response_count(self) -> int:
-        """Return the number of responses that the guest has consumed since the last call of this method.
+        """Return how many of the host's responses the guest has read since the last call of this method.
 
         Emptying the input buffer counts as one response, and so does reading the reply to a direct call.
         """
@@ -105,7 +105,7 @@ class FiberStreams:
 
     def close_streams(self) -> None:
         """Close all streams, because the process has ended."""
-        self.open_channel(abi.CHANNEL)  # so that the host sees the channel close
+        self.open_channel(abi.CHANNEL_DESCRIPTOR)  # so that the host sees the channel close
         for streams in (self.inputs, self.outputs):
             for stream in streams.values():
                 # Unwritable data is lost, as its reader is gone. The other streams must still be closed.

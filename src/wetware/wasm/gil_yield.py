@@ -82,8 +82,8 @@ class GilYield:
         self._checked_at = self._cpu_at_check = 0
         self.handle: TimerHandle | None = None
 
-    def begin(self) -> None:
-        """Start monitoring the loop, because a runner thread has work.
+    def start_monitoring(self) -> None:
+        """Start checking how busy the event loop is, because a runner thread has work and needs the GIL.
 
         Monitoring stops when all runner threads are idle.
         """
@@ -93,9 +93,9 @@ class GilYield:
 
     def _schedule_check(self, seconds: float) -> None:
         self._checked_at, self._cpu_at_check = self._now(), self._thread_cpu_ns()
-        self.handle = self._loop.call_later(seconds, self.check)
+        self.handle = self._loop.call_later(seconds, self.pause_loop_if_busy)
 
-    def check(self) -> None:
+    def pause_loop_if_busy(self) -> None:
         """Pause the loop if it has been busy since the last check."""
         if not self._others_have_work():
             self._watching = False

@@ -31,10 +31,10 @@ if TYPE_CHECKING:
 
 __all__ = [
     "CURRENT_FIBERS",
-    "Fault",
     "HostFunction",
+    "MemoryFaultError",
+    "host_call_that_raises",
     "read_memory",
-    "reraising_implementation",
     "write_memory",
 ]
 
@@ -53,11 +53,11 @@ EAGAIN: Final = 6
 _FORMAT_BY_VALUE_KIND: Final = {"i": ("I", "20x"), "l": ("Q", "16x")}
 
 
-class Fault(Exception):  # noqa: N818 - control flow, internal to this package
+class MemoryFaultError(Exception):
     """The guest passed an address outside its memory."""
 
 
-def reraising_implementation(fault: BaseException) -> Callable[..., int | None]:
+def host_call_that_raises(fault: BaseException) -> Callable[..., int | None]:
     """Return a host call implementation that re-raises `fault`, an exception caught in a callback.
 
     The callback cannot raise the exception itself, because exceptions must not unwind through the engine.
@@ -72,14 +72,14 @@ def reraising_implementation(fault: BaseException) -> Callable[..., int | None]:
 def read_memory(caller: Caller, pointer: int, length: int) -> bytes:
     """Copy bytes out of the guest's memory."""
     if pointer + length > caller.size:
-        raise Fault
+        raise MemoryFaultError
     return ctypes.string_at(caller.base + pointer, length)
 
 
 def write_memory(caller: Caller, pointer: int, content: bytes) -> None:
     """Copy bytes into the guest's memory."""
     if pointer + len(content) > caller.size:
-        raise Fault
+        raise MemoryFaultError
     ctypes.memmove(caller.base + pointer, content, len(content))
 
 
@@ -165,7 +165,7 @@ class HostFunction:
                     if errno is not None and errno != EAGAIN:
                         caller.complete_call(errno)
             except BaseException as error:  # noqa: BLE001 - the attempt raises it again, off this stack
-                current[ident()].attempt = reraising_implementation(error)
+                current[ident()].attempt = host_call_that_raises(error)
 
         return callback
 
@@ -178,7 +178,7 @@ class HostFunction:
         )
         module, name = self.module.encode(), self.name.encode()
         callback = ctypes.cast(self._callback, ctypes.c_void_p).value or 0
-        capi.check(
+        capi.raise_if_error(
             capi.linker_define_async_func(
                 linker, module, len(module), name, len(name), functype, callback, 0, 0
             )

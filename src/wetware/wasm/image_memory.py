@@ -11,7 +11,7 @@ Invariants:
    `MAX_POOLED_MEMORIES` or more are in use, none is pooled. A pooled memory has at most `MAX_RESIDENT_BYTES`
    of private pages.
 3. The engine requests three kinds of memories, which `is_guest_memory` distinguishes by their initial size.
-   Only the interpreter's own memory starts from an image. The small one that `component/quick_calls.py` adds
+   Only the interpreter's own memory starts from an image. The small one that `component/fast_calls.py` adds
    starts as zeros. So does the engine's exception heap, which a store with native modules gets with size 0.
    That heap grows on demand, counts towards the memory limit, and holds no state between calls.
 4. A process is initially charged `ESTIMATED_DIRTY_BYTES` of its image, and later the bytes that it has
@@ -28,14 +28,14 @@ import os
 from collections import deque
 from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 
-from wetware.wasm.dirty_pages import DIRTY_PAGE_SCANNER, PAGE_BYTES, DirtyPageScanner, regions
+from wetware.wasm.dirty_pages import DIRTY_PAGE_SCANNER, PAGE_BYTES, DirtyPageScanner, page_ranges_from_scan
 from wetware.wasm.memories import PROT_READ_WRITE, Memories, Memory, OutOfAddressSpaceError, protect, unmap
 from wetware.wasm.memory_image import (
     MemoryImage,
     MemoryRange,
     differing_ranges,
     merge_nearby_page_ranges,
-    reserve,
+    reserve_address_space,
 )
 
 if TYPE_CHECKING:
@@ -49,7 +49,7 @@ __all__ = ["ESTIMATED_DIRTY_BYTES", "ImageMemories", "MemoryCopy", "MemoryImage"
 ESTIMATED_DIRTY_BYTES: Final = 4 << 20
 """The number of image bytes that a process typically modifies. With an event loop, 3 MB were measured."""
 MAX_POOLED_MEMORIES: Final = 12
-EVICTION_THRESHOLD_MEMORIES: Final = 8
+POOL_SIZE_EVICTION_THRESHOLD: Final = 8
 MAX_AUXILIARY_MEMORY_BYTES: Final = 1 << 20
 ADDRESS_SPACE_BYTES: Final = 1 << 32
 """The size of an interpreter's 32-bit address space."""
@@ -136,7 +136,9 @@ class MemoryCopy:
 
     def image(self) -> MemoryImage:
         """Build the image of the memory as it was copied. May run on any thread. Raises `OSError`."""
-        made = self._previous_image.derive(self._size, _changed_pages(self._parts, self._previous_image))
+        made = self._previous_image.with_changed_pages(
+            self._size, _changed_pages(self._parts, self._previous_image)
+        )
         self._latest.image = made
         return made
 
@@ -164,7 +166,7 @@ class _Memory:
         self.latest = _LatestSnapshot(image)
         self.room = room
         self.size = image.size
-        self.address = reserve(room + guard_bytes)
+        self.address = reserve_address_space(room + guard_bytes)
         self.accessible = image.size
         try:
             image.map_at(self.address)
@@ -189,7 +191,7 @@ class _Memory:
 
     @property
     def capacity(self) -> int:
-        """The capacity to report to the engine, which includes a full reservation.
+        """The capacity to report to the engine: the whole reserved address range, not just the memory limit.
 
         An engine with full reservations refuses growth beyond the capacity without asking the host. If this
         were `room`, the host would not learn that the process has reached its memory limit.
@@ -208,7 +210,7 @@ class _Memory:
             return False
         written, reached = found
         if written != self._reset_plan[0]:  # usually cached: runs of one program dirty the same pages
-            self._reset_plan = written, *self._reset_operations(written)
+            self._reset_plan = written, *self._plan_reset(written)
         _, copies, grown = self._reset_plan
         _run_copy_batch(copies)
         for begin, size in grown:
@@ -224,17 +226,17 @@ class _Memory:
     def dirty_pages(self, pages: DirtyPageScanner) -> Iterator[MemoryRange]:
         """Yield the pages that the process has dirtied."""
         start = self.address
-        for begin, end in pages.all(start, start + self.size):
+        for begin, end in pages.dirty_ranges(start, start + self.size):
             yield MemoryRange(begin - start, end - begin, begin)
 
-    def _reset_operations(self, written: bytes) -> tuple[_CopyBatch, list[tuple[int, int]]]:
+    def _plan_reset(self, written: bytes) -> tuple[_CopyBatch, list[tuple[int, int]]]:
         """Return the copy operations that restore the image, and the dirty ranges beyond the image's end.
 
         Each range is a (start, size) pair.
         """
         to_image, image_end = self.image.address - self.address, self.address + self.image.size
         copies, grown = [], []
-        for begin, end in regions(written):
+        for begin, end in page_ranges_from_scan(written):
             if begin < image_end:
                 copies.append((begin, begin + to_image, min(end, image_end) - begin))
             if end > image_end:
@@ -311,10 +313,10 @@ class ImageMemories(Memories):
 
     memory_of = _memory_of
 
-    def share(self, fiber: Any, size: int, address_space: int) -> _Memory | None:
+    def shared_memory_for_thread(self, fiber: Any, size: int, address_space: int) -> _Memory | None:
         """Return the process's existing memory if one of its threads is requesting a memory.
 
-        Otherwise return None. See `Memories.share`.
+        Otherwise return None. See `Memories.shared_memory_for_thread`.
 
         Raises `OSError` if the requested memory is as large as an interpreter's memory, but the requester is
         not allowed to use the shared memory.
@@ -332,7 +334,7 @@ class ImageMemories(Memories):
         memory = self._memory_of(fiber)
         return 0 if memory is None else memory.address
 
-    def copy(self, fiber: object) -> MemoryCopy:
+    def copy_idle_memory(self, fiber: object) -> MemoryCopy:
         """Copy the memory of a fiber that is idle between two calls. Raises `OSError`."""
         _stop_output_buffering(fiber)
         memory = self._memory_of(fiber)
@@ -376,15 +378,15 @@ class ImageMemories(Memories):
             if dropped is not None:
                 dropped.unmap()
 
-    def free_pooled(self) -> None:
+    def free_pooled_allocations(self) -> None:
         """Free the pooled memories."""
-        super().free_pooled()
+        super().free_pooled_allocations()
         with self._lock:
             free, self._free = self._free, []
         for memory in free:
             memory.unmap()
 
-    def write(self, fiber: object, path: Path) -> None:
+    def write_memory_to_file(self, fiber: object, path: Path) -> None:
         """Atomically write the whole memory of a fiber to a file. The fiber must be idle between two calls.
 
         Raises `OSError`.
@@ -407,20 +409,20 @@ class ImageMemories(Memories):
         if memory is None:
             return 0
         return memory.image.size - max(
-            ESTIMATED_DIRTY_BYTES, DIRTY_PAGE_SCANNER.changed(memory.address, memory.image.size)
+            ESTIMATED_DIRTY_BYTES, DIRTY_PAGE_SCANNER.count_dirty_bytes(memory.address, memory.image.size)
         )
 
-    def make(self, fiber: Any, size: int, reserved: int, guard: int) -> Any:
-        """Like `Memories.make`, but the memory starts from the image of the fiber's program."""
+    def allocate(self, fiber: Any, size: int, reserved: int, guard: int) -> Any:
+        """Like `Memories.allocate`, but the memory starts from the image of the fiber's program."""
         if not is_guest_memory(size):
-            return super().make(fiber, size, reserved, guard)
+            return super().allocate(fiber, size, reserved, guard)
         program = cast("_Program", fiber.program)
         image = program.image_of(fiber)
         room = max(image.size, min(program.budget(fiber.limits.memory).memory_bytes, ADDRESS_SPACE_BYTES))
-        memory = self._take(image, room)
+        memory = self._take_from_pool(image, room)
         if memory is None and self._dirty:
             self.reclaim()
-            memory = self._take(image, room)
+            memory = self._take_from_pool(image, room)
         if memory is None:
             self._drop_oldest()
             # Code without bounds checks relies on the full reservation and guard (invariant 1 of
@@ -430,7 +432,7 @@ class ImageMemories(Memories):
         fiber.unchanged = image.size - ESTIMATED_DIRTY_BYTES
         return memory
 
-    def _take(self, image: MemoryImage, room: int) -> _Memory | None:
+    def _take_from_pool(self, image: MemoryImage, room: int) -> _Memory | None:
         with self._lock:
             for at in range(len(self._free) - 1, -1, -1):
                 if self._free[at].image is image and self._free[at].room == room:
@@ -440,7 +442,7 @@ class ImageMemories(Memories):
     def _drop_oldest(self) -> None:
         """Free the oldest pooled memory if the pool is nearly full."""
         with self._lock:
-            many = self._free and len(self._free) + len(self._used) >= EVICTION_THRESHOLD_MEMORIES
+            many = self._free and len(self._free) + len(self._used) >= POOL_SIZE_EVICTION_THRESHOLD
             oldest = self._free.pop(0) if many else None
         if oldest is not None:
             oldest.unmap()

@@ -20,12 +20,12 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
     from types import ModuleType
 
-__all__ = ["ReplacedError", "check_installation_unchanged", "guard_imports"]
+__all__ = ["InstallationReplacedError", "check_installation_unchanged", "guard_imports"]
 
 _PACKAGE_INIT_PATH: Final = Path(wetware.__file__)
 
 
-class ReplacedError(BrokenError):
+class InstallationReplacedError(BrokenError):
     """The wetware installation was replaced or removed while this process was running."""
 
 
@@ -42,7 +42,7 @@ _logged: Final[list[bool]] = []
 
 
 def check_installation_unchanged() -> None:
-    """Raise `ReplacedError` if the installed files have changed since startup."""
+    """Raise `InstallationReplacedError` if the installed files have changed since startup."""
     if _installation_identity() == _IDENTITY_AT_START:
         return
     message = (
@@ -51,7 +51,7 @@ def check_installation_unchanged() -> None:
     if not _logged:
         _logged.append(True)
         logging.getLogger("wetware").error("%s", message)
-    raise ReplacedError(message)
+    raise InstallationReplacedError(message)
 
 
 class _ImportGuard(MetaPathFinder):

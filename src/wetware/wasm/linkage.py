@@ -21,7 +21,12 @@ from wetware.wasm import capi
 from wetware.wasm.engine import Engine, Module, wat_to_wasm
 from wetware.wasm.hostcall import HostFunction
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi.descriptor_router import FILE_FUNCTIONS, LISTING_ADDRESS, ROUTED, modules
+from wetware.wasm.wasi.descriptor_router import (
+    FILE_FUNCTIONS,
+    LISTING_ADDRESS,
+    ROUTED_FUNCTIONS,
+    trampoline_and_router_wat,
+)
 from wetware.wasm.wasi.functions import copy_entries_to_guest, host_functions
 from wetware.wasm.wasi.listing import Listing, Listings
 
@@ -30,7 +35,7 @@ if TYPE_CHECKING:
 
     from wetware.wasm.caller import Guest
 
-__all__ = ["Linkage", "Routing"]
+__all__ = ["FileCallRouting", "Linkage"]
 
 _MAX_IDLE_ROUTERS: Final = 32
 MAX_DESCRIPTORS: Final = (1 << 31) - 1
@@ -65,7 +70,7 @@ class Linkage:
     def _linker(self) -> int:
         linker = capi.linker_new(self._engine.address)
         capi.linker_allow_shadowing(linker, True)
-        capi.check(capi.linker_define_wasi(linker))
+        capi.raise_if_error(capi.linker_define_wasi(linker))
         return linker
 
     def close(self) -> None:
@@ -80,7 +85,7 @@ class Linkage:
     def pre_instantiate(self, module: Module) -> int:
         """Resolve a module's imports once, so that instantiating it needs no lookups."""
         out = ctypes.c_size_t()
-        capi.check(capi.linker_instantiate_pre(self.shared, module.address, ctypes.addressof(out)))
+        capi.raise_if_error(capi.linker_instantiate_pre(self.shared, module.address, ctypes.addressof(out)))
         return out.value
 
     def files_linker(self) -> int:
@@ -99,7 +104,7 @@ class Linkage:
         with self._lock:
             if not self._router_base:
                 linker = self._linker()
-                for name in sorted(ROUTED - {"path_open"}):
+                for name in sorted(ROUTED_FUNCTIONS - {"path_open"}):
                     ours = self._functions[name].attempt
                     function = HostFunction(
                         "ww", name, abi.SIGNATURES[name], returns=True, attempt=ours, inline=self._inline
@@ -128,7 +133,7 @@ class Linkage:
             if found is None:
                 for old in [k for k, r in self._routers.items() if not r.users][:-_MAX_IDLE_ROUTERS]:
                     self._routers.pop(old).close()
-                texts = modules(imported, streams, directories, limit, late=late)
+                texts = trampoline_and_router_wat(imported, streams, directories, limit, late=late)
                 compiled = (self._engine.compile(wat_to_wasm(text.encode())) for text in texts)
                 found = self._routers[key] = _RouterModules(*compiled)
             found.users += 1
@@ -155,7 +160,7 @@ class _RouterModules:
         self.router.close()
 
 
-class Routing:
+class FileCallRouting:
     """The helper instances that dispatch file calls for a process with granted directories.
 
     The trampolines are instantiated in phase 0, the guest in phase 1, and the router in phase 2. The guest's
@@ -179,7 +184,7 @@ class Routing:
         assert fiber.wasi is not None
         self._linkage = linkage
         self._module = module
-        self._names = imported & ROUTED
+        self._names = imported & ROUTED_FUNCTIONS
         self._modules = linkage.router_modules(
             self._names,
             fiber.streams,
@@ -194,8 +199,8 @@ class Routing:
         self._listing_memory = ctypes.create_string_buffer(capi.EXTERN_SIZE)
         self.listings = Listings()
 
-    def begin(self, fiber: Guest, phase: int, guest: int, trap: int, error: int) -> int:
-        """Start instantiating the module for this phase, and return the future.
+    def begin_instantiation(self, fiber: Guest, phase: int, guest: int, trap: int, error: int) -> int:
+        """Start instantiating the module of the given startup phase, and return the wasmtime future.
 
         The handle of the guest's instance is written to the address `guest`.
         """
@@ -231,7 +236,7 @@ class Routing:
         exported, into, called = export.encode(), module.encode(), name.encode()
         if not capi.instance_export_get(context, instance, exported, len(exported), at):
             raise RuntimeError(f"the instance has no export named {export}")
-        capi.check(capi.linker_define(linker, context, into, len(into), called, len(called), at))
+        capi.raise_if_error(capi.linker_define(linker, context, into, len(into), called, len(called), at))
 
     def on_directory_read(self, context: int, cookie: int) -> Listing:
         """Return the directory entries that the helper function `list` has just read into its memory."""
@@ -252,6 +257,6 @@ class Routing:
 
 def _finish_readdir(fiber: Guest, fd: int, pointer: int, length: int, cookie: int, used: int) -> int | None:
     """Complete `fd_readdir` for a directory that the router has just read."""
-    routing: Routing = fiber.keep
-    routing.listings.keep(fd, routing.on_directory_read(fiber.context, cookie))
+    routing: FileCallRouting = fiber.keep
+    routing.listings.cache_listing(fd, routing.on_directory_read(fiber.context, cookie))
     return copy_entries_to_guest(fiber, fd, pointer, length, cookie, used)

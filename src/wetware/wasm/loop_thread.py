@@ -12,14 +12,14 @@ Invariants:
 2. A fiber that is woken on the loop's thread continues there once `SHORT_SLICES_FOR_AFFINITY` consecutive
    slices were short. Slices that are not tiny run there only while no other guest and no loop callback has
    work. A fiber whose responses always arrive before it has to wait is never woken, so it migrates when it
-   polls for a response (`should_take_over`).
+   polls for a response (`should_take_over_fiber`).
 3. After a slice has blocked the loop for long, that program's processes must run short slices on runners for
    `BLOCKING_PENALTY_FACTOR` times as long. So no guest can take more than a tenth of the loop's time that
    way.
 4. On the loop's thread, a guest's writes are processed within its slice, before it blocks, unless another
    fiber is queued; then they are processed right after the slice. So a call and its response need no loop
-   iteration. That host work is not charged to the process. After `Thresholds.quantum`, the loop's other tasks
-   get a turn.
+   iteration. That host work is not charged to the process. After `LoopThreadThresholds.quantum`, the loop's
+   other tasks get a turn.
 5. A task that has started or woken a fiber, and would only wait for it, can run it at once (`run_now`). That
    saves loop iterations, and the fiber and its callbacks see no difference.
 """
@@ -45,7 +45,7 @@ if TYPE_CHECKING:
     from wetware.wasm.fiber import Fiber
     from wetware.wasm.preemption import Clock
     from wetware.wasm.signal_mask import SignalMask
-    from wetware.wasm.thread_hop import Thresholds
+    from wetware.wasm.thread_hop import LoopThreadThresholds
 
 __all__ = ["SHORT_SLICES_FOR_AFFINITY", "LoopThread"]
 
@@ -75,7 +75,7 @@ class LoopThread:
     def __init__(
         self,
         loop: asyncio.AbstractEventLoop,
-        thresholds: Thresholds,
+        thresholds: LoopThreadThresholds,
         lock: Lock,
         polling: list[bool],
         clock: Clock[Fiber],
@@ -101,13 +101,13 @@ class LoopThread:
         self._start_timer: asyncio.TimerHandle | None = None
 
     # --- which fibers run here ---
-    def take(self, fiber: Fiber) -> bool:
+    def try_enqueue(self, fiber: Fiber) -> bool:
         """Queue a woken fiber to run on the event loop's thread, and return whether it was queued.
 
         The fiber is queued only if this is called on the loop's thread, and invariant 2 in the module
         docstring allows it. The caller must hold the scheduler's lock.
         """
-        if get_ident() != self._ident or not self._may_run_here(fiber, polling=0):
+        if get_ident() != self._ident or not self._may_run_on_loop_thread(fiber, polling=0):
             return False
         fiber.state = "ready"
         self._ready.append(fiber)
@@ -115,7 +115,7 @@ class LoopThread:
             self._loop.call_soon(self._run)
         return True
 
-    def should_take_over(self, fiber: Fiber) -> bool:
+    def should_take_over_fiber(self, fiber: Fiber) -> bool:
         """Return whether a fiber that is polling for a response should move to the event loop's thread.
 
         Called by the thread that polls the fiber.
@@ -123,10 +123,10 @@ class LoopThread:
         if get_ident() == self._ident:
             fiber.moving_to_loop = bool(self._pending)
         else:
-            fiber.moving_to_loop = fiber.called_from_runner and self._may_run_here(fiber, polling=1)
+            fiber.moving_to_loop = fiber.called_from_runner and self._may_run_on_loop_thread(fiber, polling=1)
         return fiber.moving_to_loop
 
-    def _may_run_here(self, fiber: Fiber, polling: int) -> bool:
+    def _may_run_on_loop_thread(self, fiber: Fiber, polling: int) -> bool:
         """Return whether a fiber may run on the event loop's thread (invariant 2 in the module docstring).
 
         `polling` is the number of busy threads to ignore.
@@ -153,7 +153,7 @@ class LoopThread:
         return program.first_ns <= self.thresholds.tiny or not self._count_unrelated_callbacks()
 
     def _count_unrelated_callbacks(self) -> int:
-        """Return the number of unrelated callbacks in the event loop's queue, or 0 if that is unknown."""
+        """Return how many callbacks other code has queued on the event loop, or 0 if that is unknown."""
         return self._callbacks.count_other_callbacks(besides=self._gil_yield.handle)
 
     def record_slice(self, fiber: Fiber, spent: int, *, here: bool, first: bool, preempted: bool) -> int:
@@ -193,7 +193,7 @@ class LoopThread:
         threads.
         """
         if get_ident() == self._ident:
-            self._gil_yield.begin()
+            self._gil_yield.start_monitoring()
 
     # --- running them ---
     @property
@@ -220,7 +220,7 @@ class LoopThread:
         """
         task = asyncio.current_task(self._loop)
         assert task is not None
-        self._running = True  # so that `take` schedules nothing
+        self._running = True  # so that `try_enqueue` schedules nothing
         try:
             if wake is not None:
                 wake()
@@ -232,7 +232,10 @@ class LoopThread:
                 _enter_task(self._loop, task)
 
     def _run(self) -> None:
-        """Run queued fibers for at most `Thresholds.quantum`. Any others wait for the next loop iteration."""
+        """Run queued fibers for at most `LoopThreadThresholds.quantum`.
+
+        Any others wait for the next loop iteration.
+        """
         self._quantum_start = begun = now = time.monotonic_ns()
         self._running = True
         if self._start_timer is not None:
@@ -255,7 +258,7 @@ class LoopThread:
     def _run_next_fiber(self) -> None:
         # A signal handler that raised during a slice would crash the program, or leave the fiber `running`.
         with self._signal_mask:
-            self._signal_mask.renew()
+            self._signal_mask.wrap_new_handlers()
             with self._lock:
                 fiber = self._ready.popleft()
                 if fiber.state != "ready":  # a runner has taken it in order to end it
@@ -307,7 +310,7 @@ class LoopThread:
             for _ in range(len(self._pending)):
                 self._callbacks.call(self._pending.popleft())
         except BaseException as error:  # noqa: BLE001 - raise it on the loop: it is not the fiber's fault
-            self._loop.call_soon(_raise, error)
+            self._loop.call_soon(_reraise, error)
         finally:
             self._processing = False
         # A callback may have spawned a process whose first slice ran here and cleared this state. Without
@@ -320,5 +323,5 @@ class LoopThread:
         return True
 
 
-def _raise(error: BaseException) -> None:
+def _reraise(error: BaseException) -> None:
     raise error

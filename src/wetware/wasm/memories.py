@@ -32,7 +32,7 @@ from threading import get_ident
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.wasm import capi
-from wetware.wasm.dirty_pages import DIRTY_PAGE_SCANNER, PAGE_BYTES, DirtyPageScanner, regions
+from wetware.wasm.dirty_pages import DIRTY_PAGE_SCANNER, PAGE_BYTES, DirtyPageScanner, page_ranges_from_scan
 from wetware.wasm.hostcall import CURRENT_FIBERS
 
 if TYPE_CHECKING:
@@ -213,7 +213,7 @@ class Memory:
         # An incomplete scan has missed dirty pages, which the next process could read.
         if found is None or found[1] < self.address + end:
             return False
-        for begin, after in regions(found[0]):
+        for begin, after in page_ranges_from_scan(found[0]):
             ctypes.memset(begin, 0, after - begin)
         return True
 
@@ -235,17 +235,17 @@ class Memories:
         self._numbers = itertools.count(1)
         # Keep the callbacks alive, or the engine would call freed code.
         self._callbacks = (
-            capi.NEW_MEMORY_CALLBACK(self._new),
+            capi.NEW_MEMORY_CALLBACK(self._on_new_memory),
             capi.GET_MEMORY_CALLBACK(self._get_address_and_size),
             capi.GROW_MEMORY_CALLBACK(self._grow),
-            capi.FINALIZER_CALLBACK(self._end),
+            capi.FINALIZER_CALLBACK(self._on_memory_dropped),
         )
         new, *rest = (ctypes.cast(callback, ctypes.c_void_p).value or 0 for callback in self._callbacks)
         self._functions = struct.pack("3Q", *rest)
         self._creator = ctypes.create_string_buffer(struct.pack("3Q", 0, new, 0))
         self.address = ctypes.addressof(self._creator)
 
-    def make(self, _fiber: Any, size: int, reserved: int, guard: int) -> Any:
+    def allocate(self, _fiber: Any, size: int, reserved: int, guard: int) -> Any:
         """Allocate a memory for a fiber, or for the host itself. Raises `OSError`."""
         with self._lock:
             if waiting := self._pool.get(size):
@@ -255,7 +255,7 @@ class Memories:
                 return memory
         return Memory(size, reserved, guard)
 
-    def share(self, _fiber: Any, _size: int, _address_space: int) -> Any:
+    def shared_memory_for_thread(self, _fiber: Any, _size: int, _address_space: int) -> Any:
         """Return the process's shared memory if the request comes from one of its threads, else None."""
 
     def release(self, memory: Any) -> None:
@@ -284,7 +284,7 @@ class Memories:
         Only `ImageMemories` defers resets.
         """
 
-    def free_pooled(self) -> None:
+    def free_pooled_allocations(self) -> None:
         """Free the pooled memories."""
         with self._lock:
             waiting, self._pool = self._pool, {}
@@ -293,10 +293,10 @@ class Memories:
                 memory.unmap()
 
     def __del__(self) -> None:
-        Memories.free_pooled(self)
+        Memories.free_pooled_allocations(self)
 
     # --- engine callbacks ---
-    def _new(self, _environment: int, request: int, out: int) -> int:
+    def _on_new_memory(self, _environment: int, request: int, out: int) -> int:
         try:
             size = _size.from_address(request + _MINIMUM).value
             reserved = _size.from_address(request + _RESERVED).value
@@ -306,11 +306,11 @@ class Memories:
             number = next(self._numbers)
             threads = None if owner is None else owner.threads
             in_thread = threads is not None and threads.current is not threads.main
-            memory = self.share(owner, size, reserved + guard) if in_thread else None
+            memory = self.shared_memory_for_thread(owner, size, reserved + guard) if in_thread else None
             if memory is not None:
                 self._borrowed.add(number)
             else:
-                memory = self.make(owner, size, reserved, guard)
+                memory = self.allocate(owner, size, reserved, guard)
                 if memory.size < size:  # compiled code does not check accesses below the declared minimum
                     self.release(memory)
                     return wasmtime_error(
@@ -357,7 +357,7 @@ class Memories:
             return wasmtime_error(f"cannot allocate memory: {error}")
         return 0
 
-    def _end(self, number: int) -> None:
+    def _on_memory_dropped(self, number: int) -> None:
         memory = self._live_memories.pop(number)
         del self._known_sizes[number]
         if number in self._borrowed:

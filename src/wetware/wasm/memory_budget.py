@@ -75,11 +75,11 @@ def memory_budget(memories: Sequence[MemoryType], tables: Sequence[TableType], l
         raise _limit_error(at_first + table_total(low), limit)
     high = max((t.maximum_elements for t in tables), default=0)
     for_tables = max(table_total(low), min(limit // _TABLE_BUDGET_DIVISOR, limit - at_first))
-    cap = _largest_cap(table_total, low, high, for_tables)
+    cap = _largest_cap_within_budget(table_total, low, high, for_tables)
     return MemoryBudget(limit - table_total(cap), cap, at_first, table_total(cap))
 
 
-def _largest_cap(total: Callable[[int], int], low: int, high: int, allowed: int) -> int:
+def _largest_cap_within_budget(total: Callable[[int], int], low: int, high: int, allowed: int) -> int:
     """Return the largest cap between `low` and `high` for which `total(cap)` is at most `allowed`.
 
     `low` itself must satisfy that condition.

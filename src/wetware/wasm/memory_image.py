@@ -1,7 +1,8 @@
 """Memory images: the initial content of a linear memory, as a base file with overlays from other files.
 
-An image is created from a file, or from a memory (`derive`). In the second case it shares the unchanged pages
-with the previous image, and the changed pages go to an in-memory file. Processes map both copy-on-write.
+An image is created from a file, or from a memory (`with_changed_pages`). In the second case it shares the
+unchanged pages with the previous image, and the changed pages go to an in-memory file. Processes map both
+copy-on-write.
 
 Invariants:
 
@@ -32,7 +33,7 @@ __all__ = [
     "PageRun",
     "differing_ranges",
     "merge_nearby_page_ranges",
-    "overlay_runs",
+    "visible_page_runs",
 ]
 
 MAX_MAPPED_RUNS: Final = 8
@@ -80,7 +81,7 @@ class PageRun(NamedTuple):
         """The memory offset after the last byte."""
         return self.begin + self.size
 
-    def part(self, begin: int, end: int) -> PageRun:
+    def subrange(self, begin: int, end: int) -> PageRun:
         """Return the part of this page range between two memory offsets."""
         return PageRun(begin, end - begin, self.file, self.offset + begin - self.begin)
 
@@ -99,7 +100,7 @@ class MemoryRange(NamedTuple):
     address: int
 
 
-def overlay_runs(below: Iterable[PageRun], above: list[PageRun]) -> list[PageRun]:
+def visible_page_runs(below: Iterable[PageRun], above: list[PageRun]) -> list[PageRun]:
     """Return the page ranges that are visible when the ranges `above` overlay the ranges `below`.
 
     Both lists must be sorted by offset.
@@ -113,15 +114,15 @@ def overlay_runs(below: Iterable[PageRun], above: list[PageRun]) -> list[PageRun
         at = first
         while at < len(above) and above[at].begin < run.end:
             if begin < above[at].begin:
-                seen.append(run.part(begin, above[at].begin))
+                seen.append(run.subrange(begin, above[at].begin))
             begin = max(begin, above[at].end)
             at += 1
         if begin < run.end:
-            seen.append(run.part(begin, run.end))
+            seen.append(run.subrange(begin, run.end))
     return sorted(seen, key=lambda run: run.begin)
 
 
-def reserve(size: int) -> int:
+def reserve_address_space(size: int) -> int:
     """Reserve address space for a file mapping, misaligned so that the kernel cannot use huge pages.
 
     With huge pages, reading one byte would make 2 MiB resident, and the scan for dirty pages would have to
@@ -165,7 +166,7 @@ class MemoryImage:
         mapped = {run.begin for run in self._mapped_runs}
         self._copied_runs = [run for run in self.runs if run.begin not in mapped]
         self.maps = 1 + 2 * len(self._mapped_runs)
-        self.address = reserve(self.size)
+        self.address = reserve_address_space(self.size)
         if not self.runs:
             flags = mmap.MAP_SHARED | _MAP_FIXED
             map_pages(self.address, self._base, mmap.PROT_READ, flags, self.file.descriptor)
@@ -184,16 +185,18 @@ class MemoryImage:
         """Return the descriptor of the base file."""
         return self.file.descriptor
 
-    def derive(self, size: int, changed: Iterable[MemoryRange]) -> MemoryImage:
+    def with_changed_pages(self, size: int, changed: Iterable[MemoryRange]) -> MemoryImage:
         """Return a new image that consists of this image with the `changed` pages laid over it.
 
         Args:
             size: The memory's size in bytes.
             changed: The pages that differ from this image, sorted by offset.
         """
-        return MemoryImage(self.file, overlay_runs(self._compacted_runs(), _store_in_new_file(changed)), size)
+        return MemoryImage(
+            self.file, visible_page_runs(self._compacted_runs(), _store_in_new_file(changed)), size
+        )
 
-    def parts(self, files: Collection[OwnedFile] | None = None) -> list[MemoryRange]:
+    def overlay_ranges(self, files: Collection[OwnedFile] | None = None) -> list[MemoryRange]:
         """Return the page ranges that overlay the base file: all of them, or only those stored in `files`."""
         return [
             MemoryRange(run.begin, run.size, self.address + run.begin)
@@ -209,7 +212,7 @@ class MemoryImage:
         if len(sizes) < MAX_OVERLAY_FILES:
             return self.runs
         small = {file for file, _ in sizes.most_common()[MAX_OVERLAY_FILES // 2 :]}
-        return overlay_runs(self.runs, _store_in_new_file(self.parts(small)))
+        return visible_page_runs(self.runs, _store_in_new_file(self.overlay_ranges(small)))
 
     def _map_files(self, address: int) -> None:
         """Map the image's files copy-on-write at an address. `copy_overlay_pages` adds the other ranges."""
@@ -226,7 +229,7 @@ class MemoryImage:
         self.copy_overlay_pages(address)
 
     def copy_overlay_pages(self, address: int, since: int = 0) -> None:
-        """Copy into the memory at `address` those overlay pages that are copied rather than memory-mapped.
+        """Copy the overlay pages that are not memory-mapped into the memory at `address`.
 
         Ranges that lie entirely before the offset `since` are skipped.
         """

@@ -1,4 +1,4 @@
-"""Accounts for memory maps, the first operating system limit that many live processes reach.
+"""Counts memory maps. With many live processes, their limit is the first OS limit that is reached.
 
 Linux limits the maps per OS process (`vm.max_map_count`, 65,530 by default). Once they are used up, every
 allocation fails, and a failure inside the engine or Python aborts the whole program. So a process's maps are

@@ -34,9 +34,9 @@ __all__ = ["NODE_MEMORY_LIMIT_NAME", "NodeMemory", "default_node_memory_limit"]
 
 NODE_MEMORY_LIMIT_NAME: Final = "node-memory"
 """The limit's name in errors and exit reasons."""
-DEFAULT_MACHINE_BYTES: Final = 4 * 1024 * 1024 * 1024
+FALLBACK_MACHINE_MEMORY_BYTES: Final = 4 * 1024 * 1024 * 1024
 """The memory that a machine is assumed to have if its size cannot be read."""
-_RESERVE_DIVISOR: Final = 4
+_RESERVED_MEMORY_DIVISOR: Final = 4
 """A quarter of the memory is left for the host program, its caches and the operating system."""
 
 
@@ -94,7 +94,7 @@ class NodeMemory:
             self.committed -= count
 
     def reserve(self, budgets: Budgets, count: int) -> None:
-        """Reserve `count` bytes in each of `budgets`, the shared limits of the subtrees that a process is in.
+        """Reserve `count` bytes in each of the budgets that a process shares with its ancestors.
 
         A negative `count` releases memory. Raises `LimitError` if a budget would be exceeded.
         """
@@ -115,7 +115,7 @@ class NodeMemory:
         with self._lock:
             return charge_cpu(budgets, nanoseconds)
 
-    def charge_growth(self, fiber: AccountedProcess) -> Limit | None:
+    def charge_memory_growth(self, fiber: AccountedProcess) -> Limit | None:
         """Charge a process for its memory growth. If that would exceed a limit, return the limit instead.
 
         The caller must then end the process. Called by the thread that owns the fiber.
@@ -139,8 +139,8 @@ class NodeMemory:
 def default_node_memory_limit() -> int:
     """Return three quarters of the memory of this machine, or of the container if that has less."""
     found = [limit for limit in (_physical_memory(), *_cgroup_memory_limits()) if limit]
-    total = min(found, default=DEFAULT_MACHINE_BYTES)
-    return total - total // _RESERVE_DIVISOR
+    total = min(found, default=FALLBACK_MACHINE_MEMORY_BYTES)
+    return total - total // _RESERVED_MEMORY_DIVISOR
 
 
 def _physical_memory() -> int | None:

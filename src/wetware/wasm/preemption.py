@@ -117,7 +117,7 @@ class Clock(Generic[_FiberT]):
         with self._condition:
             self._push_timer(deadline, _EXPIRY_TIMER, fiber)
 
-    def forget(self, fiber: _FiberT) -> None:
+    def cancel_timers(self, fiber: _FiberT) -> None:
         """Mark the timers of an ended fiber as stale."""
         if fiber.armed is None and fiber.expires is None:
             return
@@ -125,11 +125,11 @@ class Clock(Generic[_FiberT]):
             self._stale_count += (fiber.armed is not None) + (fiber.expires is not None)
             fiber.armed = fiber.expires = None
             if self._stale_count > 64 + len(self._heap) // 2:
-                self._sweep()
+                self._remove_stale_timers()
 
     def _push_timer(self, deadline: int, kind: int, fiber: _FiberT) -> None:
         if self._stale_count > 64 + len(self._heap) // 2:
-            self._sweep()
+            self._remove_stale_timers()
         entry = deadline, next(self._numbers)
         if kind == _WAKE_TIMER:
             fiber.armed = entry
@@ -140,12 +140,12 @@ class Clock(Generic[_FiberT]):
             self._condition.notify()
 
     @staticmethod
-    def _is_current_entry(entry: _Entry[_FiberT]) -> bool:
+    def _is_timer_still_armed(entry: _Entry[_FiberT]) -> bool:
         deadline, number, kind, fiber = entry
         return (deadline, number) == (fiber.armed if kind == _WAKE_TIMER else fiber.expires)
 
-    def _sweep(self) -> None:
-        self._heap = [entry for entry in self._heap if self._is_current_entry(entry)]
+    def _remove_stale_timers(self) -> None:
+        self._heap = [entry for entry in self._heap if self._is_timer_still_armed(entry)]
         heapq.heapify(self._heap)
         self._stale_count = 0
 
@@ -155,7 +155,7 @@ class Clock(Generic[_FiberT]):
         while self._heap and self._heap[0][0] <= now:
             entry = heapq.heappop(self._heap)
             _, _, kind, fiber = entry
-            if not self._is_current_entry(entry):
+            if not self._is_timer_still_armed(entry):
                 self._stale_count = max(0, self._stale_count - 1)
             elif kind == _EXPIRY_TIMER:
                 fiber.expires = None

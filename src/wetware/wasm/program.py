@@ -20,13 +20,13 @@ from wetware.base.records import record
 from wetware.errors import LimitError
 from wetware.process.reasons import Exited, ExitReason, Limit
 from wetware.wasm import capi
-from wetware.wasm.linkage import Linkage, Routing
+from wetware.wasm.linkage import FileCallRouting, Linkage
 from wetware.wasm.loading.bytecode import BytecodeCache, NotCachedError
 from wetware.wasm.loading.output_buffering import BUFFER_MEMORY_EXPORT
 from wetware.wasm.loading.preparation import START_EXPORT
 from wetware.wasm.memory_maps import MAPS_PER_MEMORY, MEMORY_MAP_BUDGET, memory_map_count
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi.descriptor_router import FILE_FUNCTIONS, REFUSED_DESCRIPTORS
+from wetware.wasm.wasi.descriptor_router import FILE_FUNCTIONS, REFUSED_DESCRIPTOR_COUNT_EXPORT
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller, Guest
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from wetware.wasm.streams.waker import Waker
     from wetware.wasm.wasi2.file_tree import FileTree
 
-__all__ = ["BudgetFunction", "CoreProgram", "ModuleNeeds", "ModuleSource", "Program"]
+__all__ = ["BudgetFunction", "CoreModuleProgram", "CoreModuleProperties", "ModuleSource", "Program"]
 
 BudgetFunction = Callable[[int], "MemoryBudget"]
 """A function that computes the budget for a memory limit in bytes, or raises `LimitError`."""
@@ -47,7 +47,7 @@ INITIAL_SHORT_SLICE_STREAK: Final = 2
 The requirement doubles each time the program blocks the loop.
 """
 MAX_SHORT_SLICE_STREAK: Final = 1 << 16
-PENALTY_RESET_FACTOR: Final = 64
+REQUIRED_STREAK_RESET_FACTOR: Final = 64
 """The requirement returns to its initial value after a streak of this many times its current value."""
 
 _MAX_CACHED_BUDGETS: Final = 64
@@ -62,7 +62,7 @@ _SETUP_PHASES_WITH_DIRECTORIES: Final = 3
 class ModuleSource(Protocol):
     """A source of the compiled code of Python modules."""
 
-    def take(self, asker: Any, path: str) -> bytes | None:
+    def request_code(self, asker: Any, path: str) -> bytes | None:
         """Return a module's compiled code.
 
         Return b"" if the process must compile the module itself, or None if `asker` must wait for the code.
@@ -70,7 +70,7 @@ class ModuleSource(Protocol):
 
 
 @record(frozen=True, slots=True)
-class ModuleNeeds:
+class CoreModuleProperties:
     """The properties of a core module that determine how it is run.
 
     Attributes:
@@ -172,7 +172,7 @@ class Program:
         self._running = 0
 
     # --- ownership ---
-    def keep(self, *, pinned: bool) -> None:
+    def mark_cached(self, *, pinned: bool) -> None:
         """Record that the loader has cached the program.
 
         `pinned` says whether the program's bytes are protected from eviction in the bytecode cache.
@@ -180,7 +180,7 @@ class Program:
         self._is_cached = True
         self._pinned = pinned
 
-    def drop(self) -> None:
+    def mark_evicted(self) -> None:
         """Record that the loader no longer caches the program. Its processes keep running."""
         self._is_cached = False
         self._unpin_if_unused()
@@ -216,7 +216,7 @@ class Program:
         if brief:
             # A clock tick can cut any slice short, so a preempted slice proves nothing.
             self._short_slice_streak += not spent
-            if self._short_slice_streak >= PENALTY_RESET_FACTOR * self._required_streak:
+            if self._short_slice_streak >= REQUIRED_STREAK_RESET_FACTOR * self._required_streak:
                 self._required_streak = INITIAL_SHORT_SLICE_STREAK
         else:
             if self.brief:  # it blocked the loop, so require a longer streak next time
@@ -272,7 +272,7 @@ class Program:
         """Return the maximum number of memory maps that a process needs."""
         return self.maps
 
-    def uses_router(self, _fiber: Guest) -> bool:
+    def uses_descriptor_router(self, _fiber: Guest) -> bool:
         """Return whether a process's file calls go through a router (`wasi/descriptor_router.py`)."""
         return False
 
@@ -295,7 +295,7 @@ class Program:
         """Return the exit reason of a process whose last phase has finished."""
         return Exited(0)
 
-    def guest_instance_ready(self, fiber: Guest, phase: int) -> bool:
+    def is_guest_instantiated(self, fiber: Guest, phase: int) -> bool:
         """Return whether the guest's own instance exists after the first `phase` phases of its startup."""
         raise NotImplementedError
 
@@ -308,7 +308,7 @@ class Program:
         """
         return Limit("memory", None, fiber.limits.memory, str(reason)) if fiber.refused_memory else reason
 
-    def corruption(self, _fiber: Caller) -> Limit | None:
+    def memory_corruption_reason(self, _fiber: Caller) -> Limit | None:
         """Return the exit reason of a process that has used the null pointer from a failed allocation.
 
         Call this only if the process was refused memory. Returns None if the process is intact, or if the
@@ -316,7 +316,7 @@ class Program:
         """
         return None
 
-    def refusals(self, _fiber: Guest) -> list[tuple[int | None, bytes, str]]:
+    def refusal_counters(self, _fiber: Guest) -> list[tuple[int | None, bytes, str]]:
         """Return the guest's exported counters of requests that were denied because of a limit.
 
         Each counter is given as (instance, export name, limit name). If the instance is None, the guest's own
@@ -328,7 +328,7 @@ class Program:
         """Free the per-process state of a process whose store has been deleted."""
 
 
-class CoreProgram(Program):
+class CoreModuleProgram(Program):
     """A compiled core module with its imports resolved."""
 
     __slots__ = ("_calls", "_linkage", "_module", "_pre", "needs")
@@ -341,7 +341,7 @@ class CoreProgram(Program):
         module: Module,
         cid: Cid,
         size: int,
-        needs: ModuleNeeds,
+        needs: CoreModuleProperties,
         budget_of: BudgetFunction,
     ) -> None:
         super().__init__(engine, bytecode, cid, size, budget_of)
@@ -349,7 +349,7 @@ class CoreProgram(Program):
         self.can_talk = not needs.wasi.isdisjoint(_CHANNEL_FUNCTIONS)
         self.accepts = "sock_accept" in needs.wasi
         self.gathers = "fd_write" in needs.wasi
-        self.uses_native_wasi = bool(needs.wasi & abi.NATIVE_FUNCTIONS)
+        self.uses_native_wasi = bool(needs.wasi & abi.FUNCTIONS_PROVIDED_BY_WASMTIME)
         self._calls = (START_EXPORT.encode(), b"_start") if needs.defers_start else (b"_start",)
         self._linkage = linkage
         self._module = module
@@ -360,42 +360,42 @@ class CoreProgram(Program):
             delete(self._pre)
             self._module.close()
 
-    def uses_router(self, fiber: Guest) -> bool:
+    def uses_descriptor_router(self, fiber: Guest) -> bool:
         return fiber.has_files and self.needs.exports_memory and bool(self.needs.wasi & FILE_FUNCTIONS)
 
     def memory_map_count_of(self, fiber: Guest) -> int:
-        reads = self.uses_router(fiber) and "fd_readdir" in self.needs.wasi
+        reads = self.uses_descriptor_router(fiber) and "fd_readdir" in self.needs.wasi
         return (
             self.maps + MAPS_PER_MEMORY * reads
         )  # the trampolines have a memory into which directories are read
 
     def precompile_helpers(self, fiber: Guest) -> None:
-        if self.uses_router(fiber):
+        if self.uses_descriptor_router(fiber):
             # The linkage caches the compiled modules.
-            Routing(self._linkage, self._module, self.needs.wasi, fiber).close()
+            FileCallRouting(self._linkage, self._module, self.needs.wasi, fiber).close()
 
     def prepare(self, fiber: Guest) -> None:
         if fiber.wasi is not None:
-            fiber.wasi.apply(fiber.context, reserved=fiber.streams - abi.CHANNEL)
+            fiber.wasi.apply(fiber.context, reserved=fiber.streams - abi.CHANNEL_DESCRIPTOR)
 
     def begin_instance(self, fiber: Guest, instance: int, trap: int, error: int) -> int:
-        if self.uses_router(fiber):
-            fiber.keep = routing = Routing(self._linkage, self._module, self.needs.wasi, fiber)
-            return routing.begin(fiber, 0, instance, trap, error)
+        if self.uses_descriptor_router(fiber):
+            fiber.keep = routing = FileCallRouting(self._linkage, self._module, self.needs.wasi, fiber)
+            return routing.begin_instantiation(fiber, 0, instance, trap, error)
         return capi.instance_pre_instantiate_async(self._pre, fiber.context, instance, trap, error)
 
     def start_next_phase(self, fiber: Guest, phase: int, instance: int, trap: int, error: int) -> int | None:
-        routing: Routing | None = fiber.keep
+        routing: FileCallRouting | None = fiber.keep
         call = (
             phase
             + 1
             - (_SETUP_PHASES_WITHOUT_DIRECTORIES if routing is None else _SETUP_PHASES_WITH_DIRECTORIES)
         )
         if call < 0 and routing is not None:
-            return routing.begin(fiber, phase + 1, instance, trap, error)
+            return routing.begin_instantiation(fiber, phase + 1, instance, trap, error)
         return fiber.call(self._calls[call]) if call < len(self._calls) else None
 
-    def guest_instance_ready(self, fiber: Guest, phase: int) -> bool:
+    def is_guest_instantiated(self, fiber: Guest, phase: int) -> bool:
         return phase > (0 if fiber.keep is None else 1)
 
     def start_output_buffering(self, fiber: Guest, instance: int, scratch: int) -> int:
@@ -418,8 +418,12 @@ class CoreProgram(Program):
     def end_output_buffering(self) -> None:
         MEMORY_MAP_BUDGET.release(MAPS_PER_MEMORY)
 
-    def refusals(self, fiber: Guest) -> list[tuple[int | None, bytes, str]]:
-        return [] if fiber.keep is None else [(fiber.keep.router_address, REFUSED_DESCRIPTORS, "descriptors")]
+    def refusal_counters(self, fiber: Guest) -> list[tuple[int | None, bytes, str]]:
+        return (
+            []
+            if fiber.keep is None
+            else [(fiber.keep.router_address, REFUSED_DESCRIPTOR_COUNT_EXPORT, "descriptors")]
+        )
 
     def release_instance(self, fiber: Guest) -> None:
         if fiber.keep is not None:

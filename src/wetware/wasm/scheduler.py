@@ -33,12 +33,12 @@ from wetware.errors import LocalError
 from wetware.process.reasons import ExitReason, Limit, Trapped
 from wetware.process.states import Activity
 from wetware.wasm.engine import Engine
-from wetware.wasm.fiber import BLOCKED, ENDED, SPENT, Fiber
+from wetware.wasm.fiber import BLOCKED, ENDED, SLICE_EXPIRED, Fiber
 from wetware.wasm.loop_thread import LoopThread
 from wetware.wasm.node_memory import NodeMemory
 from wetware.wasm.preemption import Clock
 from wetware.wasm.signal_mask import SignalMask
-from wetware.wasm.thread_hop import Thresholds, measure_thread_switches, median_thread_switch_ns
+from wetware.wasm.thread_hop import LoopThreadThresholds, measure_thread_switches, median_thread_switch_ns
 
 __all__ = ["Scheduler"]
 
@@ -70,7 +70,7 @@ class Scheduler:
         self._engine = engine
         self._on_end = on_end
         self._memory = memory
-        self.charge_growth = memory.charge_growth
+        self.charge_memory_growth = memory.charge_memory_growth
         self._loop = asyncio.get_running_loop()
         self._lock = threading.Lock()
         self._tokens: SimpleQueue[bool] = SimpleQueue()  # one per queued fiber
@@ -83,13 +83,15 @@ class Scheduler:
         self._reporting = False
         count = runners or os.cpu_count() or 1
         self._polling = [False] * (count + 1)  # the last one is the event loop's thread
-        self.clock = Clock(self._is_any_thread_polling, engine.tick, self.wake, self._expire)
+        self.clock = Clock(self._is_any_thread_polling, engine.tick, self.wake, self._enforce_deadline)
         self._threads = [
             threading.Thread(target=self._run, args=(index,), name=f"ww-runner-{index}")
             for index in range(count)
         ]
         self.is_daemon = self._threads[0].daemon  # inherited from the creating thread
-        thresholds = Thresholds.of(hop or median_thread_switch_ns(measure_thread_switches()))
+        thresholds = LoopThreadThresholds.from_thread_switch_time(
+            hop or median_thread_switch_ns(measure_thread_switches())
+        )
         self.signal_mask = SignalMask.acquire(self)
         self.loop_thread = LoopThread(
             self._loop,
@@ -130,9 +132,9 @@ class Scheduler:
                 self.loop_thread.start_soon(fiber)
                 return None
             fiber.state = "running"
-            return self._turn(fiber, len(self._threads))
+            return self._run_fiber(fiber, len(self._threads))
         with self._lock:
-            self._queue(fiber, self._woken)
+            self._enqueue(fiber, self._woken)
         return None
 
     def run_now(self, wake: Callable[[], object] | None = None) -> None:
@@ -150,9 +152,12 @@ class Scheduler:
                 self._report_ended_fibers()
 
     def prestart(self, fiber: Fiber) -> None:
-        """Run a fiber ahead of its use, at the lowest priority. Once it blocks, `start` can continue it."""
+        """Start a fiber before a process needs it, at the lowest priority.
+
+        Once the fiber blocks, `start` can continue it.
+        """
         with self._lock:
-            self._queue(fiber, self._preempted)
+            self._enqueue(fiber, self._preempted)
 
     # --- called from any thread ---
     def end(self, fiber: Fiber, reason: ExitReason) -> None:
@@ -166,7 +171,7 @@ class Scheduler:
             fiber.ending = reason
             preempt = fiber.state in ("running", "ready")  # end its slice, or the one it waits behind
             if fiber.state in ("waiting", "parked"):
-                self._queue(fiber, self._fibers_to_end)
+                self._enqueue(fiber, self._fibers_to_end)
             elif fiber.state == "ready":
                 # The fiber is already queued, so add a second entry with top priority. The thread that
                 # reaches the old entry finds that the fiber is no longer `ready`, and skips it.
@@ -188,17 +193,17 @@ class Scheduler:
         with self._lock:
             fiber.suspended = False
             if fiber.state == "parked":
-                self._queue(fiber, self._woken)
+                self._enqueue(fiber, self._woken)
 
     def wake(self, fiber: Fiber) -> None:
         """Make a waiting fiber runnable, because the event that it waits for may have occurred."""
         with self._lock:
             if fiber.state != "waiting":  # it may be about to wait, and would miss the event
                 fiber.woken = True
-            elif not self.loop_thread.take(fiber):
-                self._queue(fiber, self._woken)
+            elif not self.loop_thread.try_enqueue(fiber):
+                self._enqueue(fiber, self._woken)
 
-    def _expire(self, fiber: Fiber) -> None:
+    def _enforce_deadline(self, fiber: Fiber) -> None:
         if fiber.deadline is not None and (left := fiber.deadline.seconds_left(fiber.cpu_ns / 1e9)):
             self.clock.set_fiber_deadline(fiber, time.monotonic_ns() + int(left * 1e9))
             return
@@ -211,7 +216,7 @@ class Scheduler:
         return "runnable"
 
     # --- runners ---
-    def _queue(self, fiber: Fiber, queue: deque[Fiber]) -> None:
+    def _enqueue(self, fiber: Fiber, queue: deque[Fiber]) -> None:
         fiber.state = "ready"
         queue.append(fiber)
         self._tokens.put(True)
@@ -241,19 +246,19 @@ class Scheduler:
             if fiber is None:
                 continue
             if fiber.owner is None and not fiber.store:  # a prestarted fiber can reuse an ended one's memory
-                self._engine.reclaim()
-            reason = self._turn(fiber, index)
+                self._engine.reclaim_memories()
+            reason = self._run_fiber(fiber, index)
             if reason is not None:
                 self._queue_exit_report(fiber, reason)
-                self._engine.reclaim()
+                self._engine.reclaim_memories()
             del fiber  # an idle runner must not keep the fiber alive
 
     def _run_on_loop(self, fiber: Fiber) -> None:
-        reason = self._turn(fiber, len(self._threads))
+        reason = self._run_fiber(fiber, len(self._threads))
         if reason is not None:
             self._queue_exit_report(fiber, reason)
 
-    def _turn(self, fiber: Fiber, index: int) -> ExitReason | None:
+    def _run_fiber(self, fiber: Fiber, index: int) -> ExitReason | None:
         """Run a fiber until the fiber yields or ends, and return its exit reason if it has ended.
 
         The calling thread must own the fiber.
@@ -264,7 +269,7 @@ class Scheduler:
                 return self._finish_fiber(fiber, here=here)
             if fiber.suspended:
                 with self._lock:
-                    if _suspended(fiber) and _pending_exit(fiber) is None:
+                    if _is_suspended(fiber) and _pending_exit(fiber) is None:
                         fiber.state = "parked"
                         return None
                 continue
@@ -274,14 +279,14 @@ class Scheduler:
             polling[index] = True
             # Check only after setting `polling`: then either the clock sees this thread, or this thread sees
             # the stop flag. In the other order the clock could stop, and this slice would never end.
-            if _abandoned(self):
+            if _is_stop_requested(self):
                 polling[index] = False
                 return None
             if self.clock.resting:
                 self.clock.resume_ticking()
             used = fiber.cpu_ns
             try:
-                outcome = fiber.advance()
+                outcome = fiber.run_time_slice()
                 if outcome == BLOCKED:
                     fiber.flush_output()
             except LocalError as error:  # for example, a granted directory is gone
@@ -297,7 +302,7 @@ class Scheduler:
             spent = fiber.cpu_ns - used
             overspent = self._memory.charge(fiber.budgets, spent) if fiber.budgets else None
             answers = self.loop_thread.record_slice(
-                fiber, spent, here=here, first=first, preempted=outcome == SPENT
+                fiber, spent, here=here, first=first, preempted=outcome == SLICE_EXPIRED
             )
             if fiber.unchanged and fiber.cpu_ns > fiber.recount_at:
                 fiber.over = fiber.recount_dirty_pages() or fiber.over
@@ -324,14 +329,14 @@ class Scheduler:
                         continue
                     fiber.state = "waiting"
                     moving, fiber.moving_to_loop = fiber.moving_to_loop, False
-                elif not (answers and self.loop_thread.take(fiber)):
-                    self._queue(fiber, self._preempted)
+                elif not (answers and self.loop_thread.try_enqueue(fiber)):
+                    self._enqueue(fiber, self._preempted)
             if moving:
                 self.loop_thread.call_soon(partial(self.wake, fiber))
             return None
 
     def _finish_fiber(self, fiber: Fiber, *, here: bool) -> ExitReason:
-        self.clock.forget(fiber)
+        self.clock.cancel_timers(fiber)
         reason = _pending_exit(fiber) or fiber.reason
         assert reason is not None
         # On the loop's thread the spawner is waiting for the result, so a runner deletes the store later.
@@ -349,7 +354,7 @@ class Scheduler:
         try:
             self._loop.call_soon_threadsafe(self._report_ended_fibers)
         except RuntimeError:
-            self.abandon()  # the event loop closed before the node did
+            self.stop_without_waiting()  # the event loop closed before the node did
 
     def _report_ended_fibers(self) -> None:
         with self.signal_mask:
@@ -362,12 +367,12 @@ class Scheduler:
 
     def close(self) -> None:
         """Stop the threads and wait for them. Every fiber must already have ended."""
-        self.abandon()
+        self.stop_without_waiting()
         for thread in self._threads:
             thread.join()
         self.clock.join()
 
-    def abandon(self) -> None:
+    def stop_without_waiting(self) -> None:
         """Ask the threads to stop, without waiting for them.
 
         This is for an interrupted `close`, and for a program that exits without closing its node.
@@ -385,7 +390,7 @@ _OPEN_SCHEDULERS: Final[weakref.WeakSet[Scheduler]] = weakref.WeakSet()
 def _abandon_open_schedulers() -> None:
     for scheduler in list(_OPEN_SCHEDULERS):
         if not scheduler.is_daemon:  # daemons do not block exit; `wetware.run` closes its node later
-            scheduler.abandon()
+            scheduler.stop_without_waiting()
 
 
 # Without this hook, a program that exits without closing its nodes would wait for their threads forever.
@@ -394,7 +399,7 @@ if (_register := getattr(threading, "_register_atexit", None)) is not None:
     _register(_abandon_open_schedulers)
 
 
-def _abandoned(scheduler: Scheduler) -> bool:
+def _is_stop_requested(scheduler: Scheduler) -> bool:
     """Return whether the threads were asked to stop. Another thread may set this at any time."""
     return scheduler._abandoned  # noqa: SLF001 - of this file
 
@@ -404,6 +409,6 @@ def _pending_exit(fiber: Fiber) -> ExitReason | None:
     return fiber.ending
 
 
-def _suspended(fiber: Fiber) -> bool:
+def _is_suspended(fiber: Fiber) -> bool:
     """Return whether a fiber must pause. Another thread may change this at any time."""
     return fiber.suspended

@@ -11,7 +11,7 @@ Invariants:
 1. While the mask is held on the main thread, signals are recorded. Their handlers run right after its
    release, when raising is safe.
 2. The mask is held during a slice on the event loop's thread, and during every update of the process table.
-3. Newly installed handlers are wrapped too (`renew`), before each slice.
+3. Newly installed handlers are wrapped too (`wrap_new_handlers`), before each slice.
 4. All schedulers on the main thread share one mask, so each handler is wrapped once however many nodes exist.
 5. When the last of them releases the mask, the original handlers are restored, unless they have been
    replaced.
@@ -50,7 +50,7 @@ class _DeferredHandler:
         self.original = original
 
     def __call__(self, number: int, frame: FrameType | None) -> None:
-        if not self._mask.defer(self.original, number, frame):
+        if not self._mask.defer_signal_if_held(self.original, number, frame):
             self.original(number, frame)
 
 
@@ -72,10 +72,10 @@ class SignalMask:
         if threading.current_thread() is not threading.main_thread():
             return SignalMask()
         _MAIN_THREAD_MASK._users.add(user)  # noqa: SLF001 - of this class
-        _MAIN_THREAD_MASK.renew()
+        _MAIN_THREAD_MASK.wrap_new_handlers()
         return _MAIN_THREAD_MASK
 
-    def renew(self) -> None:
+    def wrap_new_handlers(self) -> None:
         """Wrap the handlers that were installed since the last call."""
         if self._users and [*map(getsignal, MASKED_SIGNALS)] != self._known:
             for number in MASKED_SIGNALS:
@@ -87,7 +87,7 @@ class SignalMask:
                     signal.signal(number, wrapper)
             self._known = [*map(getsignal, MASKED_SIGNALS)]
 
-    def defer(self, handler: _Handler, number: int, frame: FrameType | None) -> bool:
+    def defer_signal_if_held(self, handler: _Handler, number: int, frame: FrameType | None) -> bool:
         """Queue a signal for later if the mask is held. Return True if it was queued."""
         if self._depth:
             self._pending.append((handler, number, frame))

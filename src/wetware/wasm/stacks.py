@@ -75,7 +75,7 @@ class _Stack:
     def __init__(self, top: int, size: int) -> None:
         self.top, self.size, self.depth = top, size, 0
 
-    def measure(self) -> int:
+    def measure_resident_bytes(self) -> int:
         """Measure how much of the stack is resident, and return the updated `depth`.
 
         Only the pages below the previous depth are examined.
@@ -113,13 +113,13 @@ class StackUsage:
         self._charged = 0
         self.due_ns = 0
 
-    def add(self, stack: _Stack) -> None:
-        """Start counting a stack. The first one is the main thread's."""
+    def add_stack(self, stack: _Stack) -> None:
+        """Start charging the process for a stack. The first stack added is the main thread's."""
         self._stacks.add(stack)
         if self._main is None:
             self._main = stack
 
-    def remove(self, stack: _Stack) -> None:
+    def remove_stack(self, stack: _Stack) -> None:
         """Stop counting a stack. The next call of `charge` releases the memory that was charged for it."""
         self._stacks.discard(stack)
 
@@ -131,7 +131,10 @@ class StackUsage:
         """
         stacks = tuple(self._stacks)
         self.due_ns = process.cpu_ns + max(MEASURE_INTERVAL_NS, len(stacks) * MEASURE_INTERVAL_PER_STACK_NS)
-        more = max(0, sum([stack.measure() for stack in stacks]) - UNCHARGED_STACK_BYTES) - self._charged
+        more = (
+            max(0, sum([stack.measure_resident_bytes() for stack in stacks]) - UNCHARGED_STACK_BYTES)
+            - self._charged
+        )
         if more and process.charge_memory(more):
             self._charged += more
         elif (excess := process.memory_bytes + more - process.max_memory) > 0:
@@ -139,7 +142,7 @@ class StackUsage:
         return None
 
     def trim_main_stack(self, process: Caller) -> None:
-        """Free the unused pages of the main thread's stack, and return them to the process's memory limit.
+        """Free the unused pages of the main thread's stack, and stop charging the process for them.
 
         Call this only between two calls into the guest, when that stack is empty.
         """
@@ -167,22 +170,22 @@ class Stacks:
         self._counted: dict[int, tuple[_Stack, StackUsage | None]] = {}  # by top address
         # Keep the callbacks alive, or the engine would call freed code.
         self._callbacks = (
-            capi.NEW_STACK_CALLBACK(self._new),
+            capi.NEW_STACK_CALLBACK(self._on_new_stack),
             capi.GET_STACK_CALLBACK(self._get_top_and_size),
-            capi.FINALIZER_CALLBACK(self._end),
+            capi.FINALIZER_CALLBACK(self._on_stack_dropped),
         )
         new, *rest = (ctypes.cast(callback, ctypes.c_void_p).value or 0 for callback in self._callbacks)
         self._functions = struct.pack("2Q", *rest)
         self._creator = ctypes.create_string_buffer(struct.pack("3Q", 0, new, 0))
         self.address = ctypes.addressof(self._creator)
 
-    def free_pooled(self) -> None:
+    def free_pooled_allocations(self) -> None:
         """Free the pooled stacks."""
         while self._pool:
             with contextlib.suppress(IndexError):  # a runner has taken the last one
                 self._unmap(self._pool.pop())
 
-    __del__ = free_pooled
+    __del__ = free_pooled_allocations
 
     def _unmap(self, top: int) -> None:
         unmap(top - self._size - PAGE_BYTES, self._size + PAGE_BYTES)
@@ -199,24 +202,24 @@ class Stacks:
             _madvise(bottom, self._size, mmap.MADV_NOHUGEPAGE)
         return bottom + self._size
 
-    def _count(self, top: int) -> None:
+    def _charge_to_current_process(self, top: int) -> None:
         """Count a new stack towards the memory of the process that this thread is running."""
         fiber: Any = CURRENT_FIBERS.get(get_ident())
         stack, usage = _Stack(top, self._size), None
         if fiber is not None:
             usage = fiber.stacks = fiber.stacks or StackUsage()
-            usage.add(stack)
+            usage.add_stack(stack)
         self._counted[top] = stack, usage
 
     # --- engine callbacks ---
-    def _new(self, _environment: int, _bytes: int, _zeroed: int, out: int) -> int:
+    def _on_new_stack(self, _environment: int, _bytes: int, _zeroed: int, out: int) -> int:
         try:
             try:
                 top = self._pool.pop()
             except IndexError:
                 top = self._map()
             if self._is_large:
-                self._count(top)
+                self._charge_to_current_process(top)
             ctypes.memmove(out, struct.pack("Q", top) + self._functions, 24)
         except BaseException as error:  # noqa: BLE001 - invariant 3
             return wasmtime_error(f"cannot allocate a stack: {error}")
@@ -226,11 +229,11 @@ class Stacks:
         _size.from_address(size).value = self._size
         return top
 
-    def _end(self, top: int) -> None:
+    def _on_stack_dropped(self, top: int) -> None:
         if self._is_large:
             stack, usage = self._counted.pop(top)
             if usage is not None:
-                usage.remove(stack)
+                usage.remove_stack(stack)
             stack.trim()
         if len(self._pool) < MAX_POOLED_STACKS:
             self._pool.append(top)

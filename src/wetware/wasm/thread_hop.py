@@ -24,7 +24,7 @@ from wetware.wasm.preemption import TICK_SECONDS
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-__all__ = ["Thresholds", "measure_thread_switches", "median_thread_switch_ns"]
+__all__ = ["LoopThreadThresholds", "measure_thread_switches", "median_thread_switch_ns"]
 
 MIN_THREAD_SWITCH_NS: Final = 6_000
 """The duration of a hop on a typical machine of 2024."""
@@ -36,7 +36,7 @@ MAX_MEASUREMENT_NS: Final = 3_000_000
 _TICK_NS: Final = int(TICK_SECONDS * 1e9)
 
 
-class Thresholds(NamedTuple):
+class LoopThreadThresholds(NamedTuple):
     """The time limits, in nanoseconds, for running fibers on the event loop's thread.
 
     Attributes:
@@ -57,7 +57,7 @@ class Thresholds(NamedTuple):
     gil_yield: int
 
     @classmethod
-    def of(cls, hop: int) -> Thresholds:
+    def from_thread_switch_time(cls, hop: int) -> LoopThreadThresholds:
         """Return the thresholds for a machine on which a thread switch takes `hop` nanoseconds."""
         return cls(
             tiny=10 * hop,

@@ -29,7 +29,7 @@ from wetware.process.reasons import Trapped
 from wetware.wasm import capi
 from wetware.wasm.memory_budget import TABLE_ELEMENT_BYTES
 from wetware.wasm.memory_maps import MEMORY_MAP_BUDGET, memory_map_count
-from wetware.wasm.slices import BLOCKED, ENDED, SPENT
+from wetware.wasm.slices import BLOCKED, ENDED, SLICE_EXPIRED
 from wetware.wasm.wasi.functions import EndOfProcess
 
 if TYPE_CHECKING:
@@ -171,11 +171,14 @@ class Threads:
         return True
 
     def park(self, address: int) -> None:
-        """Make the current thread wait on an address, like a futex, until `unpark` or `stop_parking`."""
+        """Make the current thread wait on an address, like a futex.
+
+        The wait ends at `unpark` or `remove_from_wait_queue`.
+        """
         self.current.parked_at = address
         self._parked.setdefault(address, {})[self.current] = None
 
-    def stop_parking(self, thread: Thread) -> None:
+    def remove_from_wait_queue(self, thread: Thread) -> None:
         """Remove a thread from the wait queue of the address on which it is parked."""
         assert thread.parked_at is not None
         queue = self._parked[thread.parked_at]
@@ -188,11 +191,11 @@ class Threads:
         """Wake up to `count` of the threads that are parked on an address, oldest first."""
         while count and address in self._parked:
             thread = next(iter(self._parked[address]))
-            self.stop_parking(thread)
+            self.remove_from_wait_queue(thread)
             self._make_ready(thread)
             count -= 1
 
-    def yield_turn(self) -> None:
+    def yield_to_other_threads(self) -> None:
         """Make the current thread yield to all other runnable threads when its host call returns."""
         self._is_yielding = True
 
@@ -255,7 +258,7 @@ class Threads:
         return kind.from_address(self.memory.address + address) if inside else kind()
 
     # --- for the fiber
-    def advance(self, until: int) -> int:
+    def run_time_slice(self, until: int) -> int:
         """Run threads until the process ends, the time `until` has passed, or all threads are waiting."""
         try:
             return self._run_threads(until)
@@ -282,7 +285,7 @@ class Threads:
             if not fiber.store:
                 self._begin_instance()
             elif fiber.attempt is not None:
-                if not self._attempt():
+                if not self._attempt_host_call():
                     self._waiting[self.current] = None
                     self._is_running = False
                 elif self._is_yielding:
@@ -301,7 +304,7 @@ class Threads:
             if fiber.yield_now or time.monotonic_ns() > until:
                 fiber.yield_now = False
                 break
-        return SPENT
+        return SLICE_EXPIRED
 
     def close(self) -> None:
         """Delete all threads except the main thread, and make the main thread current."""
@@ -356,7 +359,7 @@ class Threads:
             del self._waiting[thread]
             self._ready.append(thread)
 
-    def _attempt(self) -> bool:
+    def _attempt_host_call(self) -> bool:
         """Attempt the current thread's host call. Return False if the thread must wait."""
         fiber, thread = self._fiber, self.current
         thread.deadline, thread.sleeping = None, False
@@ -379,7 +382,7 @@ class Threads:
             # The main thread is always retried, because it may have been interrupted.
             if thread in self._waiting and (waits_for_event or is_due or thread is self.main):
                 self._switch_to_thread(thread)
-                if self._attempt():
+                if self._attempt_host_call():
                     self._make_ready(thread)
         self._switch_to_thread(loaded)
 
@@ -398,7 +401,7 @@ class Threads:
         fiber = self._fiber
         (table_elements,) = fiber.arguments
         fiber.new_store(table_elements)
-        fiber.future = fiber.program.begin_thread_instance(fiber, *fiber.out_pointers())
+        fiber.future = fiber.program.begin_thread_instance(fiber, *fiber.instance_and_error_addresses())
 
     def _next_phase(self) -> None:
         """Start the current thread's next phase, because its future has finished.
@@ -418,7 +421,9 @@ class Threads:
         self._make_ready(thread.creator)
         thread.creator = None
         if thread.started:
-            fiber.future = fiber.program.begin_thread(fiber, thread.identifier, *fiber.out_pointers())
+            fiber.future = fiber.program.begin_thread(
+                fiber, thread.identifier, *fiber.instance_and_error_addresses()
+            )
             self._ready.append(thread)
         else:
             self._delete_current_thread()

@@ -32,10 +32,10 @@ class Program(server._Server):
         self._end = asyncio.get_running_loop().create_future()
         self._begin_work = begin
         self._stream = self.stream = RequestStream(
-            {REQUEST: self._request, WEBSOCKET_OPEN: self._socket}, lambda: None
+            {REQUEST: self._on_http_request, WEBSOCKET_OPEN: self._on_websocket_request}, lambda: None
         )
 
-    def _begin(self, number, exchange, work):
+    def _start_exchange_task(self, number, exchange, work):
         self._stream.exchanges[number] = exchange
         self._begin_work(work)
 

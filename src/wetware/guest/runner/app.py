@@ -32,9 +32,9 @@ from types import CodeType, ModuleType
 
 import wit_world  # type: ignore[import-not-found]  # generated when the component is built
 
-HERE = os.path.dirname(os.path.abspath(__file__))  # noqa: PTH100, PTH120 - avoids importing pathlib
-SDK = "wetware"
-STUBS = f"{SDK}.guest.runner.stubs."
+RUNNER_DIRECTORY = os.path.dirname(os.path.abspath(__file__))  # noqa: PTH100, PTH120 - avoids importing pathlib
+SDK_PACKAGE = "wetware"
+STUB_MODULE_PREFIX = f"{SDK_PACKAGE}.guest.runner.stubs."
 
 # These cannot work in a sandbox, or are only needed to build Python itself.
 EXCLUDED_PREFIXES = (
@@ -101,9 +101,11 @@ class _SnapshotImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoade
         self.modules = _compile_directory(library, "", 1)
         if "decimal" not in self.modules:
             raise RuntimeError(f"there is no standard library in {library}")
-        self.modules |= _compile_directory(os.path.join(HERE, SDK), SDK, 0)  # noqa: PTH118 - as above
+        self.modules |= _compile_directory(os.path.join(RUNNER_DIRECTORY, SDK_PACKAGE), SDK_PACKAGE, 0)  # noqa: PTH118 - as above
         stubs = {
-            name.removeprefix(STUBS): found for name, found in self.modules.items() if name.startswith(STUBS)
+            name.removeprefix(STUB_MODULE_PREFIX): found
+            for name, found in self.modules.items()
+            if name.startswith(STUB_MODULE_PREFIX)
         }
         self.modules = stubs | self.modules
 
@@ -181,7 +183,7 @@ from wetware.guest.runner import (  # noqa: E402
 from wetware.guest.runner.ending import end_program  # noqa: E402
 from wetware.guest.runner.module_compiler import MAGIC  # noqa: E402
 from wetware.guest.runner.output import flush_output, open_output  # noqa: E402
-from wetware.guest.runner.package_patches import ADAPTED_STANDARD, MODULE_PATCHES  # noqa: E402
+from wetware.guest.runner.package_patches import MODULE_PATCHES, STANDARD_LIBRARY_PATCHES  # noqa: E402
 from wetware.guest.runner.report import is_out_of_memory, report, watch_warnings  # noqa: E402
 
 _RUNNER_FILENAME = _compile_directory.__code__.co_filename
@@ -201,7 +203,7 @@ threads.install()
 time_format.install()
 time_zone.install()
 SNAPSHOT_IMPORTER.adapted.update(os_functions.MODULE_PATCHES)
-SNAPSHOT_IMPORTER.adapted.update(ADAPTED_STANDARD)
+SNAPSHOT_IMPORTER.adapted.update(STANDARD_LIBRARY_PATCHES)
 
 
 class _ProgramImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader):
@@ -229,7 +231,7 @@ class _ProgramImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader
 
     def _source(self, path: str) -> bytes:
         content = self.files[path]
-        return host.code(f"/{path}") if content == _SOURCE_PLACEHOLDER else content
+        return host.precompiled_code(f"/{path}") if content == _SOURCE_PLACEHOLDER else content
 
     def _display_path(self, path: str) -> str:
         """Return the name that tracebacks show for a file.
@@ -291,7 +293,7 @@ class _ProgramImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader
 
 def _load_precompiled_code(path: str, shown: str) -> CodeType | None:
     """Return a file's precompiled code, or None if the host does not have it."""
-    content = host.code(path)
+    content = host.precompiled_code(path)
     if not content.startswith(MAGIC):
         return None
     code: CodeType = marshal.loads(memoryview(content)[len(MAGIC) :])  # noqa: S302 - of this very program
@@ -359,13 +361,17 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
             loader,
             SNAPSHOT_IMPORTER,
         ]
-        ready_modules.enable(sys.meta_path[: sys.meta_path.index(SNAPSHOT_IMPORTER) + 1], contents)
+        ready_modules.enable_preimported_modules(
+            sys.meta_path[: sys.meta_path.index(SNAPSHOT_IMPORTER) + 1], contents
+        )
         if len(loader.files) > 1:  # also lets `importlib.metadata` find the packages
             sys.path.append(os.path.abspath(name))  # noqa: PTH100 - as above
         if imports:
             preload.import_all(imports)
-            if host.files() == host.FILES:  # handles from preloading must not leak into later processes
-                host.forget_directories()
+            if (
+                host.file_usage_flags() == host.FILES_ACCESSED_FLAG
+            ):  # handles from preloading must not leak into later processes
+                host.reset_preopened_directories()
         if imports or not loader.is_large:
             with (
                 contextlib.suppress(Exception),
@@ -375,7 +381,7 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
                 loader.main_code = loader.get_code("__main__")
         _loaded_programs.append(loader)
         if loader.main_code is not None and loader.main_code.co_names == _SNIPPET_RUNNER_NAMES:
-            wetware.guest.snippets.begin()
+            wetware.guest.snippets.prepare_snippet_runner()
         if imports:
             _freeze_heap()
 
@@ -393,8 +399,8 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
         if not _loaded_programs:
             return 1, True
         _seed_random_module()
-        preload.refresh()
-        hints.set_audience(reader)
+        preload.reset_per_process_state()
+        hints.set_hint_audience(reader)
         sys.argv = arguments
         if environment:
             os.environ.update(environment)
@@ -474,10 +480,10 @@ def _warm_up() -> None:
 
 
 def _prepare_common_modules() -> None:
-    """Pre-import the common standard modules in the way that a process would (`ready_modules.py`)."""
+    """Pre-import common standard modules from the snapshot, as a process would (`ready_modules.py`)."""
     del sys.modules["zlib"]  # only `SNAPSHOT_IMPORTER` uses this instance
     path, sys.path[:] = sys.path[:], []  # so that the modules come from the snapshot
-    ready_modules.prepare(ready_modules.COMMON_MODULES)
+    ready_modules.preimport_and_hide(ready_modules.COMMON_MODULES)
     sys.path[:] = path
 
 

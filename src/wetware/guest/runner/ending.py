@@ -41,7 +41,7 @@ def end_program() -> None:
     if any(hasattr(kind, "__del__") for kind in set(map(type, objects))):
         for name in [vars(each).get("__name__") for each in objects if type(each) is ModuleType]:
             sys.modules.pop(str(name), None)
-        files = _outermost_files(objects)  # closed last, because finalizers may still write to them
+        files = _outermost_file_objects(objects)  # closed last, because finalizers may still write to them
         del objects
         gc.collect()
         for file in files:
@@ -51,12 +51,12 @@ def end_program() -> None:
 
 def flush_files() -> None:
     """Flush all open files, reporting failures on standard error."""
-    if host.files() & host.FILES_OPEN:
-        for file in _outermost_files(gc.get_objects()):
+    if host.file_usage_flags() & host.FILES_OPEN_FLAG:
+        for file in _outermost_file_objects(gc.get_objects()):
             _try_flush_or_close(file, file.flush)
 
 
-def _outermost_files(objects: list[Any]) -> list[Any]:
+def _outermost_file_objects(objects: list[Any]) -> list[Any]:
     """Return the file objects among `objects`, except those that another file object wraps."""
     base = _io._IOBase  # noqa: SLF001 - the real base class, ignoring ABC registration
     files = {id(each): each for each in objects if issubclass(type(each), base)}

@@ -47,7 +47,7 @@ def _starts_a_plot(frame: FrameType | None, pyplot: ModuleType) -> bool:
     return bool(frame and frame.f_globals.get("__package__"))
 
 
-def _adapt_pyplot(module: ModuleType) -> None:
+def _patch_pyplot(module: ModuleType) -> None:
     pyplot: Any = module
     current_figure, new_figure = pyplot.gcf, pyplot.figure
 
@@ -80,31 +80,31 @@ def _adapt_pyplot(module: ModuleType) -> None:
     vars(module).update(show=show, gcf=gcf, figure=figure)
 
 
-def _adapt_figure(module: ModuleType) -> None:
+def _patch_matplotlib_figure(module: ModuleType) -> None:
     module.Figure._repr_png_ = _render_png
     module.Figure.show = _show
 
 
-def _adapt_axes(module: ModuleType) -> None:
-    """Display the figure of an `Axes`, which is what pandas and seaborn return."""
+def _patch_matplotlib_axes(module: ModuleType) -> None:
+    """Make an `Axes` object display as its figure, because pandas and seaborn return plots as `Axes`."""
     module.Axes._repr_png_ = lambda axes: _render_png(axes.get_figure(root=True))
 
 
-def _adapt_seaborn(module: ModuleType) -> None:
+def _patch_seaborn(module: ModuleType) -> None:
     for grid in (module.Grid, module.JointGrid):
         grid._repr_png_ = lambda self: _render_png(self.figure)
 
 
-def _adapt_pillow(module: ModuleType) -> None:
+def _patch_pillow(module: ModuleType) -> None:
     """Replace pillow's `Image.show`, because the original starts an image viewer."""
     module.Image.show = display.show
 
 
 MODULE_PATCHES: Final = {
-    "matplotlib.axes._axes": _adapt_axes,
-    "matplotlib.figure": _adapt_figure,
-    "matplotlib.pyplot": _adapt_pyplot,
-    "PIL.Image": _adapt_pillow,
-    "seaborn.axisgrid": _adapt_seaborn,
+    "matplotlib.axes._axes": _patch_matplotlib_axes,
+    "matplotlib.figure": _patch_matplotlib_figure,
+    "matplotlib.pyplot": _patch_pyplot,
+    "PIL.Image": _patch_pillow,
+    "seaborn.axisgrid": _patch_seaborn,
 }
 """The patch for each module, by name."""

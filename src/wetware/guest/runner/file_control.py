@@ -1,4 +1,4 @@
-"""Sends the host the file commands that WASI lacks (`wasm/wasi2/file_control.py`)."""
+"""Asks the host to perform the file operations that WASI lacks (`wasm/wasi2/file_control.py`)."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import os
 import time
 from typing import Any, Final
 
-__all__ = ["UNLOCKED", "command", "lock", "open_special"]
+__all__ = ["UNLOCKED", "lock", "open_descriptor_by_command", "run_command"]
 
 UNLOCKED: Final = 2
 """The host's number for the absence of a lock."""
@@ -19,7 +19,7 @@ _open: Final = os.open
 _readlink: Final = os.readlink
 
 
-def command(file: Any, name: str, *numbers: int, dir_fd: int | None = None) -> str:
+def run_command(file: Any, name: str, *numbers: int, dir_fd: int | None = None) -> str:
     """Run a command on a descriptor or a path, and return the reply. Raises `OSError`."""
     text = " ".join((f"{_COMMAND_PREFIX}{name}", *(f"{number:x}" for number in numbers)))
     try:
@@ -34,7 +34,7 @@ def command(file: Any, name: str, *numbers: int, dir_fd: int | None = None) -> s
     raise OSError(failed, os.strerror(failed), *([] if isinstance(file, int) else [os.fspath(file)]))
 
 
-def open_special(name: str, flags: int = os.O_RDONLY, at: int | None = None) -> int:
+def open_descriptor_by_command(name: str, flags: int = os.O_RDONLY, at: int | None = None) -> int:
     """Send the host a file command that creates a descriptor, such as a pipe's. Raises `OSError`."""
     try:
         return _open(f"{'/' if at is None else ''}{_COMMAND_PREFIX}{name}", flags, dir_fd=at)
@@ -51,7 +51,7 @@ def lock(descriptor: int, name: str, *numbers: int, wait: bool) -> None:
     delay = _FIRST_RETRY_DELAY_SECONDS
     while True:
         try:
-            command(descriptor, name, *numbers)
+            run_command(descriptor, name, *numbers)
         except BlockingIOError:
             if not wait:
                 raise

@@ -23,25 +23,29 @@ from types import TracebackType
 from wetware.base.package_extras import EXTRAS
 from wetware.errors import LocalError
 
-__all__ = ["AWAIT_HINT", "hint", "is_parser_overflow", "set_audience"]
+__all__ = ["AWAIT_HINT", "hint", "is_parser_overflow", "set_hint_audience"]
 
 AWAIT_HINT = "a coroutine runs only where it is awaited: await it, or asyncio.run(main()) at the top"
 
-_NATIVE_FILE = re.compile(r"\.(so|pyd|dylib)(\.\d+)*$")
-_SOCKETS = re.compile(
+_NATIVE_FILE_PATTERN = re.compile(r"\.(so|pyd|dylib)(\.\d+)*$")
+_SOCKET_MODULE_PATTERN = re.compile(
     r"(^|/)(socket|ssl|socketserver|asyncio/(base_events|selector_events|sslproto)|http/client)\.py$"
 )
-_PROCESSES = re.compile(r"(^|/)(subprocess|multiprocessing/(?!pool\.).*|pty)\.py$")  # pools run on threads
-_STUBS = re.compile(r"(^|/)runner/stubs/\w+\.py$")
+_SUBPROCESS_MODULE_PATTERN = re.compile(
+    r"(^|/)(subprocess|multiprocessing/(?!pool\.).*|pty)\.py$"
+)  # pools run on threads
+_STUB_MODULE_PATTERN = re.compile(r"(^|/)runner/stubs/\w+\.py$")
 _PROCESS_CALLS = re.compile(
     r"module 'os' has no attribute '(system|fork|forkpty|popen|exec\w*|spawn\w*|posix_spawn\w*|kill)'"
 )
 _THREAD_START_ERROR = "can't start new thread"
-_NULL_CAPABILITY = re.compile(r"^the capability (\w+) is null")
+_NULL_CAPABILITY_PATTERN = re.compile(r"^the capability (\w+) is null")
 _UNAWAITED_OBJECT_PATTERN = re.compile(r"'\w+_Promise' object|'coroutine' object")
-_NOT_GRANTED = "NotGrantedError"  # from wetware.guest.session, which only a guest can import
+_NOT_GRANTED_ERROR_NAME = "NotGrantedError"  # from wetware.guest.session, which only a guest can import
 _NO_TEMP_DIR_MESSAGE = "No usable temporary directory"
-_NO_DATABASE = re.compile("^(unable to open database file|attempt to write a readonly database)$")
+_DATABASE_ACCESS_ERROR_PATTERN = re.compile(
+    "^(unable to open database file|attempt to write a readonly database)$"
+)
 
 
 _reader = ["shell", ""]
@@ -50,7 +54,7 @@ _reader = ["shell", ""]
 # The hints, by audience: a shell user of `ww run` or `ww cluster run`, Python code that starts a program or a
 # snippet, or an agent. A missing entry means no hint, except that "cluster" falls back to "shell".
 _HintByAudience = dict[str, str]
-_ALL_AUDIENCES = ("shell", "python", "snippet", "agent")
+_ALL_HINT_AUDIENCES = ("shell", "python", "snippet", "agent")
 
 _NETWORK_HINTS: _HintByAudience = {
     "shell": "a guest can connect only to granted hosts, and cannot listen: --http HOST gives it HTTP, "
@@ -65,13 +69,13 @@ _NETWORK_HINTS: _HintByAudience = {
     "agent": "snippets can connect only to granted hosts, and cannot listen: `ww mcp --http HOST` "
     "gives them HTTP, `ww mcp --connect HOST:PORT` any other connection",
 }
-_THREAD_LIMITS = "each thread needs about 1 MiB of the memory limit, and a guest can have at most 512"
+_THREAD_LIMITS_MESSAGE = "each thread needs about 1 MiB of the memory limit, and a guest can have at most 512"
 _THREAD_HINTS: _HintByAudience = {
-    "shell": f"{_THREAD_LIMITS}: start fewer threads, or raise --memory",
+    "shell": f"{_THREAD_LIMITS_MESSAGE}: start fewer threads, or raise --memory",
     **dict.fromkeys(
-        ("python", "snippet"), f"{_THREAD_LIMITS}: start fewer threads, or raise Limits(memory=…)"
+        ("python", "snippet"), f"{_THREAD_LIMITS_MESSAGE}: start fewer threads, or raise Limits(memory=…)"
     ),
-    "agent": f"{_THREAD_LIMITS}: start fewer threads, or use a ThreadPoolExecutor",
+    "agent": f"{_THREAD_LIMITS_MESSAGE}: start fewer threads, or use a ThreadPoolExecutor",
 }
 _SIGNAL_HINTS: _HintByAudience = {
     "shell": "a guest gets no signals and has no alarm: use asyncio.timeout() to limit an operation, and "
@@ -84,7 +88,7 @@ _SIGNAL_HINTS: _HintByAudience = {
     "agent": "there are no signals and no alarm: use asyncio.timeout() to limit an operation",
 }
 _SCRYPT_HINTS: _HintByAudience = dict.fromkeys(
-    _ALL_AUDIENCES,
+    _ALL_HINT_AUDIENCES,
     "a guest has no scrypt: hash passwords with PBKDF2 (hashlib.pbkdf2_hmac; Werkzeug's "
     'generate_password_hash takes method="pbkdf2")',
 )
@@ -141,7 +145,7 @@ _PROGRAM_FILE_HINTS: _HintByAudience = {
     "python": "a program's own files cannot be changed: "
     'dirs=[Dir("HOST", "/data", writable=True)] gives it a directory to write to',
 }
-_GRANTS: dict[str, _HintByAudience] = {
+_GRANT_HINTS_BY_CAPABILITY: dict[str, _HintByAudience] = {
     "executor": {
         "shell": "--grant executor gives it one",
         **dict.fromkeys(("python", "snippet"), "executor=True gives it one"),
@@ -170,7 +174,7 @@ _CAPABILITY_HINTS: _HintByAudience = {
     **dict.fromkeys(("python", "snippet"), "capabilities={…} grants it capabilities"),
 }
 
-_PACKAGES = {
+_PACKAGE_BY_MODULE = {
     "PIL": "pillow",
     "attr": "attrs",
     "bs4": "beautifulsoup4",
@@ -222,8 +226,8 @@ _PARSER_OVERFLOW_MESSAGE = "Parser stack overflowed - Python source too complex 
 _INTEGER_OVERFLOW_PATTERN = re.compile(r"C (ssize_t|long)\b|index-sized integer")
 
 
-def set_audience(reader: str) -> None:
-    """Set the audience of this process's hints.
+def set_hint_audience(reader: str) -> None:
+    """Record how this process was started, so that error hints name the matching flags or arguments.
 
     Args:
         reader: "shell" for `ww run`, "cluster" for `ww cluster run`, "python" for a program that calls
@@ -232,13 +236,13 @@ def set_audience(reader: str) -> None:
     _reader[:] = reader.partition(",")[::2]
 
 
-def _for_audience(variants: _HintByAudience, files: Collection[str]) -> str | None:
-    """Return the variant of a hint for this process's audience, or None."""
-    audience = _audience(files)
+def _hint_for_audience(variants: _HintByAudience, files: Collection[str]) -> str | None:
+    """Return the wording of a hint that suits how this process was started, or None if there is none."""
+    audience = _current_hint_audience(files)
     return variants.get(audience, variants.get("shell") if audience == "cluster" else None)
 
 
-def _audience(files: Collection[str]) -> str:
+def _current_hint_audience(files: Collection[str]) -> str:
     return _reader[0] if files or _reader[0] == "agent" else "snippet"
 
 
@@ -249,17 +253,17 @@ def hint(error: BaseException, files: Collection[str]) -> str | None:
         error: The uncaught exception.
         files: The names of the program's files.
     """
-    for each in _causes(error, set()):
-        if _traceback_includes(each, _STUBS):  # the stub's message already explains it
+    for each in _exception_and_its_causes(error, set()):
+        if _traceback_includes(each, _STUB_MODULE_PATTERN):  # the stub's message already explains it
             return None
-        for rule in _RULES:
+        for rule in _HINT_FUNCTIONS:
             with suppress(BaseException):  # the program defines the error's `__str__`, which may fail
                 if (found := rule(each, files)) is not None:
                     return found
     return None
 
 
-def _causes(error: BaseException | None, seen: set[int]) -> Iterator[BaseException]:
+def _exception_and_its_causes(error: BaseException | None, seen: set[int]) -> Iterator[BaseException]:
     """Yield the exception, the members of its group, and its causes."""
     if error is None or id(error) in seen:
         return
@@ -267,10 +271,10 @@ def _causes(error: BaseException | None, seen: set[int]) -> Iterator[BaseExcepti
     yield error
     if isinstance(error, BaseExceptionGroup):
         for inner in error.exceptions:
-            yield from _causes(inner, seen)
-    yield from _causes(error.__cause__, seen)
+            yield from _exception_and_its_causes(inner, seen)
+    yield from _exception_and_its_causes(error.__cause__, seen)
     if not error.__suppress_context__:
-        yield from _causes(error.__context__, seen)
+        yield from _exception_and_its_causes(error.__context__, seen)
 
 
 def _traceback_includes(error: BaseException, pattern: re.Pattern[str]) -> bool:
@@ -284,18 +288,18 @@ def _traceback_includes(error: BaseException, pattern: re.Pattern[str]) -> bool:
 
 
 # --- imports ---
-def _missing_module(error: BaseException, files: Collection[str]) -> str | None:
+def _missing_module_hint(error: BaseException, files: Collection[str]) -> str | None:
     if not isinstance(error, ImportError) or not error.name:
         return None
     top = error.name.partition(".")[0]
     own = [name for name in files if name.startswith((f"{top}/", f"{top}."))]
-    native = next((name for name in own if _NATIVE_FILE.search(name)), None)
+    native = next((name for name in own if _NATIVE_FILE_PATTERN.search(name)), None)
     if native is not None:
         return f"{native} is native machine code, which a guest cannot load: use pure Python"
     if not isinstance(error, ModuleNotFoundError) or own:
         return None
     if top in {"_posixsubprocess", "_multiprocessing"}:
-        return _for_audience(_SUBPROCESS_HINTS, files)
+        return _hint_for_audience(_SUBPROCESS_HINTS, files)
     if top == "wetware":
         if files:
             return f"this program runs others, and so belongs outside of a sandbox: python {sys.argv[0]}"
@@ -304,7 +308,7 @@ def _missing_module(error: BaseException, files: Collection[str]) -> str | None:
         return f"{top} is not available in a guest: it needs an operating system or native code"
     if top in _REMOVED_STDLIB_MODULES:
         return f"{top} was removed from the standard library before Python 3.14, which runs here"
-    return _installation_advice(top, _PACKAGES.get(top, top), files)
+    return _installation_advice(top, _PACKAGE_BY_MODULE.get(top, top), files)
 
 
 def _installation_advice(module: str, package: str, files: Collection[str]) -> str:
@@ -313,10 +317,10 @@ def _installation_advice(module: str, package: str, files: Collection[str]) -> s
     The extra may instead provide a native dependency of the package.
     """
     needed = _NATIVE_DEPENDENCIES.get(package, package)
-    advice = _missing_package(module, package, files)
+    advice = _missing_package_hint(module, package, files)
     if needed not in EXTRAS:
         return advice
-    if _audience(files) == "snippet":
+    if _current_hint_audience(files) == "snippet":
         advice = f'pass packages=["{package}"]'
     subject = package if needed == package else f"{package} needs {needed}, which"
     return (
@@ -324,8 +328,8 @@ def _installation_advice(module: str, package: str, files: Collection[str]) -> s
     )
 
 
-def _missing_package(module: str, package: str, files: Collection[str]) -> str:
-    audience = _audience(files)
+def _missing_package_hint(module: str, package: str, files: Collection[str]) -> str:
+    audience = _current_hint_audience(files)
     if (needed := _NATIVE_DEPENDENCIES.get(package)) in _NATIVE_PACKAGES:
         return f"{package} needs {needed}, which has native code and no wheel for WASI in the index"
     if package in _NATIVE_PACKAGES:
@@ -376,14 +380,14 @@ def _chart_hint(error: BaseException, files: Collection[str]) -> str | None:
 def _network_hint(error: BaseException, files: Collection[str]) -> str | None:
     if not isinstance(error, OSError) or isinstance(error, ConnectionError | TimeoutError):
         return None
-    if error.filename is None and _traceback_includes(error, _SOCKETS):
-        return _for_audience(_NETWORK_HINTS, files)
+    if error.filename is None and _traceback_includes(error, _SOCKET_MODULE_PATTERN):
+        return _hint_for_audience(_NETWORK_HINTS, files)
     return None
 
 
 def _thread_hint(error: BaseException, files: Collection[str]) -> str | None:
     return (
-        _for_audience(_THREAD_HINTS, files)
+        _hint_for_audience(_THREAD_HINTS, files)
         if isinstance(error, RuntimeError) and _THREAD_START_ERROR in str(error)
         else None
     )
@@ -391,7 +395,7 @@ def _thread_hint(error: BaseException, files: Collection[str]) -> str | None:
 
 def _signal_hint(error: BaseException, files: Collection[str]) -> str | None:
     missing = isinstance(error, AttributeError) and "module 'signal' has no attribute" in str(error)
-    return _for_audience(_SIGNAL_HINTS, files) if missing else None
+    return _hint_for_audience(_SIGNAL_HINTS, files) if missing else None
 
 
 def _word_size_hint(error: BaseException, _files: Collection[str]) -> str | None:
@@ -415,22 +419,22 @@ def _nesting_hint(error: BaseException, _files: Collection[str]) -> str | None:
 
 def _scrypt_hint(error: BaseException, files: Collection[str]) -> str | None:
     missing = isinstance(error, AttributeError) and "'hashlib' has no attribute 'scrypt'" in str(error)
-    return _for_audience(_SCRYPT_HINTS, files) if missing else None
+    return _hint_for_audience(_SCRYPT_HINTS, files) if missing else None
 
 
 def _subprocess_hint(error: BaseException, files: Collection[str]) -> str | None:
     unable = isinstance(error, OSError | NotImplementedError) or "module 'os' has no attribute" in str(error)
     called = isinstance(error, AttributeError) and _PROCESS_CALLS.search(str(error))
     return (
-        _for_audience(_SUBPROCESS_HINTS, files)
-        if called or (unable and _traceback_includes(error, _PROCESSES))
+        _hint_for_audience(_SUBPROCESS_HINTS, files)
+        if called or (unable and _traceback_includes(error, _SUBPROCESS_MODULE_PATTERN))
         else None
     )
 
 
 def _input_hint(error: BaseException, files: Collection[str]) -> str | None:
     missing = isinstance(error, EOFError) and "EOF when reading a line" in str(error)
-    return _for_audience(_INPUT_HINTS, files) if missing and (not files or _reader[1]) else None
+    return _hint_for_audience(_INPUT_HINTS, files) if missing and (not files or _reader[1]) else None
 
 
 # --- files ---
@@ -439,10 +443,14 @@ def _database_hint(error: BaseException, files: Collection[str]) -> str | None:
 
     Such errors also come from `dbm` and `shelve`.
     """
-    return _for_audience(_NOT_WRITABLE_HINTS, files) if _NO_DATABASE.search(str(error)) else None
+    return (
+        _hint_for_audience(_NOT_WRITABLE_HINTS, files)
+        if _DATABASE_ACCESS_ERROR_PATTERN.search(str(error))
+        else None
+    )
 
 
-def _database_feature(error: BaseException, _files: Collection[str]) -> str | None:
+def _unsupported_sqlite_feature_hint(error: BaseException, _files: Collection[str]) -> str | None:
     return _SQLITE_HINTS.get(str(error)) if type(error).__module__ == "sqlite3" else None
 
 
@@ -450,7 +458,7 @@ def _missing_file_hint(error: BaseException, files: Collection[str]) -> str | No
     if not isinstance(error, OSError):
         return None
     if _NO_TEMP_DIR_MESSAGE in str(error):
-        return _for_audience(_TEMP_DIR_HINTS, files)
+        return _hint_for_audience(_TEMP_DIR_HINTS, files)
     name = error.filename
     if isinstance(name, bytes):
         name = name.decode(errors="replace")
@@ -463,8 +471,8 @@ def _missing_file_hint(error: BaseException, files: Collection[str]) -> str | No
                 f"{inner} is part of the program, and not in the current directory: open it with "
                 f'Path(__file__).parent / "{inner}"'
             )
-        if name.startswith("/") or _audience(files) not in {"shell", "cluster"}:
-            variants = _for_audience(_MISSING_FILE_HINTS, files)
+        if name.startswith("/") or _current_hint_audience(files) not in {"shell", "cluster"}:
+            variants = _hint_for_audience(_MISSING_FILE_HINTS, files)
             return variants and variants.replace('"NAME"', f'"{inner}"')
         return (
             "a guest sees only the files of granted directories, and has no current directory: "
@@ -472,28 +480,28 @@ def _missing_file_hint(error: BaseException, files: Collection[str]) -> str | No
         )
     if error.errno == errno.EROFS:
         exists = os.path.exists(name)  # noqa: PTH110 - avoids importing pathlib
-        return _for_audience(_PROGRAM_FILE_HINTS if exists else _NOT_WRITABLE_HINTS, files)
+        return _hint_for_audience(_PROGRAM_FILE_HINTS if exists else _NOT_WRITABLE_HINTS, files)
     if isinstance(error, PermissionError) and "a guest has" not in str(error):
-        return _for_audience(_READ_ONLY_HINTS, files)
+        return _hint_for_audience(_READ_ONLY_HINTS, files)
     return None
 
 
 # --- capabilities ---
-def _null_capability(error: BaseException, files: Collection[str]) -> str | None:
+def _null_capability_hint(error: BaseException, files: Collection[str]) -> str | None:
     if not isinstance(error, LocalError):
         return None
-    named = type(error).__name__ == _NOT_GRANTED
-    found = _NULL_CAPABILITY.search(str(error))
+    named = type(error).__name__ == _NOT_GRANTED_ERROR_NAME
+    found = _NULL_CAPABILITY_PATTERN.search(str(error))
     if not named and found is None:
         return None
     message = found[1].lower() if found is not None else str(error)
-    for what, variants in _GRANTS.items():
+    for what, variants in _GRANT_HINTS_BY_CAPABILITY.items():
         if f"no {what} " in message or f"no capability {what!r}" in message or what == message:
-            return _for_audience(variants, files)
-    return _for_audience(_CAPABILITY_HINTS, files)
+            return _hint_for_audience(variants, files)
+    return _hint_for_audience(_CAPABILITY_HINTS, files)
 
 
-def _forgotten_await(error: BaseException, _files: Collection[str]) -> str | None:
+def _missing_await_hint(error: BaseException, _files: Collection[str]) -> str | None:
     message = str(error)
     if isinstance(error, AttributeError | TypeError) and _UNAWAITED_OBJECT_PATTERN.search(message):
         return "await a call to get its result: (await client.method()).field"
@@ -504,9 +512,9 @@ def _forgotten_await(error: BaseException, _files: Collection[str]) -> str | Non
     return None
 
 
-_RULES: tuple[Callable[[BaseException, Collection[str]], str | None], ...] = (
+_HINT_FUNCTIONS: tuple[Callable[[BaseException, Collection[str]], str | None], ...] = (
     _chart_hint,
-    _missing_module,
+    _missing_module_hint,
     _thread_hint,
     _subprocess_hint,
     _signal_hint,
@@ -516,8 +524,8 @@ _RULES: tuple[Callable[[BaseException, Collection[str]], str | None], ...] = (
     _input_hint,
     _network_hint,
     _database_hint,
-    _database_feature,
+    _unsupported_sqlite_feature_hint,
     _missing_file_hint,
-    _null_capability,
-    _forgotten_await,
+    _null_capability_hint,
+    _missing_await_hint,
 )

@@ -1,4 +1,7 @@
-"""A pure-Python PBKDF2. `hashlib` has it only with OpenSSL, but Django and Flask hash passwords with it."""
+"""A pure-Python PBKDF2, which Django and Flask need to hash passwords.
+
+Without OpenSSL, `hashlib` has none.
+"""
 
 from __future__ import annotations
 

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 if TYPE_CHECKING:
     from types import ModuleType
 
-__all__ = ["raise_failures"]
+__all__ = ["patch_linalg_to_raise_errors"]
 
 _ROUTINES_PROPAGATING_NAN: Final = (
     *("solve", "solve1", "inv", "cholesky_lo", "cholesky_up"),
@@ -37,7 +37,7 @@ def _call_and_check(routine: Any, *arrays: Any, always: bool, **options: Any) ->
     return result
 
 
-def raise_failures(module: ModuleType) -> None:
+def patch_linalg_to_raise_errors(module: ModuleType) -> None:
     """Patch `numpy.linalg._linalg` to check the results of its native routines."""
     native = vars(module)["_umath_linalg"]
     checked = type(native)(native.__name__)

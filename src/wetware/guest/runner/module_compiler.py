@@ -17,7 +17,7 @@ MAGIC: Final = importlib.util.MAGIC_NUMBER
 _CHUNK_BYTES: Final = 1 << 20
 
 
-def compiled(source: bytes) -> bytes:
+def compile_and_marshal(source: bytes) -> bytes:
     """Compile a module without a file name, and return the marshalled code.
 
     Return b"" if the source has errors or warnings. The process that imports the module then compiles it and
@@ -32,12 +32,12 @@ def compiled(source: bytes) -> bytes:
 def main() -> None:
     """Compile sources until EOF."""
     warnings.simplefilter("error")
-    while head := _read(4):
-        code = compiled(_read(int.from_bytes(head, "big")))
-        _write(len(code).to_bytes(4, "big") + code)
+    while head := _read_exactly(4):
+        code = compile_and_marshal(_read_exactly(int.from_bytes(head, "big")))
+        _write_all(len(code).to_bytes(4, "big") + code)
 
 
-def _read(size: int) -> bytes:
+def _read_exactly(size: int) -> bytes:
     """Read exactly `size` bytes, or return b"" at EOF."""
     from wetware.guest import host
 
@@ -53,7 +53,7 @@ def _read(size: int) -> bytes:
     return bytes(content)
 
 
-def _write(content: bytes) -> None:
+def _write_all(content: bytes) -> None:
     from wetware.guest import host
 
     rest = memoryview(content)

@@ -13,9 +13,9 @@ from functools import partial
 from typing import Any, Final
 
 from wetware.guest import host
-from wetware.guest.runner.file_control import command, open_special
+from wetware.guest.runner.file_control import open_descriptor_by_command, run_command
 
-__all__ = ["MODULE_PATCHES", "descriptor_bound", "install", "restore_umask"]
+__all__ = ["MODULE_PATCHES", "descriptor_upper_bound", "install", "restore_umask"]
 
 _MAX_OPEN_FILES: Final = 1100
 """An upper bound on a process's open files (`wasm/wasi2/file_tree.py`)."""
@@ -34,13 +34,16 @@ def dup(fd: int, /) -> int:
     mode = os.fstat(fd := operator.index(fd)).st_mode
     if not stat.S_ISREG(mode) and not stat.S_ISFIFO(mode):
         raise OSError(errno.ENOTSUP, "a guest can duplicate only the descriptors of regular files and pipes")
-    new = host.duplicate(fd)
+    new = host.duplicate_descriptor(fd)
     _highest_duplicate = max(_highest_duplicate, new)
     return new
 
 
-def descriptor_bound() -> int:
-    """Return an upper bound on this process's descriptors. The host's limit does not count duplicates."""
+def descriptor_upper_bound() -> int:
+    """Return an upper bound on this process's file descriptors.
+
+    The bound can exceed the host's limit on open files, which does not count descriptors created by `dup`.
+    """
     return _MAX_OPEN_FILES + _highest_duplicate
 
 
@@ -66,7 +69,7 @@ _mask = _DEFAULT_UMASK
 def umask(mask: int, /) -> int:
     """Set the umask (the permission bits that are cleared on new files), and return the previous umask."""
     global _mask
-    command("/", "umask", mask := operator.index(mask) & 0o777)
+    run_command("/", "umask", mask := operator.index(mask) & 0o777)
     before, _mask = _mask, mask
     return before
 
@@ -81,14 +84,14 @@ def chmod(path: Any, mode: int, *, dir_fd: int | None = None, follow_symlinks: b
     """Change the permission bits of a file, given as a path or a descriptor."""
     if not follow_symlinks and stat.S_ISLNK(os.lstat(path, dir_fd=dir_fd).st_mode):
         raise NotImplementedError("chmod: follow_symlinks unavailable on this platform")
-    command(path, "chmod", operator.index(mode) & 0o7777, dir_fd=dir_fd)
+    run_command(path, "chmod", operator.index(mode) & 0o7777, dir_fd=dir_fd)
 
 
 def _open(path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | None = None) -> int:
     """Open a file, and return its descriptor. WASI's own function ignores `mode`."""
     descriptor = _wasi_open(path, flags, mode, dir_fd=dir_fd)
     if flags & os.O_CREAT and mode != 0o666:
-        command(descriptor, "created", mode & 0o7777)
+        run_command(descriptor, "created", mode & 0o7777)
     return descriptor
 
 
@@ -96,7 +99,7 @@ def mkdir(path: Any, mode: int = 0o777, *, dir_fd: int | None = None) -> None:
     """Create a directory. WASI's own function ignores `mode`."""
     _wasi_mkdir(path, mode, dir_fd=dir_fd)
     if mode != 0o777:
-        command(path, "created", mode & 0o1777, dir_fd=dir_fd)
+        run_command(path, "created", mode & 0o1777, dir_fd=dir_fd)
 
 
 def access(path: Any, mode: int, *, dir_fd: int | None = None, **options: bool) -> bool:
@@ -113,9 +116,9 @@ def access(path: Any, mode: int, *, dir_fd: int | None = None, **options: bool) 
 def pipe() -> tuple[int, int]:
     """Create a pipe, and return its read end and its write end."""
     # O_APPEND makes `lseek` check for a pipe (`wasm/component/libc_corrections.py`).
-    reader = open_special("pipe", os.O_RDONLY | os.O_APPEND)
+    reader = open_descriptor_by_command("pipe", os.O_RDONLY | os.O_APPEND)
     try:
-        return reader, open_special("write-end", os.O_WRONLY | os.O_APPEND, reader)
+        return reader, open_descriptor_by_command("write-end", os.O_WRONLY | os.O_APPEND, reader)
     except OSError:
         os.close(reader)
         raise
@@ -128,7 +131,7 @@ def set_blocking(fd: int, blocking: bool, /) -> None:
     """
     _wasi_set_blocking(fd, blocking)
     if stat.S_ISFIFO(os.fstat(fd).st_mode):
-        command(fd, "blocking", bool(blocking))
+        run_command(fd, "blocking", bool(blocking))
 
 
 def _statvfs(path: str | bytes | os.PathLike[str]) -> os.statvfs_result:

@@ -10,13 +10,13 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.guest import display
 from wetware.guest.runner import figures
 from wetware.guest.runner.integer_width import warn_of_32_bit_numpy
-from wetware.guest.runner.linear_algebra import raise_failures
+from wetware.guest.runner.linear_algebra import patch_linalg_to_raise_errors
 
 if TYPE_CHECKING:
     from collections.abc import Callable
     from types import ModuleType
 
-__all__ = ["ADAPTED_STANDARD", "MODULE_PATCHES"]
+__all__ = ["MODULE_PATCHES", "STANDARD_LIBRARY_PATCHES"]
 
 
 def _run_synchronously(module: ModuleType) -> None:
@@ -38,7 +38,7 @@ def _run_synchronously(module: ModuleType) -> None:
     module.AsyncIOBackend.run_sync_in_worker_thread = classmethod(run_sync)
 
 
-def _run_on_join(name: str) -> Callable[[ModuleType], None]:
+def _patch_thread_to_run_when_joined(name: str) -> Callable[[ModuleType], None]:
     """Return a patch that makes a progress bar's thread run synchronously, once, when it is joined.
 
     A real thread would prevent saving the session while the display is open.
@@ -68,44 +68,50 @@ def _show_altair(module: ModuleType) -> None:
     module.TopLevelMixin.show = display.show
 
 
-def _capture_in_python(module: ModuleType) -> None:
-    """Make pytest capture at the `sys` level: WASI has no `os.dup2`, and a guest has no subprocesses."""
+def _make_pytest_capture_at_sys_level(module: ModuleType) -> None:
+    """Make pytest capture output by replacing `sys.stdout` and `sys.stderr`, not their file descriptors.
+
+    WASI has no `os.dup2`, and a guest has no subprocesses whose output would be missed.
+    """
     vars(module).update(FDCapture=module.SysCapture, FDCaptureBinary=module.SysCaptureBinary)
 
 
 def _disable_fault_handler(module: ModuleType) -> None:
-    """Disable pytest's fault handler, which duplicates standard error. A guest receives no signals."""
+    """Disable pytest's fault handler, which calls `os.dup` on standard error.
+
+    The handler is of no use in a guest, which receives no signals.
+    """
     for hook in ("configure", "unconfigure", "enter_pdb", "exception_interact"):
         vars(module).pop(f"pytest_{hook}", None)
 
 
-def _separate_worker_generators(module: ModuleType) -> None:
+def _give_pool_workers_own_numpy_rngs(module: ModuleType) -> None:
     """Give the workers of existing process pools their own generators of `numpy.random`."""
     if (workers := sys.modules.get("wetware.guest.worker_state")) is not None:
-        workers.separate_numpy_generators(module)
+        workers.give_workers_own_numpy_rngs(module)
 
 
-def _find_no_thread_pools(module: ModuleType) -> None:
+def _disable_threadpoolctl_search(module: ModuleType) -> None:
     """Stop threadpoolctl from searching for native thread pools: there are none, and ctypes would fail."""
     module.ThreadpoolController._load_libraries = lambda _self: None  # noqa: SLF001 - it has no public switch
 
 
 def _pool_on_threads(module: ModuleType) -> None:
     """Make `multiprocessing.Pool` run on threads."""
-    from wetware.guest.pools import adapt_pool
+    from wetware.guest.pools import patch_pool_to_use_threads
 
-    adapt_pool(module)
+    patch_pool_to_use_threads(module)
 
 
 def _executor_on_threads(module: ModuleType) -> None:
     """Replace `ProcessPoolExecutor` with an executor that uses threads."""
     from wetware.guest.pools import ProcessPoolExecutor
 
-    ProcessPoolExecutor.BROKEN = module.BrokenProcessPool
+    ProcessPoolExecutor.BROKEN_POOL_ERROR = module.BrokenProcessPool
     vars(module)["ProcessPoolExecutor"] = ProcessPoolExecutor
 
 
-ADAPTED_STANDARD: Final = {
+STANDARD_LIBRARY_PATCHES: Final = {
     "concurrent.futures.process": _executor_on_threads,
     "multiprocessing.pool": _pool_on_threads,
 }
@@ -113,17 +119,17 @@ ADAPTED_STANDARD: Final = {
 
 MODULE_PATCHES: Final[dict[str, Callable[[Any], object]]] = {
     **figures.MODULE_PATCHES,
-    "_pytest.capture": _capture_in_python,
+    "_pytest.capture": _make_pytest_capture_at_sys_level,
     "_pytest.faulthandler": _disable_fault_handler,
     "altair": _show_altair,
     "anyio._backends._asyncio": _run_synchronously,
     "numpy": warn_of_32_bit_numpy,
-    "numpy.linalg._linalg": raise_failures,
-    "numpy.random": _separate_worker_generators,
+    "numpy.linalg._linalg": patch_linalg_to_raise_errors,
+    "numpy.random": _give_pool_workers_own_numpy_rngs,
     "plotly.io._renderers": _show_plotly,
-    "rich.live": _run_on_join("_RefreshThread"),
-    "rich.progress": _run_on_join("_TrackThread"),
-    "threadpoolctl": _find_no_thread_pools,
+    "rich.live": _patch_thread_to_run_when_joined("_RefreshThread"),
+    "rich.progress": _patch_thread_to_run_when_joined("_TrackThread"),
+    "threadpoolctl": _disable_threadpoolctl_search,
     "tqdm.std": _disable_tqdm_monitor,
 }
 """The patch for each module, by name."""

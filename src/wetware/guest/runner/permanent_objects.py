@@ -55,7 +55,7 @@ def record_permanent_objects() -> None:
     instructions = array("I")
     for code in found:  # the list grows during the loop
         if isinstance(code, CodeType):
-            instructions.extend(_mortal_load_addresses(code))
+            instructions.extend(_load_const_mortal_instruction_addresses(code))
             for each in code.co_consts:
                 add(each)
     seen.clear()  # its cell is among the permanent objects
@@ -84,7 +84,7 @@ def _instruction_sizes() -> dict[int, int]:
     return found
 
 
-def _mortal_load_addresses(code: CodeType) -> Iterator[int]:
+def _load_const_mortal_instruction_addresses(code: CodeType) -> Iterator[int]:
     """Yield the address of each `LOAD_CONST_MORTAL` instruction in `code`."""
     adaptive: bytes = code._co_code_adaptive  # type: ignore[attr-defined]  # noqa: SLF001 - as above
     if _LOAD_CONST_MORTAL_OPCODE in adaptive:

@@ -5,7 +5,7 @@ Invariants:
 1. Preloading runs in a process without grants that runs no program (`wasm/python/preloading.py`). Anything
    that the modules print there is discarded.
 2. Known per-process state is reset when each process starts, as after a fork: by the hooks that modules
-   register with `os.register_at_fork`, and by `refresh`.
+   register with `os.register_at_fork`, and by `reset_per_process_state`.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from typing import Any, Final
 
 from wetware.guest.runner.integer_width import warn_of_32_bit_numpy
 
-__all__ = ["PRELOAD_LIST_FILE", "import_all", "refresh", "reseed"]
+__all__ = ["PRELOAD_LIST_FILE", "import_all", "reseed", "reset_per_process_state"]
 
 PRELOAD_LIST_FILE: Final = ".imports"
 """The file in a program that lists the modules to preload, one per line."""
@@ -67,7 +67,7 @@ def _register_at_fork(*, after_in_child: Callable[[], object] | None = None, **_
         _fork_hooks.append(after_in_child)
 
 
-def refresh() -> None:
+def reset_per_process_state() -> None:
     """Reset the per-process state of preloaded modules, if there are any."""
     if _imported:
         reseed()

@@ -33,7 +33,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
 
-__all__ = ["COMMON_MODULES", "enable", "prepare"]
+__all__ = ["COMMON_MODULES", "enable_preimported_modules", "preimport_and_hide"]
 
 COMMON_MODULES: Final = (
     *("unittest", "doctest", "unittest.mock", "tempfile", "shutil", "csv", "statistics", "timeit", "sqlite3"),
@@ -71,15 +71,18 @@ _ready: Final[dict[str, _PreimportedModule]] = {}
 _exit_functions: Final[dict[str, list[Callable[[], object]]]] = {}
 _used: Final[set[str]] = set()
 _finders: Final[list[object]] = []
-"""The start of `sys.meta_path`, up to the finder of standard modules. It is empty until `enable`."""
+"""The start of `sys.meta_path`, up to the finder of standard modules.
+
+It is empty until `enable_preimported_modules` is called.
+"""
 _program_packages: Final[set[str]] = set()
 _bootstrap: Final[Any] = sys.modules["_frozen_importlib"]
-_find_and_load: Final[Callable[[str, object], object]] = _bootstrap._find_and_load  # noqa: SLF001 - see `prepare`
+_find_and_load: Final[Callable[[str, object], object]] = _bootstrap._find_and_load  # noqa: SLF001 - see `preimport_and_hide`
 
 
 # --- in a process
-def enable(finders: Sequence[object], files: Iterable[str]) -> None:
-    """Let imports use the modules that `prepare` has imported in advance.
+def enable_preimported_modules(finders: Sequence[object], files: Iterable[str]) -> None:
+    """Let imports use the modules that `preimport_and_hide` has imported in advance.
 
     Args:
         finders: The entries of `sys.meta_path` that an import of a standard module passes.
@@ -152,7 +155,7 @@ class _ImportRecorder:
         environment: Any = os.environ
         variables = environment._data  # noqa: SLF001 - `os.environb` and `os.getenv` use it too
         environment._data = _WatchedEnvironment(self._record_environment_lookup)  # noqa: SLF001 - as above
-        _bootstrap._find_and_load = self._load  # noqa: SLF001 - see `prepare`
+        _bootstrap._find_and_load = self._load  # noqa: SLF001 - see `preimport_and_hide`
         vars(builtins)["__import__"], vars(atexit)["register"] = (
             self._import_and_record,
             self._defer_atexit_registration,
@@ -197,7 +200,10 @@ class _ImportRecorder:
 
 
 def _global_settings() -> list[object]:
-    """Return the settings that a program could notice, and that a hidden module must therefore not change."""
+    """Return the global settings that pre-importing a module must not change.
+
+    A program would notice such a change.
+    """
     loggers = dict(logging.root.manager.loggerDict)
     hooks = sys.excepthook, sys.displayhook, sys.stdin, sys.stdout, sys.stderr
     return [
@@ -211,7 +217,9 @@ def _global_settings() -> list[object]:
     ]
 
 
-def _copied_values(module: ModuleType, sources: Iterable[str], hidden: Iterable[str]) -> Iterable[_Input]:
+def _values_imported_from(
+    module: ModuleType, sources: Iterable[str], hidden: Iterable[str]
+) -> Iterable[_Input]:
     """Yield the functions, classes and other objects that a module has copied from the named modules."""
     constant = (int, float, str, bytes, tuple, type(None), ModuleType)
     own = {id(value) for value in vars(module).values() if not isinstance(value, constant)}
@@ -226,7 +234,7 @@ def _copied_values(module: ModuleType, sources: Iterable[str], hidden: Iterable[
 
 
 def _transitive_imports(name: str, imports: dict[str, dict[str, None]]) -> set[str]:
-    """Return the names of all modules that a hidden module imports or tries to import, even indirectly."""
+    """Return the names of all modules that a pre-imported module imports or tries to, even indirectly."""
     found, pending = set(), [name]
     while pending:
         each = pending.pop()
@@ -237,7 +245,7 @@ def _transitive_imports(name: str, imports: dict[str, dict[str, None]]) -> set[s
     return found
 
 
-def prepare(names: Iterable[str]) -> None:
+def preimport_and_hide(names: Iterable[str]) -> None:
     """Import modules in advance, then hide them and their newly imported dependencies from `sys.modules`.
 
     Raises:
@@ -253,7 +261,7 @@ def prepare(names: Iterable[str]) -> None:
     environment: dict[Any, Any] = os.environ._data  # type: ignore[attr-defined]  # noqa: SLF001 - as above
     inputs = {
         name: [
-            *_copied_values(module, recorder.imports.get(name, ()), hidden),
+            *_values_imported_from(module, recorder.imports.get(name, ()), hidden),
             *((environment, variable, None) for variable in recorder.variables.get(name, ())),
         ]
         for name, module in hidden.items()

@@ -19,7 +19,7 @@ from types import TracebackType
 
 from wetware.guest.runner.hints import AWAIT_HINT, hint, is_parser_overflow
 
-__all__ = ["is_out_of_memory", "report", "restore_reserve", "watch_warnings"]
+__all__ = ["is_out_of_memory", "report", "restore_emergency_memory_reserve", "watch_warnings"]
 
 _IMPORTLIB_PREFIX = "<frozen importlib"
 _HIDDEN_FILES = (
@@ -49,7 +49,7 @@ def report(error: BaseException, files: Collection[str], runner: str, *, advise:
     """
     if is_out_of_memory(error):
         _reserve.clear()
-    _trim(error, runner, set())
+    _trim_tracebacks(error, runner, set())
     if sys.stderr is None:  # Python prints nothing then, but `traceback` would use stdout
         return
     with contextlib.suppress(OSError, ValueError):  # the program or the reader has closed standard error
@@ -66,14 +66,14 @@ def report(error: BaseException, files: Collection[str], runner: str, *, advise:
             print(f"hint: {advice}", file=sys.stderr)  # noqa: T201 - it belongs to the traceback
 
 
-def restore_reserve() -> None:
+def restore_emergency_memory_reserve() -> None:
     """Allocate the emergency memory reserve again, when an interpreter continues after a `MemoryError`."""
     if not _reserve:
         with contextlib.suppress(MemoryError):
             _reserve.append(bytes(_MEMORY_RESERVE_BYTES))
 
 
-def _trim(error: BaseException | None, runner: str, seen: set[int]) -> None:
+def _trim_tracebacks(error: BaseException | None, runner: str, seen: set[int]) -> None:
     """Remove runner and import frames from the tracebacks of an error and its causes."""
     if error is None or id(error) in seen:
         return
@@ -92,9 +92,9 @@ def _trim(error: BaseException | None, runner: str, seen: set[int]) -> None:
     error.__traceback__ = following
     if isinstance(error, BaseExceptionGroup):
         for inner in error.exceptions:
-            _trim(inner, runner, seen)
-    _trim(error.__cause__, runner, seen)
-    _trim(error.__context__, runner, seen)
+            _trim_tracebacks(inner, runner, seen)
+    _trim_tracebacks(error.__cause__, runner, seen)
+    _trim_tracebacks(error.__context__, runner, seen)
 
 
 def watch_warnings() -> None:

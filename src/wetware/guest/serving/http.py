@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.guest.serving.stream import Window
+from wetware.guest.serving.stream import FlowControlWindow
 from wetware.serving.wire.records import (
     APPLICATION_FAILED,
     BODY_CHUNK,
@@ -89,7 +89,7 @@ class HttpExchange:
         self._changed: asyncio.Future[None] | None = None
         self._status = 0
         self._head = b""
-        self._window: Window | None = None
+        self._window: FlowControlWindow | None = None
         self.begun = False
         self.ended = False
 
@@ -160,9 +160,9 @@ class HttpExchange:
             )
             self.begun = True
             if more:
-                self._window = Window(FLOW_CONTROL_WINDOW_BYTES - len(body))
+                self._window = FlowControlWindow(FLOW_CONTROL_WINDOW_BYTES - len(body))
             else:
-                self._end()
+                self._mark_ended()
         elif kind == "http.response.start" and not self._status:
             self._head = header_lines(message.get("headers", ()))
             self._status = int(message["status"])
@@ -173,7 +173,7 @@ class HttpExchange:
         stream, number = self._stream, self._number
         if not self.begun:
             self.begun = True
-            self._window = Window(FLOW_CONTROL_WINDOW_BYTES)
+            self._window = FlowControlWindow(FLOW_CONTROL_WINDOW_BYTES)
             stream.send_record(
                 RESPONSE_START, number, RESPONSE_HEADER.pack(self._status, len(self._head)) + self._head
             )
@@ -194,9 +194,9 @@ class HttpExchange:
         if not more:
             if not self._client_disconnected:
                 stream.send_record(LAST_BODY_CHUNK, number, bytes(view))
-            self._end()
+            self._mark_ended()
 
-    def _end(self) -> None:
+    def _mark_ended(self) -> None:
         self.ended = True
         self._stream.exchanges.pop(self._number, None)
         self._wake_receiver()
@@ -206,4 +206,4 @@ class HttpExchange:
         if not self.ended:
             if not self._client_disconnected:
                 self._stream.send_record(APPLICATION_FAILED, self._number)
-            self._end()
+            self._mark_ended()

@@ -71,7 +71,7 @@ class _Server:
         self._loop = loop
         self._end = loop.create_future()
         self._stream = stream = RequestStream(
-            {REQUEST: self._request, WEBSOCKET_OPEN: self._socket}, self._stop
+            {REQUEST: self._on_http_request, WEBSOCKET_OPEN: self._on_websocket_request}, self._stop
         )
         loop.serve(stream)
         lifespan = _Lifespan(self._application, self._state)
@@ -86,7 +86,7 @@ class _Server:
         if not self._end.done():
             self._end.set_result(None)
 
-    def _request(
+    def _on_http_request(
         self,
         number: int,
         method: str,
@@ -117,9 +117,9 @@ class _Server:
             "state": self._state.copy(),
         }
         exchange = HttpExchange(self._stream, number, body, more)
-        self._begin(number, exchange, self._handle(scope, exchange))
+        self._start_exchange_task(number, exchange, self._call_application(scope, exchange))
 
-    def _socket(
+    def _on_websocket_request(
         self,
         number: int,
         path: str,
@@ -148,16 +148,16 @@ class _Server:
             "state": self._state.copy(),
         }
         exchange = SocketExchange(self._stream, number)
-        self._begin(number, exchange, self._handle(scope, exchange))
+        self._start_exchange_task(number, exchange, self._call_application(scope, exchange))
 
-    def _begin(self, number: int, exchange: Exchange, work: Coroutine[Any, Any, None]) -> None:
+    def _start_exchange_task(self, number: int, exchange: Exchange, work: Coroutine[Any, Any, None]) -> None:
         self._stream.exchanges[number] = exchange
         task = asyncio.Task(work, loop=self._loop, eager_start=True)  # type: ignore[call-arg]  # Python 3.12
         if not task.done():
             self._tasks.add(task)
             task.add_done_callback(self._tasks.discard)
 
-    async def _handle(self, scope: dict[str, Any], exchange: HttpExchange | SocketExchange) -> None:
+    async def _call_application(self, scope: dict[str, Any], exchange: HttpExchange | SocketExchange) -> None:
         try:
             await self._application(scope, exchange.receive, exchange.send)
         except Exception as error:  # noqa: BLE001 - an error affects only this request

@@ -1,4 +1,6 @@
-"""The request stream, driven by the guest's event loop (`serving/wire/records.py`).
+"""The guest's end of the stream that carries web requests and responses (`serving/wire/records.py`).
+
+The guest's event loop drives the stream.
 
 Invariants:
 
@@ -38,7 +40,7 @@ __all__ = ["Exchange", "RequestStream"]
 
 MAX_BATCH_BYTES: Final = 256 * 1024
 """The size at which a batch of records for one host call is considered full."""
-_ALL_READ_RECORD: Final = RECORD_HEADER.pack(0, ALL_RECORDS_READ, 0)
+_READ_ACKNOWLEDGEMENT_RECORD: Final = RECORD_HEADER.pack(0, ALL_RECORDS_READ, 0)
 
 
 class Exchange(Protocol):
@@ -79,7 +81,7 @@ class RequestStream:
         self._held = b""
         self._read_acknowledged = True  # the host knows that everything it sent has been read
         self.out: deque[bytes] = deque()
-        self.interest = host.REQUESTS
+        self.interest = host.REQUESTS_READABLE
         self.exchanges: dict[int, Exchange] = {}
 
     # --- for the loop
@@ -95,7 +97,7 @@ class RequestStream:
             if self._read_acknowledged:
                 return b""
             self._read_acknowledged = True
-            return _ALL_READ_RECORD
+            return _READ_ACKNOWLEDGEMENT_RECORD
         self._read_acknowledged = True
         if len(out) == 1:
             return out.popleft()
@@ -109,16 +111,16 @@ class RequestStream:
     def requeue_unsent(self, content: bytes) -> None:
         """Queue data again for sending later, because the host's buffer was full."""
         self._held = content
-        self.interest = host.REQUESTS | host.REQUESTS_WRITABLE
+        self.interest = host.REQUESTS_READABLE | host.REQUESTS_WRITABLE
 
     def writable(self) -> None:
         """Resume writing, now that the host has space again."""
-        self.interest = host.REQUESTS
+        self.interest = host.REQUESTS_READABLE
 
     def feed(self, content: bytes) -> None:
         """Handle received bytes. Empty bytes mean EOF."""
         if not content:
-            self.interest &= ~host.REQUESTS
+            self.interest &= ~host.REQUESTS_READABLE
             self._stop()
             return
         self._read_acknowledged = False
@@ -155,7 +157,7 @@ class RequestStream:
         self.out.append(RECORD_HEADER.pack(len(content), kind, number) + content)
 
 
-class Window:
+class FlowControlWindow:
     """A flow control window, which limits the body bytes that the host has not acknowledged.
 
     Args:

@@ -54,7 +54,7 @@ def warm_up() -> None:
                 _content: bytes, _interest: int, _seconds: float | None, coming: Iterator[bytes] = coming
             ) -> tuple[int, bytes]:
                 following = next(coming, None)
-                return (0, b"") if following is None else (host.REQUESTS, following)
+                return (0, b"") if following is None else (host.REQUESTS_READABLE, following)
 
             host.serve = answer  # type: ignore[assignment]  # only during the warm-up
             serve(_warm_up_application)

@@ -7,7 +7,7 @@ from collections import deque
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.guest.serving.http import header_lines
-from wetware.guest.serving.stream import Window
+from wetware.guest.serving.stream import FlowControlWindow
 from wetware.serving.wire.records import (
     BINARY_FRAGMENT,
     BODY_CHUNK,
@@ -65,7 +65,7 @@ class SocketExchange:
         self._closed = False
         self._code = _ABNORMAL_CLOSURE_CODE
         self._reason = ""
-        self._window = Window(FLOW_CONTROL_WINDOW_BYTES)
+        self._window = FlowControlWindow(FLOW_CONTROL_WINDOW_BYTES)
         self._send_lock = asyncio.Lock()
 
     # --- from the host

@@ -7,7 +7,7 @@ Invariants:
 1. The index may list too many records, but never too few: an entry is added before its record is written. A
    missing entry would let a session be removed while a name still refers to it.
 2. Earlier versions change records without the index. So the index is trusted only while the records' folder
-   has the modification time `_INDEXED_MTIME_NS`, which any change by others replaces.
+   has the modification time `_UP_TO_DATE_MARKER_MTIME_NS`, which any change by others replaces.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 __all__ = ["NameIndex"]
 
-_INDEXED_MTIME_NS: Final = 1_000_000_000 * 1_000_000_000
+_UP_TO_DATE_MARKER_MTIME_NS: Final = 1_000_000_000 * 1_000_000_000
 """A time in 2001. The real time would not do: two changes within one clock tick would look like one."""
 
 
@@ -45,7 +45,7 @@ class NameIndex:
         with os.scandir(self._records) as entries:
             return [self._records / entry.name for entry in entries if "." not in entry.name]
 
-    def candidates(self, cid: BlobCid) -> list[Path]:
+    def candidate_record_paths(self, cid: BlobCid) -> list[Path]:
         """Return the paths of the name records that may refer to the session with this CID."""
         if not self._is_current():
             return self.records()
@@ -67,8 +67,8 @@ class NameIndex:
             (self._root / cid.hex).rmdir()
 
     @contextlib.contextmanager
-    def changing_records(self) -> Iterator[None]:
-        """Return a context manager for changing name records without making the index look outdated.
+    def keep_current_during_change(self) -> Iterator[None]:
+        """Mark the index as up to date again after the `with` block has changed name records.
 
         The caller must make the corresponding change in the index.
         """
@@ -76,10 +76,10 @@ class NameIndex:
         yield
         if is_complete:
             with contextlib.suppress(OSError):  # lookups then read all records
-                os.utime(self._records, ns=(_INDEXED_MTIME_NS, _INDEXED_MTIME_NS))
+                os.utime(self._records, ns=(_UP_TO_DATE_MARKER_MTIME_NS, _UP_TO_DATE_MARKER_MTIME_NS))
 
     def _is_current(self) -> bool:
-        return self._records.stat().st_mtime_ns == _INDEXED_MTIME_NS and self._root.is_dir()
+        return self._records.stat().st_mtime_ns == _UP_TO_DATE_MARKER_MTIME_NS and self._root.is_dir()
 
     def _index_all_records(self) -> bool:
         """Add all name records to the index, and return whether that succeeded.

@@ -19,16 +19,16 @@ if TYPE_CHECKING:
     from wetware.services.blobs.core.blob_cid import BlobCid
     from wetware.services.blobs.core.manifest import Entry
     from wetware.services.blobs.store import BlobStore
-    from wetware.wasm.python.session_format import Description
+    from wetware.wasm.python.session_format import SessionDescription
 
 __all__ = ["SessionFiles", "read_archive"]
 
 _REQUIRED_FILES: Final = {
-    layout.DESCRIPTION: layout.MAX_DESCRIPTION_BYTES,
-    layout.PROGRAM: 1 << 30,
-    layout.COMPONENT: 1 << 30,
-    layout.IMAGE: layout.MAX_MEMORY_BYTES,
-    layout.FILES: layout.MAX_CONTENT_BYTES,
+    layout.DESCRIPTION_PATH: layout.MAX_DESCRIPTION_BYTES,
+    layout.PROGRAM_PATH: 1 << 30,
+    layout.COMPONENT_PATH: 1 << 30,
+    layout.IMAGE_PATH: layout.MAX_MEMORY_BYTES,
+    layout.FILE_CONTENTS_PATH: layout.MAX_CONTENT_BYTES,
 }
 """The files that every session must have, with the maximum size of each in bytes."""
 _READ_CHUNK_BYTES: Final = 1 << 20
@@ -72,11 +72,13 @@ class SessionFiles:
         """Read a small file completely."""
         return os.pread(self.file(path).descriptor, self.entries[path][0].size, 0)
 
-    def describe(self) -> Description:
+    def describe(self) -> SessionDescription:
         """Return the validated description of the session. See `session_format.decode` for errors."""
         sizes = {path: entry.size for path, (entry, _) in self.entries.items()}
-        base = sizes[layout.IMAGE]
-        return layout.decode(self.content(layout.DESCRIPTION), self.content(layout.FILES), base, sizes)
+        base = sizes[layout.IMAGE_PATH]
+        return layout.decode(
+            self.content(layout.DESCRIPTION_PATH), self.content(layout.FILE_CONTENTS_PATH), base, sizes
+        )
 
     def write_archive(self, target: Path) -> None:
         """Write all files to an archive, for `read_archive`. Raises `OSError`."""

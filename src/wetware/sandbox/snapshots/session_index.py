@@ -111,7 +111,7 @@ class SessionIndex:
             )
         return self._folder / blake2b(f"{self._owner}\\0{name}".encode(), digest_size=20).hexdigest()
 
-    def _read(self, path: Path) -> SessionEntry | None:
+    def _read_entry(self, path: Path) -> SessionEntry | None:
         try:
             found = json.loads(path.read_bytes())
             expires = float(found.get("expires", 0))
@@ -130,18 +130,18 @@ class SessionIndex:
         """Lock a session name for exclusive use. Raises `LocalError` if it is already in use."""
         path = self._path(name).with_suffix(".lock")
         if not path.exists():
-            with directory_lock(self._folder), self._index.changing_records():
+            with directory_lock(self._folder), self._index.keep_current_during_change():
                 path.touch()
         return SessionLock(path, name)
 
     def all(self) -> list[SessionEntry]:
         """Return all sessions, newest first."""
-        found = [session for path in self._index.records() if (session := self._read(path)) is not None]
+        found = [session for path in self._index.records() if (session := self._read_entry(path)) is not None]
         return sorted(found, key=lambda session: (-session.saved, session.name))
 
     def find(self, name: str) -> SessionEntry:
         """Return the session with this name or CID. Raises `NoSessionError`."""
-        session = self._read(self._path(name))
+        session = self._read_entry(self._path(name))
         if session is None:
             with contextlib.suppress(LocalError):  # the name is not a CID
                 session = self._find_by_cid(BlobCid.parse(name))
@@ -152,9 +152,9 @@ class SessionIndex:
     def _find_by_cid(self, cid: BlobCid) -> SessionEntry | None:
         """Return the latest session with this CID, without reading the manifests of the others."""
         wanted, found = str(cid).encode(), []
-        for path in self._index.candidates(cid):
+        for path in self._index.candidate_record_paths(cid):
             with contextlib.suppress(OSError):
-                if wanted in path.read_bytes() and (each := self._read(path)) and each.cid == cid:
+                if wanted in path.read_bytes() and (each := self._read_entry(path)) and each.cid == cid:
                     found.append(each)
         return max(found, key=lambda session: session.saved, default=None)
 
@@ -178,7 +178,7 @@ class SessionIndex:
         """
         path = self._path(name or str(cid))
         with directory_lock(self._folder):
-            before = self._read(path)
+            before = self._read_entry(path)
             if new and before is not None:
                 raise LocalError(
                     f"a session named {name!r} already exists: remove it, or choose another name"
@@ -189,7 +189,7 @@ class SessionIndex:
                 content["forked"] = True
             if 0 < expires < self._next_sweep_time():
                 self._schedule_sweep(expires)
-            with self._index.changing_records():
+            with self._index.keep_current_during_change():
                 self._index.add(cid, path)
                 write_private(path, json.dumps(content).encode(), replace=True)
             if before is not None and before.cid != cid:
@@ -237,7 +237,7 @@ class SessionIndex:
 
         Return True if the session was removed.
         """
-        with self._index.changing_records():
+        with self._index.keep_current_during_change():
             path.unlink(missing_ok=True)
         self._index.discard(cid, path)
         return self._remove_if_unnamed(cid)

@@ -54,7 +54,7 @@ class SessionStates:
         waiting.cancel()
         return state
 
-    async def saved(self, cid: bytes) -> State_Server:
+    async def state_for_cid(self, cid: bytes) -> State_Server:
         """Return a `State` capability for the session with this CID. See `Sessions.find` for errors."""
         state = _SnapshotCapability(self._store, self._store.find(BlobCid(cid)))
         await state.wait_for_snapshot()

@@ -36,10 +36,10 @@ from wetware.services.blobs.store import NoBlobError
 from wetware.wasm.dirty_pages import PAGE_BYTES, OwnedFile
 from wetware.wasm.fiber import Fiber
 from wetware.wasm.linux import memfd_create
-from wetware.wasm.memory_image import MemoryImage, MemoryRange, PageRun, differing_ranges, overlay_runs
+from wetware.wasm.memory_image import MemoryImage, MemoryRange, PageRun, differing_ranges, visible_page_runs
 from wetware.wasm.python import session_format as layout
-from wetware.wasm.python.resumed import ResumedProgram, State, capture_when_idle
-from wetware.wasm.python.session_format import Description, InvalidSessionError
+from wetware.wasm.python.resumed import ProcessSnapshot, ResumedProgram, capture_when_idle
+from wetware.wasm.python.session_format import InvalidSessionError, SessionDescription
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Iterable
@@ -77,7 +77,11 @@ class LoadedSession(SavedSession):
     __slots__ = ("blob", "state")
 
     def __init__(
-        self, state: State, limits: Limits, blob: SessionBlob | None = None, cid: BlobCid | None = None
+        self,
+        state: ProcessSnapshot,
+        limits: Limits,
+        blob: SessionBlob | None = None,
+        cid: BlobCid | None = None,
     ) -> None:
         super().__init__(limits, state.image.size, cid if blob is None else blob.cid)
         self.state = state
@@ -171,7 +175,7 @@ class SessionStore:
             await self._copies().replicate(saved.cid, self._account, copies, expires)
         return saved
 
-    async def offer(self, saved: SavedSession, account: str, previous: str = "") -> BlobCid:
+    async def store_provisionally(self, saved: SavedSession, account: str, previous: str = "") -> BlobCid:
         """Store an account's session provisionally.
 
         The session is kept only temporarily, unless an entry in the key-value store then refers to it (see
@@ -193,7 +197,7 @@ class SessionStore:
         return (await self._store_and_pin_blob(saved, pin, account)).cid
 
     async def release(self, cid: BlobCid, account: str) -> None:
-        """Release a session that `offer` stored, once the key-value store no longer refers to it."""
+        """Release a provisionally stored session, once the key-value store no longer refers to it."""
         store = (await self._blobs.ensure_open()).store
 
         def is_offer(hold: Hold) -> bool:
@@ -239,15 +243,17 @@ class SessionStore:
         if gone is not None and (await self._blobs.ensure_open()).peers is not None:
             await self._copies().delete_replicas(gone, self._account)
 
-    def _make_blob(self, state: State, limits: Limits, source: OwnedFile, shares: str | None) -> SessionBlob:
+    def _make_blob(
+        self, state: ProcessSnapshot, limits: Limits, source: OwnedFile, shares: str | None
+    ) -> SessionBlob:
         parts = state.program.runner.parts
         assert parts.source is not None  # it is None only in an isolated worker
         runs = self._changed_page_runs(state.image, parts.image)
         if shares is not None:
             runs = self._pages.deduplicate_page_runs(runs, shares)
-        packs = list(dict.fromkeys(run.file for run in runs))
-        numbers = {file: number for number, file in enumerate(packs)}
-        description = Description(
+        page_files = list(dict.fromkeys(run.file for run in runs))
+        numbers = {file: number for number, file in enumerate(page_files)}
+        description = SessionDescription(
             name=state.name,
             memory=state.image.size,
             pages=[
@@ -261,14 +267,14 @@ class SessionStore:
             protocol=state.protocol,
         )
         files = {
-            layout.DESCRIPTION: _memory_file(layout.encode(description)),
-            layout.PROGRAM: source,
-            layout.COMPONENT: parts.source,
-            layout.IMAGE: parts.image.file,
-            layout.FILES: _memory_file(layout.content_of(state.files)),
-            **{layout.pages_file_path(number): pack for number, pack in enumerate(packs)},
+            layout.DESCRIPTION_PATH: _memory_file(layout.encode(description)),
+            layout.PROGRAM_PATH: source,
+            layout.COMPONENT_PATH: parts.source,
+            layout.IMAGE_PATH: parts.image.file,
+            layout.FILE_CONTENTS_PATH: _memory_file(layout.concatenate_file_contents(state.files)),
+            **{layout.pages_file_path(number): file for number, file in enumerate(page_files)},
         }
-        hashed = {path: self._hash(file) for path, file in files.items()}
+        hashed = {path: self._hash_file(file) for path, file in files.items()}
         return SessionBlob(LocalBlob.of_files(_BLOB_NAME, hashed), tuple(files.values()))
 
     def _changed_page_runs(self, image: MemoryImage, interpreter: MemoryImage) -> list[PageRun]:
@@ -280,11 +286,11 @@ class SessionStore:
             base, same = MemoryImage(image.file), interpreter.size
             changed = [*differing_ranges(base.address, interpreter.address, same), (same, base.size - same)]
             parts = [MemoryRange(begin, size, base.address + begin) for begin, size in changed if size]
-            below = interpreter.derive(base.size, parts).runs
+            below = interpreter.with_changed_pages(base.size, parts).runs
             self._imported[image.file] = below
-        return overlay_runs(below, image.runs)
+        return visible_page_runs(below, image.runs)
 
-    def _hash(self, file: OwnedFile) -> LocalBlob:
+    def _hash_file(self, file: OwnedFile) -> LocalBlob:
         found = self._hashed.get(file)
         if found is None:
             found = self._hashed[file] = scan(f"/proc/self/fd/{file.descriptor}")
@@ -301,7 +307,7 @@ class SessionStore:
         """See `Sessions.program`."""
         if not isinstance(saved, LoadedSession):
             saved = await self.open(saved.cid)
-        elif not self._loader.owns(saved.state.program):  # it belongs to another node in this process
+        elif not self._loader.owns_program(saved.state.program):  # it belongs to another node in this process
             await self.keep(saved)
             saved = await self.open(saved.cid)
         program = ResumedProgram(saved.state)
@@ -322,11 +328,11 @@ class SessionStore:
         fetcher = await self._blobs.ensure_open()
         await fetcher.fetch(cid, private=True)
         files = await asyncio.to_thread(SessionFiles, fetcher.store, cid)
-        interpreter = [files.entries[path] for path in (layout.COMPONENT, layout.IMAGE)]
+        interpreter = [files.entries[path] for path in (layout.COMPONENT_PATH, layout.IMAGE_PATH)]
         name = " ".join(entry.content.key for entry, _ in interpreter)
         await asyncio.to_thread(self._verify_file_hashes, files.entries.values())
         runner = await self._loader.interpreters.from_snapshot(name, *(file for _, file in interpreter))
-        program: Any = await self._loader.load_for_runner(runner, files.content(layout.PROGRAM))
+        program: Any = await self._loader.load_for_runner(runner, files.content(layout.PROGRAM_PATH))
         state, limits = await asyncio.to_thread(_load_state_and_limits, files, program)
         return LoadedSession(state, limits, cid=cid)
 
@@ -348,7 +354,7 @@ class SessionStore:
                 self._verified.pop(next(iter(self._verified)), None)
 
 
-def _load_state_and_limits(files: SessionFiles, program: PythonProgram) -> tuple[State, Limits]:
+def _load_state_and_limits(files: SessionFiles, program: PythonProgram) -> tuple[ProcessSnapshot, Limits]:
     found = files.describe()
     runs = [
         PageRun(
@@ -359,14 +365,14 @@ def _load_state_and_limits(files: SessionFiles, program: PythonProgram) -> tuple
         )
         for begin, count, number, first in found.pages
     ]
-    state = State(
+    state = ProcessSnapshot(
         program=program,
         name=found.name,
         image=MemoryImage(program.runner.parts.image.file, runs, found.memory),
         files=found.files,
         clock=found.clock,
         cpu_ns=found.cpu_ns,
-        source=files.file(layout.PROGRAM),
+        source=files.file(layout.PROGRAM_PATH),
         protocol=found.protocol,
     )
     return state, found.limits

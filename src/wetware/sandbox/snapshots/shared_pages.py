@@ -7,9 +7,9 @@ Invariants:
 
 1. A session with more than `MAX_BYTES_TO_DEDUPLICATE` of pages is left unchanged, so that data that is
    already stored is not rewritten.
-2. If a session has more than `MIN_PACK_BYTES` of new pages, they form a *pack* that later sessions can reuse.
-   The `MAX_PACKS` most recently used packs are remembered.
-3. Only durable functions of the same account share pages. A session is stored with whole packs, including
+2. If a session has more than `MIN_SHARED_FILE_BYTES` of new pages, later sessions can reuse the file that
+   holds them. The `MAX_SHARED_FILES` most recently used of these files are remembered.
+3. Only durable functions of the same account share pages. A session is stored with whole files, including
    pages that it does not use, so sharing across accounts would leak their data. For the same reason, sessions
    that users save, and may pass on, share no pages.
 """
@@ -32,18 +32,18 @@ if TYPE_CHECKING:
 __all__ = ["SharedPages"]
 
 MAX_BYTES_TO_DEDUPLICATE: Final = 4 << 20
-MIN_PACK_BYTES: Final = 16 * PAGE_BYTES
-MAX_PACKS: Final = 32
-MAX_PACKS_PER_SESSION: Final = 4
-"""The maximum number of packs from which one session takes pages."""
+MIN_SHARED_FILE_BYTES: Final = 16 * PAGE_BYTES
+MAX_SHARED_FILES: Final = 32
+MAX_SHARED_FILES_PER_SESSION: Final = 4
+"""The maximum number of shared files from which one session takes pages."""
 
 
 class SharedPages:
     """An index of the pages that recent sessions on a node have stored."""
 
     def __init__(self) -> None:
-        # For each pack: its account, and the offset of each page by hash.
-        self._packs: OrderedDict[OwnedFile, tuple[str, dict[bytes, int]]] = OrderedDict()
+        # For each shared file: its account, and the offset of each page by hash.
+        self._shared_files: OrderedDict[OwnedFile, tuple[str, dict[bytes, int]]] = OrderedDict()
         self._lock = threading.Lock()
 
     def deduplicate_page_runs(self, runs: list[PageRun], account: str) -> list[PageRun]:
@@ -51,14 +51,17 @@ class SharedPages:
         if not runs or sum(run.size for run in runs) > MAX_BYTES_TO_DEDUPLICATE:
             return runs
         with self._lock:
-            return self._deduplicate(list(_pages(runs)), account)
+            return self._deduplicate(list(_hashed_pages(runs)), account)
 
     def _deduplicate(self, pages: list[tuple[int, bytes, bytes]], account: str) -> list[PageRun]:
-        known = {pack: offsets for pack, (owner, offsets) in self._packs.items() if owner == account}
-        # Prefer the packs with the most matching pages, so that a session needs few files.
-        packs = sorted(known, key=lambda pack: -sum(digest in known[pack] for _, digest, _ in pages))
+        known = {file: offsets for file, (owner, offsets) in self._shared_files.items() if owner == account}
+        # Prefer the files with the most matching pages, so that a session needs few files.
+        ranked = sorted(known, key=lambda file: -sum(digest in known[file] for _, digest, _ in pages))
         own, content = OwnedFile(memfd_create("ww-memory")), bytearray()
-        places = {own: dict[bytes, int](), **{pack: known[pack] for pack in packs[:MAX_PACKS_PER_SESSION]}}
+        places = {
+            own: dict[bytes, int](),
+            **{file: known[file] for file in ranked[:MAX_SHARED_FILES_PER_SESSION]},
+        }
         found: list[PageRun] = []
         for begin, digest, page in pages:
             file = next((file for file, offsets in places.items() if digest in offsets), None)
@@ -66,18 +69,18 @@ class SharedPages:
                 file = own
                 places[own][digest] = len(content)
                 content += page
-            _add(found, PageRun(begin, PAGE_BYTES, file, places[file][digest]))
+            _append_page(found, PageRun(begin, PAGE_BYTES, file, places[file][digest]))
         os.pwrite(own.descriptor, content, 0)
-        if len(content) > MIN_PACK_BYTES:
-            self._packs[own] = account, places[own]
-        for file in {run.file for run in found} & self._packs.keys():
-            self._packs.move_to_end(file)
-        while len(self._packs) > MAX_PACKS:
-            self._packs.popitem(last=False)
+        if len(content) > MIN_SHARED_FILE_BYTES:
+            self._shared_files[own] = account, places[own]
+        for file in {run.file for run in found} & self._shared_files.keys():
+            self._shared_files.move_to_end(file)
+        while len(self._shared_files) > MAX_SHARED_FILES:
+            self._shared_files.popitem(last=False)
         return found
 
 
-def _pages(runs: Iterable[PageRun]) -> Iterator[tuple[int, bytes, bytes]]:
+def _hashed_pages(runs: Iterable[PageRun]) -> Iterator[tuple[int, bytes, bytes]]:
     """Yield the memory offset, hash and content of each page."""
     for run in runs:
         content = os.pread(run.file.descriptor, run.size, run.offset)
@@ -86,7 +89,7 @@ def _pages(runs: Iterable[PageRun]) -> Iterator[tuple[int, bytes, bytes]]:
             yield run.begin + at, blake2b(page, digest_size=20).digest(), page
 
 
-def _add(runs: list[PageRun], page: PageRun) -> None:
+def _append_page(runs: list[PageRun], page: PageRun) -> None:
     """Append a page to `runs`, extending the last range if the page directly follows it."""
     if runs:
         last = runs[-1]

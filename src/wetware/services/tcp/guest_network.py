@@ -223,7 +223,7 @@ class GuestNetwork:
         self.loop.call_soon_threadsafe(link.begin, host, port)
         return link
 
-    def take_activity(self, waker: Waker) -> bool:
+    def poll_activity(self, waker: Waker) -> bool:
         with self._lock:
             news, self._has_activity = self._has_activity, False
             self._waker = None if news else waker

@@ -1,7 +1,7 @@
-"""Encodes bytes as text, because the engine can copy a string in a single operation.
+"""Encodes bytes as text, because the engine copies a string in one operation, but a byte list item by item.
 
 A UTF-8 string crosses the component boundary as a single copy. So pure ASCII bytes are sent unchanged, and
-anything else as hexadecimal digits; a final character identifies the encoding (`PLAIN_PREFIX`, `HEX_PREFIX`).
+anything else as hexadecimal digits; a final character identifies the encoding (`ASCII_PREFIX`, `HEX_PREFIX`).
 Latin-1 would be shorter, but Python and the engine would process it character by character.
 """
 
@@ -11,8 +11,8 @@ from binascii import Error, a2b_hex, b2a_hex
 from typing import Final
 
 __all__ = [
+    "ASCII_PREFIX",
     "HEX_PREFIX",
-    "PLAIN_PREFIX",
     "bytes_of",
     "decoded_byte_count",
     "decoder_wat",
@@ -20,13 +20,13 @@ __all__ = [
     "text_of",
 ]
 
-PLAIN_PREFIX: Final = b"."
+ASCII_PREFIX: Final = b"."
 HEX_PREFIX: Final = b"x"
 
 
 def text_of(content: bytes) -> bytes:
     """Encode bytes as ASCII text, which the engine can copy in a single operation."""
-    return content + PLAIN_PREFIX if content.isascii() else b2a_hex(content) + HEX_PREFIX
+    return content + ASCII_PREFIX if content.isascii() else b2a_hex(content) + HEX_PREFIX
 
 
 def bytes_of(text: bytes) -> bytes:
@@ -78,7 +78,7 @@ def encoder_wat(name: str, source: str, target: str) -> str:
         (br $look)))
       (if (i32.eqz (local.get $high)) (then
         (memory.copy {target} {source} (local.get $to) (local.get $from) (local.get $n))
-        (i32.store8 {target} (i32.add (local.get $to) (local.get $n)) (i32.const {PLAIN_PREFIX[0]}))
+        (i32.store8 {target} (i32.add (local.get $to) (local.get $n)) (i32.const {ASCII_PREFIX[0]}))
         (return (i32.add (local.get $n) (i32.const 1)))))
       (block $done (loop $more
         (br_if $done (i32.lt_u (i32.sub (local.get $end) (local.get $from)) (i32.const 16)))

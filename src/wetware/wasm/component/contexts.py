@@ -1,4 +1,6 @@
-"""Gives threads private copies of parts of the memory, as part of the WAT module in `pthreads.py`.
+"""Gives guest threads private copies of some memory ranges.
+
+This file generates part of the WebAssembly module that `pthreads.py` builds.
 
 The workers of a process pool are threads, but need their own working directory and random number generators
 (`guest/worker_state.py`). A *context* has a working directory, and a copy of each of some ranges of memory.
@@ -15,7 +17,7 @@ from __future__ import annotations
 
 from typing import Final
 
-__all__ = ["IMPORTS", "LINKED_FUNCTIONS", "functions"]
+__all__ = ["IMPORTS", "LINKED_FUNCTIONS", "functions_wat"]
 
 LINKED_FUNCTIONS: Final = frozenset({"new-context", "enter-context", "make-private", "release-context"})
 """The functions in `guest.wit` whose calls are redirected to these."""
@@ -30,7 +32,7 @@ _NEXT, _ADDRESS, _SIZE, _COPY = range(0, 16, 4)
 """The offsets in a range."""
 
 
-def functions(active_offset: int) -> str:
+def functions_wat(active_offset: int) -> str:
     """Return the WAT source of the functions that create, switch and release thread contexts.
 
     `active_offset` is the offset of the active context's address in the record that all threads share.

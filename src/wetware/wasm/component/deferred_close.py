@@ -1,4 +1,6 @@
-"""Defers `close` while another thread is blocked on the descriptor. This is part of `pthreads.py`'s module.
+"""Defers closing a descriptor while another thread is blocked on it.
+
+This file generates part of the WebAssembly module that `pthreads.py` builds.
 
 libc frees a descriptor's state when it is closed, and the blocked thread would then use freed memory. On
 Linux too, a file stays open until the system calls that use it have returned.
@@ -10,10 +12,10 @@ from __future__ import annotations
 
 from typing import Final
 
-__all__ = ["TABLE_BYTES", "WRAPPED", "functions", "imports"]
+__all__ = ["DESCRIPTOR_TABLE_BYTES", "WRAPPED_LIBC_FUNCTIONS", "functions_wat", "imports_wat"]
 
 MAX_DESCRIPTORS: Final = 2048
-TABLE_BYTES: Final = 2 * MAX_DESCRIPTORS
+DESCRIPTOR_TABLE_BYTES: Final = 2 * MAX_DESCRIPTORS
 
 _CLOSING_FLAG: Final = 0x8000
 _ENOMEM: Final = 48
@@ -28,26 +30,26 @@ _SINGLE_DESCRIPTOR_FUNCTIONS: Final = {
     "sendto": 6,
 }
 """The blocking functions whose first parameter is the descriptor, with their number of parameters."""
-WRAPPED: Final = {**_SINGLE_DESCRIPTOR_FUNCTIONS, "poll": 3, "select": 5, "close": 1}
+WRAPPED_LIBC_FUNCTIONS: Final = {**_SINGLE_DESCRIPTOR_FUNCTIONS, "poll": 3, "select": 5, "close": 1}
 
 
-def imports() -> str:
+def imports_wat() -> str:
     """Return the WAT imports of the libc functions that are wrapped."""
     return "\n".join(
         f'(import "env" "{name}" (func ${name} (param{" i32" * count}) (result i32)))'
-        for name, count in WRAPPED.items()
+        for name, count in WRAPPED_LIBC_FUNCTIONS.items()
     )
 
 
 def _wrapper_wat(name: str, before: str, after: str) -> str:
-    count = WRAPPED[name]
+    count = WRAPPED_LIBC_FUNCTIONS[name]
     call = f"(call ${name} {' '.join(f'(local.get {at})' for at in range(count))})"
     return f"""(func (export "{name}") (param{" i32" * count}) (result i32) (local $copy i32) (local $end i32)
       (if (i32.eqz (global.get $shared)) (then (return {call})))
       {before} {call} {after})"""
 
 
-def functions(table_offset: int) -> str:
+def functions_wat(table_offset: int) -> str:
     """Return the WAT source of the wrapper functions.
 
     `table_offset` is the offset of the wrappers' descriptor table in the record that all threads share.

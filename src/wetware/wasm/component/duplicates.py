@@ -22,13 +22,13 @@ from typing import TYPE_CHECKING, Final
 from wetware.wasm.component.deferred_close import MAX_DESCRIPTORS
 from wetware.wasm.component.libc_corrections import LIBC_MODULE_NAMES
 from wetware.wasm.engine import wat_to_wasm
-from wetware.wasm.loading.merging import Item, Part
+from wetware.wasm.loading.merging import ExportReference, InputModule
 from wetware.wasm.loading.module import read_module
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-__all__ = ["add_duplicates_module"]
+__all__ = ["add_dup_support_module"]
 
 _HOST_INTERFACE: Final = "ww:guest/host"
 _LINKED_FUNCTIONS: Final = frozenset({"duplicate", "appends"})
@@ -105,8 +105,8 @@ _MODULE_WAT: Final = f"""(module
         (i32.and (local.get $flags) (i32.const {_APPEND_FLAG})))))"""
 
 
-def add_duplicates_module(parts: list[Part]) -> None:
-    """Add this module to an interpreter's modules, and route their calls through it.
+def add_dup_support_module(parts: list[InputModule]) -> None:
+    """Add the Wasm module that implements `dup` to an interpreter's modules, and route their calls to it.
 
     Raises:
         LookupError: The parts are not those of a known interpreter.
@@ -117,21 +117,21 @@ def add_duplicates_module(parts: list[Part]) -> None:
     }
     libc, environment = providers["descriptor_table_insert"], parts[providers["PyOS_setsig"]].given
 
-    def resolve_own(module: str, name: str) -> Item:
+    def resolve_own(module: str, name: str) -> ExportReference:
         if (
             module == "wrapped"
         ):  # `add_pthreads_module` would redirect "env" to its wrapper, which calls this one
             return environment("env", name)
-        return Item(libc, name) if module == "libc" else environment(module, name)
+        return ExportReference(libc, name) if module == "libc" else environment(module, name)
 
-    def redirect(given: Callable[[str, str], Item], module: str, name: str) -> Item:
+    def redirect(given: Callable[[str, str], ExportReference], module: str, name: str) -> ExportReference:
         is_linked = module == _HOST_INTERFACE and name in _LINKED_FUNCTIONS
         return (
-            Item(own, name)
+            ExportReference(own, name)
             if is_linked or (module in LIBC_MODULE_NAMES and name == "close")
             else given(module, name)
         )
 
     for part in parts:
         part.given = partial(redirect, part.given)
-    parts.append(Part(wat_to_wasm(_MODULE_WAT.encode()), resolve_own))
+    parts.append(InputModule(wat_to_wasm(_MODULE_WAT.encode()), resolve_own))

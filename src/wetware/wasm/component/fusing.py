@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.errors import WetwareError
 from wetware.wasm.component import libc_corrections
-from wetware.wasm.component.duplicates import add_duplicates_module
+from wetware.wasm.component.duplicates import add_dup_support_module
 from wetware.wasm.component.index_spaces import (
     ALIAS,
     CANON,
@@ -33,12 +33,12 @@ from wetware.wasm.component.index_spaces import (
 from wetware.wasm.component.pthreads import GilLayout, add_pthreads_module
 from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.loading.binary import Buffer, Cursor, byte_view, leb, name_bytes
-from wetware.wasm.loading.merging import Item, LinkAddresses, Part, UnmergeableError, merge
+from wetware.wasm.loading.merging import ExportReference, InputModule, LinkAddresses, UnmergeableError, merge
 
 if TYPE_CHECKING:
     from wetware.wasm.component.index_spaces import Alias, Section
 
-__all__ = ["fuse"]
+__all__ = ["merge_core_modules"]
 
 _SHIM_TABLE_NAME: Final = "$imports"
 _GOT_FUNCTION_MODULE: Final = "GOT.func"
@@ -70,18 +70,18 @@ class _Definitions(IndexSpaces):
         self.aliases: dict[int, list[bytes]] = {}  # of the component itself, by section
         super().__init__(data)
 
-    def _canon(self, cursor: Cursor) -> None:
+    def _read_canonical_definition(self, cursor: Cursor) -> None:
         start, before = cursor.pos, len(self.core_functions)
-        super()._canon(cursor)
+        super()._read_canonical_definition(cursor)
         found = _CanonicalDefinition(len(self.sections) - 1, bytes(self.data[start : cursor.pos]), self.types)
         if len(self.core_functions) > before:
             self.lowered[before] = found
         else:
             self.lifted.append(found)
 
-    def _alias(self, cursor: Cursor) -> None:
+    def _read_alias(self, cursor: Cursor) -> None:
         start = cursor.pos
-        super()._alias(cursor)
+        super()._read_alias(cursor)
         if self.data[start]:  # 0 is the sort of core definitions
             self.aliases.setdefault(len(self.sections) - 1, []).append(bytes(self.data[start : cursor.pos]))
 
@@ -90,14 +90,16 @@ class _Definitions(IndexSpaces):
             self.core_globals.append(alias)
         super()._define(sort, core, alias)
 
-    def item(self, sort: int, index: int) -> Alias | LoweredFunction | None:
+    def origin_of_core_definition(self, sort: int, index: int) -> Alias | LoweredFunction | None:
         """Return where a core definition comes from: an instance's export, a lowered function, or None."""
         if sort == CORE_FUNCTION:
             return self.core_functions[index]
         return (self.core_tables, self.core_memories, self.core_globals)[sort - 1][index]
 
 
-def fuse(source: bytes, shared: LinkAddresses | None = None, gil: GilLayout | None = None) -> bytes:
+def merge_core_modules(
+    source: bytes, shared: LinkAddresses | None = None, gil: GilLayout | None = None
+) -> bytes:
     """Merge a component's linked core modules into one module.
 
     The component is returned unchanged if merging is not possible. The addresses that are needed to link
@@ -118,7 +120,7 @@ class _ComponentMerger:
         self.all = _Definitions(data)
         self.out: list[Buffer] = []
         self.merged: dict[int, int] = {}  # parts, by instance
-        self.exports: dict[str, Item] = {}
+        self.exports: dict[str, ExportReference] = {}
         self.merged_instance = -1  # the instance of the new module
         self.functions: dict[int, int] = {}  # new indices, by old ones
         self.others: dict[tuple[int, int], int] = {}  # the same for tables and memories
@@ -138,7 +140,7 @@ class _ComponentMerger:
             raise UnmergeableError("the component has no linked modules to merge")
         self.merged = {instance: part for part, instance in enumerate(linked)}
         border = all_.lifted[0].section
-        self._check(border)
+        self._check_definition_order(border)
         self.out = [self.data[:8]]
         for at, place in enumerate(all_.sections[:border]):
             self._copy_component_section(at, place)
@@ -150,7 +152,11 @@ class _ComponentMerger:
         lifted = {each.section for each in all_.lifted}
         for at, place in enumerate(all_.sections[border:], border):
             if at in lifted:
-                raws = [self._canon(each.raw) for each in all_.lifted if each.section == at]
+                raws = [
+                    self._renumber_canonical_definition(each.raw)
+                    for each in all_.lifted
+                    if each.section == at
+                ]
                 self.out += section(CANON, leb(len(raws)) + b"".join(raws))
             else:
                 self._copy_component_section(at, place)
@@ -162,7 +168,7 @@ class _ComponentMerger:
             for each in self.all.core_tables
         )
 
-    def _check(self, border: int) -> None:
+    def _check_definition_order(self, border: int) -> None:
         """Raise `UnmergeableError` if a core function is defined after the first lifted function."""
         for canon in self.all.lowered.values():
             if canon.section > border:
@@ -179,54 +185,54 @@ class _ComponentMerger:
     # --- the new module
     def _merge(self, linked: list[int], fillers: list[int]) -> tuple[bytes, list[int]]:
         all_ = self.all
-        sources = [self._source(instance) for instance in linked]
+        sources = [self._module_bytes_of_instance(instance) for instance in linked]
         libc = next((at for at, source in enumerate(sources) if libc_corrections.is_libc(source)), -1)
         parts = []
         for instance, source in zip(linked, sources, strict=True):
 
-            def given(module: str, name: str, instance: int = instance) -> Item:
+            def given(module: str, name: str, instance: int = instance) -> ExportReference:
                 if (
                     libc >= 0
                     and module in libc_corrections.LIBC_MODULE_NAMES
                     and name in libc_corrections.WRAPPED_FUNCTIONS
                 ):
-                    return Item(len(linked), name)
+                    return ExportReference(len(linked), name)
                 if libc >= 0 and name == libc_corrections.FORGET_DIRECTORIES_IMPORT:
-                    return Item(libc, libc_corrections.RESET_PREOPENS_FUNCTION)
-                if libc >= 0 and name == libc_corrections.DISOWN_IMPORT:
-                    return Item(len(linked), name)
+                    return ExportReference(libc, libc_corrections.RESET_PREOPENS_FUNCTION)
+                if libc >= 0 and name == libc_corrections.FORGET_INHERITED_HANDLES_IMPORT:
+                    return ExportReference(len(linked), name)
                 if libc >= 0 and libc_corrections.is_wrapped_import(name) and instance == linked[libc]:
-                    return Item(len(linked), name)
+                    return ExportReference(len(linked), name)
                 found = self._resolve_import(all_.core_instances[instance].items[module][1], name)
                 if self.shared is not None and module == _GOT_FUNCTION_MODULE:
                     self.shared.pointers[name] = found
                 return found
 
-            parts.append(Part(source, given))
+            parts.append(InputModule(source, given))
         if libc >= 0:
 
-            def corrected(module: str, name: str) -> Item:
+            def corrected(module: str, name: str) -> ExportReference:
                 if module == "libc":
-                    return Item(libc, name)
+                    return ExportReference(libc, name)
                 return self._resolve_import(all_.core_instances[linked[libc]].items[module][1], name)
 
             text = libc_corrections.corrections_wat(sources[libc])
-            parts.append(Part(wat_to_wasm(text.encode()), corrected))
+            parts.append(InputModule(wat_to_wasm(text.encode()), corrected))
         wanted: set[tuple[int, int]] = set()
         for canon in all_.lifted:
-            self._canon(canon.raw, wanted)
+            self._renumber_canonical_definition(canon.raw, wanted)
         for filler in fillers:
             self._collect_dependencies(filler, wanted)
         for sort, index in sorted(wanted):
-            found = all_.item(sort, index)
+            found = all_.origin_of_core_definition(sort, index)
             if found is not None and not isinstance(found, LoweredFunction) and found.instance in self.merged:
-                self.exports[f"{sort}:{index}"] = Item(self.merged[found.instance], found.name)
+                self.exports[f"{sort}:{index}"] = ExportReference(self.merged[found.instance], found.name)
         if self.gil is not None:
-            add_duplicates_module(parts)
+            add_dup_support_module(parts)
             add_pthreads_module(parts, self.exports, self.gil)
         return merge(parts, self.exports, self.shared)
 
-    def _source(self, instance: int) -> Buffer:
+    def _module_bytes_of_instance(self, instance: int) -> Buffer:
         """Return the bytes of an instance's module."""
         module = self.all.core_instances[instance].module
         place = None if module is None else self.all.modules[module]
@@ -234,20 +240,20 @@ class _ComponentMerger:
             raise UnmergeableError("a core module is imported instead of embedded in the component")
         return self.data[place.start : place.end]
 
-    def _resolve_import(self, instance: int, name: str) -> Item:
+    def _resolve_import(self, instance: int, name: str) -> ExportReference:
         """Resolve the import `name` that a module takes from `instance`."""
         if instance in self.merged:
-            return Item(self.merged[instance], name)
+            return ExportReference(self.merged[instance], name)
         bundle = self.all.core_instances[instance]
         if bundle.module is not None:
             raise UnmergeableError("a module imports from an instance that is not being merged")
         sort, index = bundle.items[name]
-        found = self.all.item(sort, index)
+        found = self.all.origin_of_core_definition(sort, index)
         if found is not None and not isinstance(found, LoweredFunction) and found.instance in self.merged:
-            return Item(self.merged[found.instance], found.name)
+            return ExportReference(self.merged[found.instance], found.name)
         if sort != CORE_FUNCTION:
             raise UnmergeableError("an external import is not a function")
-        return Item(-1, index)
+        return ExportReference(-1, index)
 
     def _collect_dependencies(self, instance: int, wanted: set[tuple[int, int]]) -> None:
         """Add the definitions that an unmerged instance depends on to `wanted`."""
@@ -258,10 +264,13 @@ class _ComponentMerger:
                 continue
             wanted.add((sort, index))
             if sort == CORE_FUNCTION and index in self.all.lowered:
-                self._canon(self.all.lowered[index].raw, wanted)
+                self._renumber_canonical_definition(self.all.lowered[index].raw, wanted)
 
     def _add_merged_module(self, module: bytes, outside: list[int]) -> None:
-        given = [name_bytes(str(at)) + b"\0" + leb(self._function(index)) for at, index in enumerate(outside)]
+        given = [
+            name_bytes(str(at)) + b"\0" + leb(self._new_function_index(index))
+            for at, index in enumerate(outside)
+        ]
         self.out += section(CORE_MODULE, module)
         number, self.modules = self.modules, self.modules + 1
         bundle = self.instances[_BUNDLE] = len(self.instances)
@@ -280,7 +289,7 @@ class _ComponentMerger:
             of = self.all.core_instances[old]
             if of.module is None:
                 items = [
-                    name_bytes(n) + bytes([sort]) + leb(self._item(sort, i))
+                    name_bytes(n) + bytes([sort]) + leb(self._new_definition_index(sort, i))
                     for n, (sort, i) in of.items.items()
                 ]
                 content = b"\1" + leb(len(items)) + b"".join(items)
@@ -299,18 +308,18 @@ class _ComponentMerger:
             self.out += section(CORE_INSTANCE, b"\1" + content)
         return self.instances[old]
 
-    def _item(self, sort: int, index: int) -> int:
+    def _new_definition_index(self, sort: int, index: int) -> int:
         if sort == CORE_FUNCTION:
-            return self._function(index)
+            return self._new_function_index(index)
         if (sort, index) not in self.others:
             self._add_alias(sort, index)
             self.others[sort, index] = sum(1 for known, _ in self.others if known == sort)
         return self.others[sort, index]
 
-    def _function(self, index: int) -> int:
+    def _new_function_index(self, index: int) -> int:
         if index not in self.functions:
             if index in self.all.lowered:
-                raw = self._canon(self.all.lowered[index].raw)
+                raw = self._renumber_canonical_definition(self.all.lowered[index].raw)
                 self.out += section(CANON, b"\1" + raw)
             else:
                 self._add_alias(CORE_FUNCTION, index)
@@ -318,7 +327,7 @@ class _ComponentMerger:
         return self.functions[index]
 
     def _add_alias(self, sort: int, index: int) -> None:
-        found = self.all.item(sort, index)
+        found = self.all.origin_of_core_definition(sort, index)
         if found is None or isinstance(found, LoweredFunction):
             raise UnmergeableError("a core definition is not exported by any instance")
         if found.instance in self.merged:
@@ -329,7 +338,7 @@ class _ComponentMerger:
             instance, name = self._new_instance_index(found.instance), found.name
         self.out += section(ALIAS, b"\1\0" + bytes([sort]) + b"\1" + leb(instance) + name_bytes(name))
 
-    def _canon(self, raw: bytes, wanted: set[tuple[int, int]] | None = None) -> bytes:
+    def _renumber_canonical_definition(self, raw: bytes, wanted: set[tuple[int, int]] | None = None) -> bytes:
         """Return a canonical definition with its indices renumbered.
 
         If `wanted` is given, this only adds the definition's old indices to `wanted`.
@@ -337,23 +346,25 @@ class _ComponentMerger:
 
         def new(sort: int, index: int) -> bytes:
             if wanted is None:
-                return leb(self._item(sort, index))
+                return leb(self._new_definition_index(sort, index))
             wanted.add((sort, index))
             return b""
 
         cursor = Cursor(raw, 0, len(raw))
-        kind = cursor.byte()
+        kind = cursor.read_byte()
         if kind > 1:
             return raw
         out = [raw[:2]]
-        cursor.byte()
-        function = cursor.unsigned()
+        cursor.read_byte()
+        function = cursor.read_unsigned()
         out.append(new(CORE_FUNCTION, function) if kind == _CANON_LIFT_KIND else leb(function))
-        count = cursor.unsigned()
+        count = cursor.read_unsigned()
         out.append(leb(count))
         for _ in range(count):
-            option = cursor.byte()
+            option = cursor.read_byte()
             out.append(bytes([option]))
             if option >= _FIRST_INDEXED_OPTION:
-                out.append(new(2 if option == _FIRST_INDEXED_OPTION else CORE_FUNCTION, cursor.unsigned()))
+                out.append(
+                    new(2 if option == _FIRST_INDEXED_OPTION else CORE_FUNCTION, cursor.read_unsigned())
+                )
         return b"".join([*out, raw[cursor.pos :]])

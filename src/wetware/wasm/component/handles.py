@@ -4,7 +4,7 @@ Invariants:
 
 1. A component refers to a resource by a number that it was given, and the engine rejects any other number.
    Each number maps to one object here. An interpreter with threads passes these numbers directly
-   (`numbered_handles.py`), so `checked` verifies each number and its type instead.
+   (`numbered_handles.py`), so `get_of_type` verifies each number and its type instead.
 2. A process holds at most `MAX_HANDLES` resources. One more ends it with `limit(handles)`.
 3. A component drops a resource while its own code is running. So the number is only recorded, and the object
    is closed at the next host call, or at exit.
@@ -59,7 +59,7 @@ class Handles:
         Raises `EndOfProcess` if the process would exceed its limit on resources.
         """
         if len(self._objects) >= MAX_HANDLES:
-            self.collect()
+            self.close_dropped_resources()
             if len(self._objects) >= MAX_HANDLES:
                 raise EndOfProcess(Limit("handles", MAX_HANDLES + 1, MAX_HANDLES))
         number = self._next
@@ -69,7 +69,7 @@ class Handles:
         self._objects[number] = resource
         return number
 
-    def add_numbered(self, resource: Any, kind: int) -> int:
+    def add_with_plain_handle(self, resource: Any, kind: int) -> int:
         """Like `add`, for a resource that the guest receives as a plain number.
 
         `kind` is the resource type.
@@ -78,7 +78,7 @@ class Handles:
         self._types[number] = kind
         return number
 
-    def checked(self, number: Any, kind: int) -> Any:
+    def get_of_type(self, number: Any, kind: int) -> Any:
         """Return the object for a resource number from the guest.
 
         Raises `EndOfProcess` unless the object has the resource type `kind`.
@@ -89,7 +89,7 @@ class Handles:
             )
         return self._objects[number]
 
-    def drop_numbered(self, number: int) -> None:
+    def drop_plain_handle(self, number: int) -> None:
         """Like `drop`, for a resource number that the guest has passed.
 
         Raises `EndOfProcess` if the guest does not hold that resource.
@@ -99,7 +99,7 @@ class Handles:
         self._dropped.append(number)
 
     @property
-    def ever_held_resource(self) -> bool:
+    def has_ever_held_a_resource(self) -> bool:
         """Whether the process has ever held a resource."""
         return self._next != 1
 
@@ -108,7 +108,7 @@ class Handles:
 
     def __iter__(self) -> Iterator[Any]:
         """Yield the objects of the resources that the guest has not dropped."""
-        self.collect()
+        self.close_dropped_resources()
         return iter(self._objects.values())
 
     def drop(self, number: int) -> None:
@@ -120,10 +120,10 @@ class Handles:
 
     def __len__(self) -> int:
         """The number of resources that the guest has not dropped."""
-        self.collect()
+        self.close_dropped_resources()
         return len(self._objects)
 
-    def collect(self) -> None:
+    def close_dropped_resources(self) -> None:
         """Close the objects of dropped resources."""
         dropped = self._dropped
         while dropped:

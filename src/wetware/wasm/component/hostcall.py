@@ -9,8 +9,8 @@ Invariants:
 3. An attempt returns the result, or `BLOCKED` after arranging for the fiber to be woken.
 4. A cheap function that rarely blocks is first attempted inside the callback (`inline`), which avoids
    suspending the fiber. No attempt is made for a process that has been asked to end.
-5. A `QuickFunction` runs entirely inside the callback. It must only read a number and have no side effects,
-   because a process that has been asked to end can still call it.
+5. A `NoArgumentFunction` runs entirely inside the callback. It must only read a number and have no side
+   effects, because a process that has been asked to end can still call it.
 6. The engine does not know the type of a host function, and accepts whichever type the component declares. So
    a result is written only if that type has one.
 """
@@ -26,13 +26,13 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.process.reasons import Trapped
 from wetware.wasm import capi
 from wetware.wasm.component.values import WRONG_TYPE_MESSAGE, Parameters, Shape, decode, put_text, text
-from wetware.wasm.hostcall import CURRENT_FIBERS, reraising_implementation
+from wetware.wasm.hostcall import CURRENT_FIBERS, host_call_that_raises
 from wetware.wasm.wasi.functions import EndOfProcess
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
 
-__all__ = ["BLOCKED", "ComponentFunction", "HandleParameters", "QuickFunction", "destructor"]
+__all__ = ["BLOCKED", "ComponentFunction", "HandleParameters", "NoArgumentFunction", "destructor"]
 
 
 class _Blocked:
@@ -94,12 +94,14 @@ class ComponentFunction:
                 numbered, capi.COMPONENT_CALLBACK(self._make_callback(numbered))
             )
         callback = ctypes.cast(made, ctypes.c_void_p).value or 0
-        capi.check(capi.component_linker_instance_add_func_async(instance, name, len(name), callback, 0, 0))
+        capi.raise_if_error(
+            capi.component_linker_instance_add_func_async(instance, name, len(name), callback, 0, 0)
+        )
 
     def _make_callback(self, numbered: HandleParameters) -> Callable[..., None]:
         takes = None if self._takes is None else self._takes.decoder(numbered=bool(numbered))
         inline, has_result = self._inline, self._result is not None
-        begin, size = self._begin, capi.COMPONENT_VAL_SIZE
+        begin, size = self._begin_call, capi.COMPONENT_VAL_SIZE
         current, ident, memmove = CURRENT_FIBERS, get_ident, ctypes.memmove
 
         def callback(
@@ -123,14 +125,14 @@ class ComponentFunction:
                 if caller.gathered is not None:
                     caller.gathered.stop()
                 if has_result and not result_count:
-                    caller.attempt = reraising_implementation(EndOfProcess(Trapped(WRONG_TYPE_MESSAGE)))
+                    caller.attempt = host_call_that_raises(EndOfProcess(Trapped(WRONG_TYPE_MESSAGE)))
                     return
                 if takes is None:
                     values = [decode(arguments + i * size, caller, context) for i in range(count)]
                 else:
                     values = takes(arguments, count, caller, context)
                 for at, kind in numbered:
-                    given, checked = values[at], caller.handles.checked
+                    given, checked = values[at], caller.handles.get_of_type
                     is_list = isinstance(given, list | bytes)  # an empty list is decoded as bytes
                     values[at] = [checked(each, kind) for each in given] if is_list else checked(given, kind)
                 caller.arguments = (context, results, values)
@@ -138,21 +140,21 @@ class ComponentFunction:
                 if inline and caller.ending is None and begin(caller, context, results, values) is not None:
                     caller.complete_call(_CALL_COMPLETED)
             except BaseException as error:  # noqa: BLE001 - the attempt raises it, outside the callback
-                current[ident()].attempt = reraising_implementation(error)
+                current[ident()].attempt = host_call_that_raises(error)
 
         return callback
 
-    def _begin(self, caller: Caller, context: int, results: int, values: list[Any]) -> int | None:
+    def _begin_call(self, caller: Caller, context: int, results: int, values: list[Any]) -> int | None:
         # Without this, the call could deliver a result that was computed from corrupt data.
-        if caller.refused_memory and (reason := caller.program.corruption(caller)) is not None:
+        if caller.refused_memory and (reason := caller.program.memory_corruption_reason(caller)) is not None:
             raise EndOfProcess(reason)
-        caller.handles.collect()
-        return self._answer(self._attempt, caller, context, results, values)
+        caller.handles.close_dropped_resources()
+        return self._attempt_and_encode_result(self._attempt, caller, context, results, values)
 
     def _retry(self, caller: Caller, context: int, results: int, values: list[Any]) -> int | None:
-        return self._answer(self._again, caller, context, results, values)
+        return self._attempt_and_encode_result(self._again, caller, context, results, values)
 
-    def _answer(
+    def _attempt_and_encode_result(
         self, attempt: Callable[..., Any], caller: Caller, context: int, results: int, values: list[Any]
     ) -> int | None:
         value = attempt(caller, *values)
@@ -169,7 +171,7 @@ class ComponentFunction:
         return _CALL_COMPLETED
 
 
-class QuickFunction:
+class NoArgumentFunction:
     """A faster kind of host function, which takes no arguments and returns a number.
 
     Args:
@@ -196,21 +198,23 @@ class QuickFunction:
                 memmove(results, zero, size)
             return 0
 
-        self._callback = capi.COMPONENT_QUICK_CALLBACK(callback)
+        self._callback = capi.COMPONENT_NO_ARGUMENTS_CALLBACK(callback)
 
     def define(self, instance: int, name: bytes, _numbered: HandleParameters = ()) -> None:
         """Define the function in a linker instance. The linker must not outlive this object."""
         callback = ctypes.cast(self._callback, ctypes.c_void_p).value or 0
-        capi.check(capi.component_linker_instance_add_func(instance, name, len(name), callback, 0, 0))
+        capi.raise_if_error(
+            capi.component_linker_instance_add_func(instance, name, len(name), callback, 0, 0)
+        )
 
 
-def _drop(_env: int, _context: int, representation: int) -> int:
+def _on_resource_dropped(_env: int, _context: int, representation: int) -> int:
     with contextlib.suppress(BaseException):  # nothing may escape a callback; exit closes everything
         CURRENT_FIBERS[get_ident()].handles.drop(representation)
     return 0
 
 
 # Keep this alive forever: the engine has only its address, and ctypes frees unreferenced callbacks.
-_destructor: Final = capi.RESOURCE_DESTRUCTOR(_drop)
+_destructor: Final = capi.RESOURCE_DESTRUCTOR(_on_resource_dropped)
 destructor: Final = ctypes.cast(_destructor, ctypes.c_void_p).value or 0
 """The address of the destructor that records dropped resources. All resource types share it."""

@@ -59,7 +59,7 @@ def _sections(data: Buffer, start: int, end: int) -> Iterator[tuple[int, int, in
     cursor = Cursor(data, start, end)
     while cursor.pos < end:
         begin = cursor.pos
-        number, size = cursor.byte(), cursor.unsigned()
+        number, size = cursor.read_byte(), cursor.read_unsigned()
         content = cursor.skip(size)
         yield number, begin, content, cursor.pos
 
@@ -69,13 +69,13 @@ def _copy_segments(section: Cursor, content: bytearray) -> bool:
 
     Return False if a segment's address is not constant or out of range.
     """
-    for _ in range(section.unsigned()):
-        if section.byte() or section.byte() != _I32_CONST:
+    for _ in range(section.read_unsigned()):
+        if section.read_byte() or section.read_byte() != _I32_CONST:
             return False
-        offset = section.signed(33) & 0xFFFF_FFFF
-        if section.byte() != _END:
+        offset = section.read_signed(33) & 0xFFFF_FFFF
+        if section.read_byte() != _END:
             return False
-        size = section.unsigned()
+        size = section.read_unsigned()
         start = section.skip(size)
         if offset + size > len(content):
             return False

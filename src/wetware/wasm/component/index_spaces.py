@@ -52,7 +52,7 @@ class UnknownDefinitionError(Exception):
 
 
 class Section(NamedTuple):
-    """A section: its id, its start, and the start and end of its content."""
+    """A section of a component: its id, and the offsets of its header, its content and its end."""
 
     number: int
     begin: int
@@ -126,21 +126,21 @@ class IndexSpaces:
         self.types = 0
         self.type_sections: dict[int, Section] = {}
         self.imports: set[str] = set()
-        self._read()
+        self._read_sections()
 
-    def _read(self) -> None:
+    def _read_sections(self) -> None:
         readers: dict[int, Callable[[Cursor], None]] = {
             CORE_INSTANCE: self._read_core_instance,
-            5: self._instance,
-            ALIAS: self._alias,
-            CANON: self._canon,
+            5: self._read_instance,
+            ALIAS: self._read_alias,
+            CANON: self._read_canonical_definition,
             IMPORT: self._read_import,
             EXPORT: self._read_export,
         }
         cursor = Cursor(self.data, 8, len(self.data))
         while cursor.pos < cursor.end:
             begin = cursor.pos
-            number, size = cursor.byte(), cursor.unsigned()
+            number, size = cursor.read_byte(), cursor.read_unsigned()
             place = Section(number, begin, cursor.skip(size), cursor.pos)
             self.sections.append(place)
             content = Cursor(self.data, place.start, place.end, "a section of the component")
@@ -148,55 +148,55 @@ class IndexSpaces:
                 self.modules.append(place)
             elif number == TYPE:
                 self.type_sections[self.types] = place
-                self.types += content.unsigned()
+                self.types += content.read_unsigned()
             elif number in readers:
-                for _ in range(content.unsigned()):
+                for _ in range(content.read_unsigned()):
                     readers[number](content)
                 content.expect_end()
 
     def _read_core_instance(self, cursor: Cursor) -> None:
-        if cursor.byte():
+        if cursor.read_byte():
             items = {}
-            for _ in range(cursor.unsigned()):
-                name = cursor.name(MAX_NAME_BYTES)
-                items[name] = cursor.byte(), cursor.unsigned()
+            for _ in range(cursor.read_unsigned()):
+                name = cursor.read_utf8_name(MAX_NAME_BYTES)
+                items[name] = cursor.read_byte(), cursor.read_unsigned()
             self.core_instances.append(CoreInstance(None, items))
             return
-        module, items = cursor.unsigned(), {}
+        module, items = cursor.read_unsigned(), {}
         if module >= len(self.modules):
             raise UnknownDefinitionError
-        for _ in range(cursor.unsigned()):
-            name = cursor.name(MAX_NAME_BYTES)
-            items[name] = cursor.byte(), cursor.unsigned()
+        for _ in range(cursor.read_unsigned()):
+            name = cursor.read_utf8_name(MAX_NAME_BYTES)
+            items[name] = cursor.read_byte(), cursor.read_unsigned()
         self.core_instances.append(CoreInstance(module, items))
 
-    def _instance(self, cursor: Cursor) -> None:
-        if cursor.byte():
-            for _ in range(cursor.unsigned()):
+    def _read_instance(self, cursor: Cursor) -> None:
+        if cursor.read_byte():
+            for _ in range(cursor.read_unsigned()):
                 read_name(cursor)
                 self._read_sort(cursor)
-                cursor.unsigned()
+                cursor.read_unsigned()
         else:
-            cursor.unsigned()
-            for _ in range(cursor.unsigned()):
-                cursor.name(MAX_NAME_BYTES)
+            cursor.read_unsigned()
+            for _ in range(cursor.read_unsigned()):
+                cursor.read_utf8_name(MAX_NAME_BYTES)
                 self._read_sort(cursor)
-                cursor.unsigned()
+                cursor.read_unsigned()
         self.instances.append(None)
 
     @staticmethod
     def _read_sort(cursor: Cursor) -> tuple[int, int | None]:
-        sort = cursor.byte()
-        return sort, cursor.byte() if sort == _CORE else None
+        sort = cursor.read_byte()
+        return sort, cursor.read_byte() if sort == _CORE else None
 
-    def _alias(self, cursor: Cursor) -> None:
+    def _read_alias(self, cursor: Cursor) -> None:
         sort, core = self._read_sort(cursor)
-        target, index = cursor.byte(), cursor.unsigned()
+        target, index = cursor.read_byte(), cursor.read_unsigned()
         if target == 2:  # an alias of an outer component: a count and an index, no name
-            cursor.unsigned()
+            cursor.read_unsigned()
             self._define(sort, core, None)
         else:
-            self._define(sort, core, Alias(index, cursor.name(MAX_NAME_BYTES)))
+            self._define(sort, core, Alias(index, cursor.read_utf8_name(MAX_NAME_BYTES)))
 
     def _define(self, sort: int, core: int | None, alias: Alias | None) -> None:
         if sort == _FUNCTION:
@@ -216,28 +216,28 @@ class IndexSpaces:
         elif core == _CORE_INSTANCE_SORT:
             raise UnknownDefinitionError
 
-    def _canon(self, cursor: Cursor) -> None:
-        kind = cursor.byte()
+    def _read_canonical_definition(self, cursor: Cursor) -> None:
+        kind = cursor.read_byte()
         if kind > 4:
             raise UnknownDefinitionError
         if kind > 1:  # an operation on resources, with their type
-            cursor.unsigned()
+            cursor.read_unsigned()
             self.core_functions.append(None)
             return
-        cursor.byte()
-        function = cursor.unsigned()
+        cursor.read_byte()
+        function = cursor.read_unsigned()
         options: dict[int, int] = {}
-        for _ in range(cursor.unsigned()):
-            option = cursor.byte()
+        for _ in range(cursor.read_unsigned()):
+            option = cursor.read_byte()
             if option > 5:
                 raise UnknownDefinitionError
-            options[option] = cursor.unsigned() if option > 2 else 0
+            options[option] = cursor.read_unsigned() if option > 2 else 0
         if kind:
             memory, realloc = options.pop(_MEMORY_OPTION, None), options.pop(_REALLOC_OPTION, None)
             options.pop(0, None)
             self.core_functions.append(LoweredFunction(function, memory, realloc, bool(options)))
         else:
-            cursor.unsigned()  # the lifted function's type
+            cursor.read_unsigned()  # the lifted function's type
             self.functions.append(None)
 
     def _read_import(self, cursor: Cursor) -> None:
@@ -246,7 +246,7 @@ class IndexSpaces:
         before = cursor.pos
         kind = read_description(cursor)
         if kind == "instance":
-            self.instances.append((name, Cursor(self.data, before + 1, cursor.end).unsigned()))
+            self.instances.append((name, Cursor(self.data, before + 1, cursor.end).read_unsigned()))
         self.functions += [None] * (kind == "function")
         self.types += kind == "type"
         if kind == "core":
@@ -255,8 +255,8 @@ class IndexSpaces:
     def _read_export(self, cursor: Cursor) -> None:
         read_name(cursor)
         sort, core = self._read_sort(cursor)
-        cursor.unsigned()
-        if cursor.byte():
+        cursor.read_unsigned()
+        if cursor.read_byte():
             read_description(cursor)
         self._define(sort, core, None)
 

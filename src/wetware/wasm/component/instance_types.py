@@ -40,53 +40,56 @@ class InstanceType:
 
     def __init__(self, cursor: Cursor) -> None:
         self.start = cursor.pos
-        self.declarations = cursor.unsigned()
+        self.declarations = cursor.read_unsigned()
         self.types: list[Type] = []
         self.functions: dict[str, int] = {}
         for _ in range(self.declarations):
-            self._declaration(cursor)
+            self._read_declaration(cursor)
         self.end = cursor.pos
 
-    def _declaration(self, cursor: Cursor) -> None:
-        kind = cursor.byte()
+    def _read_declaration(self, cursor: Cursor) -> None:
+        kind = cursor.read_byte()
         if kind == 1:
             self.types.append(read_type(cursor))
         elif kind == 2:
-            if (cursor.byte(), cursor.byte()) != (3, 2):  # anything but a type of the enclosing component
+            if (cursor.read_byte(), cursor.read_byte()) != (
+                3,
+                2,
+            ):  # anything but a type of the enclosing component
                 raise UnknownDefinitionError
-            cursor.unsigned()
-            cursor.unsigned()
+            cursor.read_unsigned()
+            cursor.read_unsigned()
             self.types.append(("outer",))
         elif kind == 4:
             name = read_name(cursor)
             at = Cursor(cursor.data, cursor.pos + 1, cursor.end)
             sort = read_description(cursor)
             if sort == "function":
-                self.functions[name] = at.unsigned()
+                self.functions[name] = at.read_unsigned()
             elif sort == "type":
-                self.types.append(("resource",) if at.byte() else self.types[at.unsigned()])
+                self.types.append(("resource",) if at.read_byte() else self.types[at.read_unsigned()])
         else:
             raise UnknownDefinitionError
 
-    def of(self, kind: ValueType) -> Any:
+    def resolve_value_type(self, kind: ValueType) -> Any:
         """Resolve a value type to its definition. A primitive type is returned unchanged."""
         return self.types[kind] if isinstance(kind, int) else kind
 
 
 def read_types(cursor: Cursor) -> list[Type | InstanceType]:
     """Read the types of a section."""
-    return [read_type(cursor, top=True) for _ in range(cursor.unsigned())]
+    return [read_type(cursor, top=True) for _ in range(cursor.read_unsigned())]
 
 
 def read_type(cursor: Cursor, *, top: bool = False) -> Any:
     """Read one type. Instance types are supported only at the `top` level of a section."""
-    kind = cursor.byte()
+    kind = cursor.read_byte()
     if kind in PRIMITIVES:
         return (PRIMITIVES[kind],)
     if kind == _INSTANCE and top:
         return InstanceType(cursor)
     if kind == _FUNCTION:
-        return "function", _fields(cursor), _results(cursor)
+        return "function", _read_named_types(cursor), _read_result_type(cursor)
     reader = _TYPE_READERS.get(kind)
     if reader is None:
         raise UnknownDefinitionError
@@ -95,48 +98,51 @@ def read_type(cursor: Cursor, *, top: bool = False) -> Any:
 
 def _read_value_type(cursor: Cursor) -> ValueType:
     if cursor.pos < cursor.end and cursor.data[cursor.pos] in PRIMITIVES:
-        return PRIMITIVES[cursor.byte()]
-    return cursor.signed()
+        return PRIMITIVES[cursor.read_byte()]
+    return cursor.read_signed()
 
 
 def _read_optional_value_type(cursor: Cursor) -> ValueType:
-    return _read_value_type(cursor) if cursor.byte() else None
+    return _read_value_type(cursor) if cursor.read_byte() else None
 
 
-def _fields(cursor: Cursor) -> list[tuple[str, ValueType]]:
-    return [(cursor.name(MAX_NAME_BYTES), _read_value_type(cursor)) for _ in range(cursor.unsigned())]
+def _read_named_types(cursor: Cursor) -> list[tuple[str, ValueType]]:
+    return [
+        (cursor.read_utf8_name(MAX_NAME_BYTES), _read_value_type(cursor))
+        for _ in range(cursor.read_unsigned())
+    ]
 
 
-def _results(cursor: Cursor) -> ValueType:
-    if not cursor.byte():
+def _read_result_type(cursor: Cursor) -> ValueType:
+    if not cursor.read_byte():
         return _read_value_type(cursor)
-    if cursor.byte():  # several named results, as in early versions
+    if cursor.read_byte():  # several named results, as in early versions
         raise UnknownDefinitionError
     return None
 
 
 def _read_variant_cases(cursor: Cursor) -> Type:
     cases = []
-    for _ in range(cursor.unsigned()):
-        cases.append((cursor.name(MAX_NAME_BYTES), _read_optional_value_type(cursor)))
-        if cursor.byte():
+    for _ in range(cursor.read_unsigned()):
+        cases.append((cursor.read_utf8_name(MAX_NAME_BYTES), _read_optional_value_type(cursor)))
+        if cursor.read_byte():
             raise UnknownDefinitionError
     return "variant", cases
 
 
 def _read_labels(cursor: Cursor) -> list[str]:
-    return [cursor.name(MAX_NAME_BYTES) for _ in range(cursor.unsigned())]
+    return [cursor.read_utf8_name(MAX_NAME_BYTES) for _ in range(cursor.read_unsigned())]
 
 
 _TYPE_READERS: Final[dict[int, Callable[[Cursor], Type]]] = {
-    0x72: lambda cursor: ("record", _fields(cursor)),
+    0x72: lambda cursor: ("record", _read_named_types(cursor)),
     0x71: _read_variant_cases,
     0x70: lambda cursor: ("list", _read_value_type(cursor)),
-    0x6F: lambda cursor: ("tuple", [_read_value_type(cursor) for _ in range(cursor.unsigned())]),
+    0x6F: lambda cursor: ("tuple", [_read_value_type(cursor) for _ in range(cursor.read_unsigned())]),
     0x6E: lambda cursor: ("flags", _read_labels(cursor)),
     0x6D: lambda cursor: ("enum", _read_labels(cursor)),
     0x6B: lambda cursor: ("option", _read_value_type(cursor)),
     0x6A: lambda cursor: ("result", _read_optional_value_type(cursor), _read_optional_value_type(cursor)),
-    0x69: lambda cursor: ("own", cursor.unsigned()),
-    0x68: lambda cursor: ("borrow", cursor.unsigned()),
+    0x69: lambda cursor: ("own", cursor.read_unsigned()),
+    0x68: lambda cursor: ("borrow", cursor.read_unsigned()),
 }

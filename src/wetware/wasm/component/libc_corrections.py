@@ -19,16 +19,16 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.loading.module import read_module
 from wetware.wasm.loading.types import FuncType
-from wetware.wasm.wasi2.file_control import COMMAND_PREFIX, MODE_TAG
+from wetware.wasm.wasi2.file_control import COMMAND_PREFIX, PERMISSION_BITS_TAG
 
 if TYPE_CHECKING:
     from wetware.wasm.loading.binary import Buffer
 
 __all__ = [
-    "DISOWN_IMPORT",
     "FORGET_DIRECTORIES_IMPORT",
+    "FORGET_INHERITED_HANDLES_IMPORT",
+    "INSTANCE_NETWORK_HANDLE_GLOBAL",
     "LIBC_MODULE_NAMES",
-    "OWN_NETWORK_GLOBAL",
     "RESET_PREOPENS_FUNCTION",
     "WRAPPED_FUNCTIONS",
     "corrections_wat",
@@ -40,12 +40,12 @@ RESET_PREOPENS_FUNCTION: Final = "__wasilibc_reset_preopens"
 """The libc function that resets the preopened directories. Its name also identifies the library."""
 FORGET_DIRECTORIES_IMPORT: Final = "forget-directories"
 """The function in `guest.wit` whose calls are redirected to `RESET_PREOPENS_FUNCTION`."""
-DISOWN_IMPORT: Final = "disown"
+FORGET_INHERITED_HANDLES_IMPORT: Final = "disown"
 """The function in `guest.wit` whose calls are redirected to the wrappers."""
 RESOURCE_DROP_PREFIX: Final = "[resource-drop]"
 """The name prefix of the host functions that drop resources."""
 INSTANCE_NETWORK_IMPORT: Final = "instance-network"
-OWN_NETWORK_GLOBAL: Final = "ww:network"
+INSTANCE_NETWORK_HANDLE_GLOBAL: Final = "ww:network"
 """The export with this instance's network handle, or -1. A thread drops its handle when it ends."""
 NETWORK_PARAMETER_INDEX: Final = {
     "[method]tcp-socket.start-bind": 1,
@@ -83,7 +83,7 @@ _ST_MODE_OFFSET: Final = 24
 """The offset of `st_mode` in `struct stat`."""
 
 
-def _four_characters_wat(text: bytes) -> str:
+def _i32_const_from_text(text: bytes) -> str:
     """Return the WAT `i32.const` instruction whose value consists of four characters."""
     return f"(i32.const {int.from_bytes(text, 'little')})"
 
@@ -120,7 +120,7 @@ _FILE_CONTROL_WAT: Final = f"""
         (return (i32.const -1))))
       (global.set $stack (local.tee $frame (i32.sub (global.get $stack) (i32.const 352))))
       (local.set $at (call $begin_command (i32.add (local.get $frame) (i32.const 16))
-        (select {_four_characters_wat(b"test")} {_four_characters_wat(b"lock")} (local.get $tests))))
+        (select {_i32_const_from_text(b"test")} {_i32_const_from_text(b"lock")} (local.get $tests))))
       (local.set $at (call $add_number (local.get $at) (i64.load16_u (local.get $lock))))
       (local.set $at (call $add_number (local.get $at) (i64.load offset=8 (local.get $lock))))
       (drop (call $add_number (local.get $at) (i64.load offset=16 (local.get $lock))))
@@ -141,14 +141,14 @@ _FILE_CONTROL_WAT: Final = f"""
       (global.set $stack (local.tee $frame (i32.sub (global.get $stack) (i32.const 448))))
       (block $done
         (block $utc
-          (i32.store (local.get $frame) {_four_characters_wat(b"TZ")})
+          (i32.store (local.get $frame) {_i32_const_from_text(b"TZ")})
           (br_if $utc (i32.eqz (local.tee $name (call $getenv (local.get $frame)))))
           (br_if $utc (i32.gt_u (call $strlen (local.get $name)) (i32.const {_MAX_TIMEZONE_NAME_BYTES})))
           (if (i32.eqz (global.get $zone)) (then (global.set $zone (call $malloc (i32.const 64)))))
           (br_if $utc (i32.eqz (global.get $zone)))
           (i32.store8 offset=16 (local.get $frame) (i32.const {ord("/")}))
           (local.set $at (call $add_number
-            (call $begin_command (i32.add (local.get $frame) (i32.const 17)) {_four_characters_wat(b"zone")})
+            (call $begin_command (i32.add (local.get $frame) (i32.const 17)) {_i32_const_from_text(b"zone")})
             (i64.load (local.get $time))))
           (i32.store8 (local.get $at) (i32.const {ord(" ")}))
           (drop (call $strcpy (i32.add (local.get $at) (i32.const 1)) (local.get $name)))
@@ -205,7 +205,7 @@ _MODULE_BODY_WAT: Final = f"""
     (func $note_permissions (param $result i32)
       (global.set $permissions (select (i32.load offset=16 (local.get $result)) (i32.const -1)
         (i32.and (i32.eqz (i32.load8_u (local.get $result)))
-          (i32.eq (i32.load offset=20 (local.get $result)) (i32.const {MODE_TAG}))))))
+          (i32.eq (i32.load offset=20 (local.get $result)) (i32.const {PERMISSION_BITS_TAG}))))))
 
     ;; If they are unknown, use the usual ones. Otherwise archives would have members that cannot be read.
     (func $with_mode (param $failed i32) (param $found i32) (result i32)
@@ -237,7 +237,7 @@ _MODULE_BODY_WAT: Final = f"""
       (call $with_mode
         (call $fstatat (local.get 0) (local.get 1) (local.get 2) (local.get 3)) (local.get 2)))
 
-    (func (export "{DISOWN_IMPORT}")
+    (func (export "{FORGET_INHERITED_HANDLES_IMPORT}")
       (global.set $disowning (i32.const 1))
       (call $forget)
       (global.set $disowning (i32.const 0)))
@@ -316,8 +316,8 @@ _MODULE_BODY_WAT: Final = f"""
       (i32.store (call $errno) (local.get $before))
       (i32.const 0))"""
 
-_OWN_NETWORK_WAT: Final = f"""
-    (global $own_network (export "{OWN_NETWORK_GLOBAL}") (mut i32) (i32.const -1))
+_INSTANCE_NETWORK_HANDLE_WAT: Final = f"""
+    (global $own_network (export "{INSTANCE_NETWORK_HANDLE_GLOBAL}") (mut i32) (i32.const -1))
     (func $network (result i32)
       (if (i32.lt_s (global.get $own_network) (i32.const 0)) (then (global.set $own_network {{}})))
       (global.get $own_network))"""
@@ -344,7 +344,7 @@ def corrections_wat(libc: Buffer) -> str:
         imports.append(f'(import "{each.module}" "{each.name}" (func $host{number} {kind}))')
         given = [f"(local.get {at})" for at in range(len(each.type.params))]
         if each.name == INSTANCE_NETWORK_IMPORT:
-            functions.append(_OWN_NETWORK_WAT.format(f"(call $host{number})"))
+            functions.append(_INSTANCE_NETWORK_HANDLE_WAT.format(f"(call $host{number})"))
             continue
         if each.name in NETWORK_PARAMETER_INDEX:
             given[NETWORK_PARAMETER_INDEX[each.name]] = "(call $network)"

@@ -23,16 +23,16 @@ from wetware.wasm.component.hostcall import ComponentFunction, destructor
 from wetware.wasm.wasi2.file_store import FileStores
 from wetware.wasm.wasi2.interfaces import (
     INTERFACES,
-    NATIVE,
+    PROVIDED_BY_WASMTIME,
     RESOURCES,
     THREADS_INTERFACE,
     base_name,
-    handle_parameters,
-    numbered_name,
+    handle_parameters_of,
+    import_name_for_plain_handles,
 )
 from wetware.wasm.wasi2.io import trap
 from wetware.wasm.wasi2.resources import UNOBTAINABLE_RESOURCE
-from wetware.wasm.wasi2.threads import THREADS
+from wetware.wasm.wasi2.threads import THREAD_FUNCTIONS
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -41,9 +41,9 @@ if TYPE_CHECKING:
     from wetware.wasm.component.reader import ComponentInfo
     from wetware.wasm.engine import Engine, Module
 
-__all__ = ["RUN", "ComponentLinkage", "UnknownInterfaceError", "WrongWorldError", "check_component"]
+__all__ = ["RUN_INTERFACE", "ComponentLinkage", "UnknownInterfaceError", "WrongWorldError", "check_component"]
 
-RUN: Final = "wasi:cli/run"
+RUN_INTERFACE: Final = "wasi:cli/run"
 
 _MAX_LISTED_EXPORTS: Final = 8
 
@@ -56,7 +56,9 @@ class WrongWorldError(LocalError):
     """The component cannot be run as a command, because it does not export the entry point interface."""
 
 
-def check_component(info: ComponentInfo, *, runs: str = RUN, threads: bool = False) -> list[LocalError]:
+def check_component(
+    info: ComponentInfo, *, runs: str = RUN_INTERFACE, threads: bool = False
+) -> list[LocalError]:
     """Return all reasons why a component cannot run here, or an empty list.
 
     Args:
@@ -137,7 +139,9 @@ class ComponentLinkage:
         """
         kind = capi.component_type(component)
         try:
-            imports = self._items(kind, capi.component_type_import_count, capi.component_type_import_nth)
+            imports = self._imports_or_exports(
+                kind, capi.component_type_import_count, capi.component_type_import_nth
+            )
             return THREADS_INTERFACE in [name for name, _ in imports]
         finally:
             capi.component_type_delete(kind)
@@ -153,33 +157,36 @@ class ComponentLinkage:
         """Create a linker for a component's imports. The caller must delete the linker.
 
         `modules` are the core modules that the component imports, by name. `numbered` says whether the
-        component passes its handles as numbers. With `native`, the linker also has the `NATIVE` interfaces.
-        The engine aborts the OS process if a store without WASI state calls a `NATIVE` interface.
+        component passes its handles as numbers. With `native`, the linker also has the `PROVIDED_BY_WASMTIME`
+        interfaces. The engine aborts the OS process if a store without WASI state calls a
+        `PROVIDED_BY_WASMTIME` interface.
         """
         linker = capi.component_linker_new(self.engine.address)
         if native:
             capi.component_linker_allow_shadowing(linker, True)
-            # The functions defined below replace all of wasmtime's except the `NATIVE` ones.
-            capi.check(capi.component_linker_add_wasip2(linker))
+            # The functions defined below replace all of wasmtime's except the `PROVIDED_BY_WASMTIME` ones.
+            capi.raise_if_error(capi.component_linker_add_wasip2(linker))
         kind = capi.component_type(component)
         root = capi.component_linker_root(linker)
         try:
             for name, module in modules.items():
                 encoded = name.encode()
-                capi.check(
+                capi.raise_if_error(
                     capi.component_linker_instance_add_module(root, encoded, len(encoded), module.address)
                 )
-            for name, item in self._items(
+            for name, item in self._imports_or_exports(
                 kind, capi.component_type_import_count, capi.component_type_import_nth
             ):
                 if item.raw[0] == capi.COMPONENT_ITEM_INSTANCE:
-                    self._define_interface(root, name, _pointer_in_item(item), numbered=numbered)
+                    self._define_interface(root, name, _type_pointer_of_item(item), numbered=numbered)
         finally:
             capi.component_linker_instance_delete(root)
             capi.component_type_delete(kind)
         return linker
 
-    def _items(self, of: int, count: Any, nth: Any) -> Iterator[tuple[str, ctypes.Array[ctypes.c_char]]]:
+    def _imports_or_exports(
+        self, of: int, count: Any, nth: Any
+    ) -> Iterator[tuple[str, ctypes.Array[ctypes.c_char]]]:
         """Yield the name and type of each import or export of a type.
 
         An item is freed when the next is yielded.
@@ -200,18 +207,18 @@ class ComponentLinkage:
 
     def _define_interface(self, root: int, interface: str, kind: int, *, numbered: bool) -> None:
         base = base_name(interface)
-        functions = THREADS if interface == THREADS_INTERFACE else INTERFACES[base]
-        if functions is NATIVE:
+        functions = THREAD_FUNCTIONS if interface == THREADS_INTERFACE else INTERFACES[base]
+        if functions is PROVIDED_BY_WASMTIME:
             return
-        names = {numbered_name(name) if numbered else name: name for name in functions}
+        names = {import_name_for_plain_handles(name) if numbered else name: name for name in functions}
         out = ctypes.c_size_t()
         encoded = interface.encode()
-        capi.check(
+        capi.raise_if_error(
             capi.component_linker_instance_add_instance(root, encoded, len(encoded), ctypes.addressof(out))
         )
         instance = out.value
         try:
-            for name, item in self._items(
+            for name, item in self._imports_or_exports(
                 kind,
                 capi.component_instance_type_export_count,
                 capi.component_instance_type_export_nth,
@@ -225,9 +232,9 @@ class ComponentLinkage:
                         instance, encoded, len(encoded), resource, destructor, 0, 0
                     )
                     capi.component_resource_type_delete(resource)
-                    capi.check(error)
+                    capi.raise_if_error(error)
                 elif item.raw[0] == capi.COMPONENT_ITEM_FUNC and name in names:
-                    handles = handle_parameters(base, names[name]) if numbered else ()
+                    handles = handle_parameters_of(base, names[name]) if numbered else ()
                     functions[names[name]].define(instance, encoded, handles)
                 elif item.raw[0] == capi.COMPONENT_ITEM_FUNC:
                     self._unreachable_function(f"{interface}.{name}").define(instance, encoded)
@@ -245,5 +252,5 @@ class ComponentLinkage:
         return known
 
 
-def _pointer_in_item(item: ctypes.Array[ctypes.c_char]) -> int:
+def _type_pointer_of_item(item: ctypes.Array[ctypes.c_char]) -> int:
     return int.from_bytes(item.raw[8:16], "little")

@@ -26,8 +26,8 @@ from wetware.wasm.wasi2.interfaces import (
     INTERFACES,
     THREADS_INTERFACE,
     base_name,
-    handle_parameters,
-    numbered_name,
+    handle_parameters_of,
+    import_name_for_plain_handles,
 )
 
 if TYPE_CHECKING:
@@ -59,7 +59,7 @@ def rewrite_handles_as_numbers(component: bytes) -> bytes:
     drop = b"\1\0" + leb(spaces.functions.index(Alias(interface, "drop-handle"))) + b"\0"
     rewriters: dict[int, Callable[[Cursor], bytes]] = {
         TYPE: _rewrite_type,
-        ALIAS: _alias,
+        ALIAS: _rewrite_alias,
         CANON: lambda cursor: _rewrite_canonical_definition(cursor, drop),
     }
     pieces: list[Buffer] = [data[:8]]
@@ -74,7 +74,7 @@ def rewrite_handles_as_numbers(component: bytes) -> bytes:
 
 
 def _rewrite_vector(cursor: Cursor, rewrite: Callable[[Cursor], bytes]) -> bytes:
-    count = cursor.unsigned()
+    count = cursor.read_unsigned()
     return leb(count) + b"".join([rewrite(cursor) for _ in range(count)])
 
 
@@ -85,65 +85,69 @@ def _bytes_since(cursor: Cursor, start: int) -> bytes:
 def _rewrite_type(cursor: Cursor) -> bytes:
     start, kind = cursor.pos, cursor.data[cursor.pos]
     if kind == _INSTANCE_TYPE:
-        return bytes([cursor.byte()]) + _rewrite_vector(cursor, _rewrite_declaration)
+        return bytes([cursor.read_byte()]) + _rewrite_vector(cursor, _rewrite_declaration)
     read_type(cursor)
     return _U32 if kind in (_OWN, _BORROW) else _bytes_since(cursor, start)
 
 
 def _rewrite_declaration(cursor: Cursor) -> bytes:
-    kind = cursor.byte()
+    kind = cursor.read_byte()
     if kind == _TYPE_DECLARATION:
         return bytes([kind]) + _rewrite_type(cursor)
     if kind == _ALIAS_DECLARATION:
-        return bytes([kind]) + _alias(cursor)
+        return bytes([kind]) + _rewrite_alias(cursor)
     name = read_name(cursor)
     start = cursor.pos
     read_description(cursor)
-    return bytes([kind, 0]) + name_bytes(numbered_name(name)) + _bytes_since(cursor, start)
+    return bytes([kind, 0]) + name_bytes(import_name_for_plain_handles(name)) + _bytes_since(cursor, start)
 
 
-def _alias(cursor: Cursor) -> bytes:
+def _rewrite_alias(cursor: Cursor) -> bytes:
     start = cursor.pos
-    if not cursor.byte():  # a core sort has a second byte
-        cursor.byte()
-    target = cursor.byte()
-    cursor.unsigned()
+    if not cursor.read_byte():  # a core sort has a second byte
+        cursor.read_byte()
+    target = cursor.read_byte()
+    cursor.read_unsigned()
     if target == _OUTER_ALIAS_TARGET:
-        cursor.unsigned()
+        cursor.read_unsigned()
         return _bytes_since(cursor, start)
-    head, name = _bytes_since(cursor, start), cursor.name(MAX_NAME_BYTES)
-    return head + name_bytes(numbered_name(name) if head.startswith(_FUNCTION_EXPORT_ALIAS) else name)
+    head, name = _bytes_since(cursor, start), cursor.read_utf8_name(MAX_NAME_BYTES)
+    return head + name_bytes(
+        import_name_for_plain_handles(name) if head.startswith(_FUNCTION_EXPORT_ALIAS) else name
+    )
 
 
 def _rewrite_canonical_definition(cursor: Cursor, drop: bytes) -> bytes:
-    start, kind = cursor.pos, cursor.byte()
+    start, kind = cursor.pos, cursor.read_byte()
     if kind > 1:  # an operation on a resource type
-        cursor.unsigned()
+        cursor.read_unsigned()
         return drop if kind == _RESOURCE_DROP_KIND else _bytes_since(cursor, start)
-    cursor.byte()
-    cursor.unsigned()
-    for _ in range(cursor.unsigned()):
-        if cursor.byte() > 2:  # an option with an index
-            cursor.unsigned()
+    cursor.read_byte()
+    cursor.read_unsigned()
+    for _ in range(cursor.read_unsigned()):
+        if cursor.read_byte() > 2:  # an option with an index
+            cursor.read_unsigned()
     if not kind:  # a lifted function has a type
-        cursor.unsigned()
+        cursor.read_unsigned()
     return _bytes_since(cursor, start)
 
 
 def _check_parameters(spaces: IndexSpaces) -> None:
     """Check that the host's table of handle parameters matches the component's imported functions.
 
-    Raises `BrokenError` if the component's types differ from `handle_parameters`.
+    Raises `BrokenError` if the component's types differ from `handle_parameters_of`.
     """
     types = {}
     for first, place in spaces.type_sections.items():
         cursor = Cursor(spaces.data, place.start, place.end)
-        types.update({first + at: read_type(cursor, top=True) for at in range(cursor.unsigned())})
+        types.update({first + at: read_type(cursor, top=True) for at in range(cursor.read_unsigned())})
     for interface, index in filter(None, spaces.instances):
         instance: InstanceType = types[index]
         for name in instance.functions.keys() & INTERFACES.get(base_name(interface), {}).keys():
-            taken = [instance.of(kind) for _, kind in instance.types[instance.functions[name]][1]]
-            items = [instance.of(each[1]) if each[0] == "list" else each for each in taken]
+            taken = [
+                instance.resolve_value_type(kind) for _, kind in instance.types[instance.functions[name]][1]
+            ]
+            items = [instance.resolve_value_type(each[1]) if each[0] == "list" else each for each in taken]
             found = [at for at, each in enumerate(items) if each[0] in ("own", "borrow")]
-            if found != [at for at, _ in handle_parameters(base_name(interface), name)]:
+            if found != [at for at, _ in handle_parameters_of(base_name(interface), name)]:
                 raise BrokenError(f"the handles that {interface}.{name} takes are not in the host's table")

@@ -16,12 +16,12 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.process.reasons import Exited, ExitReason, Limit
 from wetware.wasm import capi
-from wetware.wasm.component.linkage import RUN, ComponentLinkage
+from wetware.wasm.component.linkage import RUN_INTERFACE, ComponentLinkage
 from wetware.wasm.memory_budget import memory_budget
 from wetware.wasm.memory_maps import memory_map_count
 from wetware.wasm.program import Program
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.interfaces import base_name, uses_native
+from wetware.wasm.wasi2.interfaces import base_name, imports_wasmtime_interface
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from wetware.wasm.loading.cid import Cid
     from wetware.wasm.loading.types import MemoryType, TableType
 
-__all__ = ["Call", "ComponentProgram", "InstanceProgram"]
+__all__ = ["Call", "ComponentProgram", "ComponentProgramBase"]
 
 _HOST_INTERFACE: Final = "ww:guest/host"
 _TCP_INTERFACE: Final = "wasi:sockets/tcp"
@@ -91,7 +91,7 @@ class Call:
         ctypes.memset(self.result, 0, capi.COMPONENT_VAL_SIZE)
 
 
-class InstanceProgram(Program):
+class ComponentProgramBase(Program):
     """A program that runs by instantiating a component and calling one export (`begin_call`)."""
 
     is_component = True
@@ -117,7 +117,7 @@ class InstanceProgram(Program):
         self.maps = memory_map_count(len(memories))
         self._linkage = linkage  # keeps alive the callbacks that the linker points to
         self._linker = linker
-        self._native = native  # whether the linker has `NATIVE` interfaces
+        self._native = native  # whether the linker has `PROVIDED_BY_WASMTIME` interfaces
         self._address = address
 
     def begin_call(self, fiber: Guest, instance: int, error: int) -> int:
@@ -131,9 +131,11 @@ class InstanceProgram(Program):
         self._linkage.precompile_helpers(fiber)
 
     def prepare(self, fiber: Guest) -> None:
-        fiber.open_channel(abi.CHANNEL)  # a component has no descriptor numbers that could clash
+        fiber.open_channel(abi.CHANNEL_DESCRIPTOR)  # a component has no descriptor numbers that could clash
         fiber.handles = self._linkage.handles(fiber)
-        capi.check(capi.context_set_wasi(fiber.context, capi.wasi_config_new()))  # for `NATIVE`
+        capi.raise_if_error(
+            capi.context_set_wasi(fiber.context, capi.wasi_config_new())
+        )  # for `PROVIDED_BY_WASMTIME`
 
     def begin_instance(self, fiber: Guest, instance: int, _trap: int, error: int) -> int:
         return capi.component_linker_instantiate_async(
@@ -143,7 +145,7 @@ class InstanceProgram(Program):
     def start_next_phase(self, fiber: Guest, phase: int, instance: int, _trap: int, error: int) -> int | None:
         return None if phase else self.begin_call(fiber, instance, error)
 
-    def guest_instance_ready(self, _fiber: Guest, _phase: int) -> bool:
+    def is_guest_instantiated(self, _fiber: Guest, _phase: int) -> bool:
         return False
 
     def abnormal_exit_reason(self, fiber: Guest, reason: ExitReason) -> ExitReason:
@@ -165,7 +167,7 @@ class InstanceProgram(Program):
             fiber.keep = None
 
 
-class ComponentProgram(InstanceProgram):
+class ComponentProgram(ComponentProgramBase):
     """A compiled command with its imports resolved; `info` has the component's declarations."""
 
     __slots__ = ("_path", "component", "info")
@@ -181,7 +183,7 @@ class ComponentProgram(InstanceProgram):
         info: ComponentInfo,
     ) -> None:
         self.component = component
-        native = uses_native(info.imports)
+        native = imports_wasmtime_interface(info.imports)
         super().__init__(
             *(engine, bytecode, cid, size, info.memories, info.tables),
             *(linkage, linkage.linker(component.address, native=native), component.address),
@@ -190,7 +192,10 @@ class ComponentProgram(InstanceProgram):
         self.can_talk = any(base_name(name) == _HOST_INTERFACE for name in info.imports)
         self.has_sockets = any(base_name(name) == _TCP_INTERFACE for name in info.imports)
         self.info = info
-        self._path = [*[name.encode() for name in info.exports if base_name(name) == RUN][:1], b"run"]
+        self._path = [
+            *[name.encode() for name in info.exports if base_name(name) == RUN_INTERFACE][:1],
+            b"run",
+        ]
 
     def __del__(self, delete: Callable[[int], int] = capi.component_linker_delete) -> None:
         if getattr(self, "_linker", 0):

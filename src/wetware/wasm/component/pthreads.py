@@ -24,10 +24,10 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.wasm.component import contexts, deferred_close
-from wetware.wasm.component.libc_corrections import LIBC_MODULE_NAMES, OWN_NETWORK_GLOBAL
+from wetware.wasm.component.libc_corrections import INSTANCE_NETWORK_HANDLE_GLOBAL, LIBC_MODULE_NAMES
 from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.loading.binary import Cursor
-from wetware.wasm.loading.merging import Item, Part, UnmergeableError
+from wetware.wasm.loading.merging import ExportReference, InputModule, UnmergeableError
 from wetware.wasm.loading.module import read_module
 from wetware.wasm.loading.types import FuncType
 from wetware.wasm.wasi2.interfaces import THREADS_INTERFACE
@@ -60,7 +60,7 @@ _WAITERS, _CLOCK = 0, 4
 _MONOTONIC, _WALL = 1, 2
 
 _THREAD_STATE_GETTER: Final = "PyThreadState_GetUnchecked"
-_EXPORT_START: Final = "wit_dylib_export_start"
+_EXPORT_START_FUNCTION_NAME: Final = "wit_dylib_export_start"
 _ENTRY_POINTS: Final = frozenset({"run-thread", "cabi_post_run-thread"})
 _REPLACED_NAMES: Final = frozenset(
     f"pthread_{name}"
@@ -120,11 +120,11 @@ def _imports_wat() -> str:
     (import "env" "__indirect_function_table" (table 0 funcref))
     (import "env" "__stack_pointer" (global $stack (mut i32)))
     (import "env" "__memory_base" (global $python_base i32))
-    (import "corrections" "{OWN_NETWORK_GLOBAL}" (global $network (mut i32)))
+    (import "corrections" "{INSTANCE_NETWORK_HANDLE_GLOBAL}" (global $network (mut i32)))
     (import "python" "PyEval_SaveThread" (func $release_gil (result i32)))
     (import "python" "PyEval_RestoreThread" (func $acquire_gil (param i32)))
     (import "python" "PyGILState_Ensure" (func $ensure_gil (result i32)))
-    (import "runtime" "{_EXPORT_START}" (func $export_start (param i32) (result i32)))"""
+    (import "runtime" "{_EXPORT_START_FUNCTION_NAME}" (func $export_start (param i32) (result i32)))"""
 
 
 def _thread_switching_wat(state_offset: int) -> str:
@@ -148,7 +148,7 @@ def _thread_switching_wat(state_offset: int) -> str:
 
     ;; The bindings count their users in a thread-local variable, and skip taking the GIL if another thread is
     ;; inside a host call. So take it here, and never release it (invariant 5).
-    (func (export "{_EXPORT_START}") (param i32) (result i32)
+    (func (export "{_EXPORT_START_FUNCTION_NAME}") (param i32) (result i32)
       (if (i32.eqz (i32.load (call $state_address))) (then (drop (call $ensure_gil))))
       (call $export_start (local.get 0)))"""
 
@@ -174,7 +174,7 @@ def _thread_lifecycle_wat(gil: GilLayout) -> str:
       (local $thread i32) (local $size i32)
       (if (i32.eqz (global.get $shared)) (then
         (global.set $shared
-          (call $calloc (i32.const 1) (i32.const {_DESCRIPTORS + deferred_close.TABLE_BYTES})))))
+          (call $calloc (i32.const 1) (i32.const {_DESCRIPTORS + deferred_close.DESCRIPTOR_TABLE_BYTES})))))
       (if (i32.eqz (global.get $shared)) (then (return (i32.const {_EAGAIN}))))
       (local.set $thread (call $calloc (i32.const 1) (i32.const {_KEYS + 4 * _MAX_PTHREAD_KEYS})))
       (if (i32.eqz (local.get $thread)) (then (return (i32.const {_EAGAIN}))))
@@ -369,7 +369,9 @@ def _host_wrapper(number: int, function: _HostImport) -> str:
 
 
 def _allocator_wrapper(number: int) -> str:
-    """Return a WAT wrapper that updates the thread's memory size when the engine calls an allocator.
+    """Return a WAT wrapper for an allocator that first refreshes the thread's view of the memory size.
+
+    The engine calls the wrapper in place of the allocator.
 
     See invariant 2 in the module docstring.
     """
@@ -384,22 +386,24 @@ def _wrapper_name(number: int) -> str:
 
 def _thread_state_offset(python: Buffer) -> int:
     """Return the offset of the variable that holds the current thread state, within CPython's data."""
-    part = Part(python, lambda _module, _name: Item(-1, 0))
+    part = InputModule(python, lambda _module, _name: ExportReference(-1, 0))
     part.read()
     start, end = part.bodies[part.exports[_THREAD_STATE_GETTER][1] - len(part.import_types)]
     cursor = Cursor(python, start, end, "a function")
     # The only code that is understood: no locals; global.get BASE; i32.const OFFSET; i32.add; i32.load; end
-    found = [cursor.byte(), cursor.byte()]
-    cursor.unsigned()
-    found.append(cursor.byte())
-    offset = cursor.signed(32)
+    found = [cursor.read_byte(), cursor.read_byte()]
+    cursor.read_unsigned()
+    found.append(cursor.read_byte())
+    offset = cursor.read_signed(32)
     if found != [0x00, 0x23, 0x41] or bytes(python[cursor.pos : end]) != b"\x6a\x28\x02\x00\x0b":
         raise UnmergeableError(f"{_THREAD_STATE_GETTER} has unexpected code: it must only load a variable")
     return offset
 
 
-def add_pthreads_module(parts: list[Part], exports: dict[str, Item], gil: GilLayout) -> None:
-    """Add the pthreads module to an interpreter's modules, and route their calls through the new module.
+def add_pthreads_module(
+    parts: list[InputModule], exports: dict[str, ExportReference], gil: GilLayout
+) -> None:
+    """Add the Wasm module that implements pthreads to an interpreter's modules, and route their calls to it.
 
     Args:
         parts: The modules to merge, including the wrappers that correct libc functions.
@@ -422,42 +426,46 @@ def add_pthreads_module(parts: list[Part], exports: dict[str, Item], gil: GilLay
     sources = {
         "libc": providers["pthread_attr_setstack"],
         "python": providers[_THREAD_STATE_GETTER],
-        "runtime": providers[_EXPORT_START],
-        "corrections": providers[OWN_NETWORK_GLOBAL],
+        "runtime": providers[_EXPORT_START_FUNCTION_NAME],
+        "corrections": providers[INSTANCE_NETWORK_HANDLE_GLOBAL],
     }
     allocators = sorted({item for item in exports.values() if str(item.name).endswith("realloc")})
     for name, item in exports.items():
         if item in allocators:
-            exports[name] = Item(own, f"ww:allocator{allocators.index(item)}")
+            exports[name] = ExportReference(own, f"ww:allocator{allocators.index(item)}")
         elif item.name in _ENTRY_POINTS:
-            exports[name] = Item(own, item.name)
+            exports[name] = ExportReference(own, item.name)
     python = parts[sources["python"]]
     environment, libc_environment = python.given, parts[sources["libc"]].given
 
-    def resolve_own(module: str, name: str) -> Item:
+    def resolve_own(module: str, name: str) -> ExportReference:
         if module == "host":
-            return Item(-1, int(name))
+            return ExportReference(-1, int(name))
         if module == "libc's env":
             return libc_environment("env", name)
         if module == "allocator":
             return allocators[int(name)]
-        return Item(sources[module], name) if module in sources else environment(module, name)
+        return ExportReference(sources[module], name) if module in sources else environment(module, name)
 
-    def redirect(given: Callable[[str, str], Item], index: int, module: str, name: str) -> Item:
+    def redirect(
+        given: Callable[[str, str], ExportReference], index: int, module: str, name: str
+    ) -> ExportReference:
         # libc's own code would read a thread's record as its `struct pthread`.
-        replaced = (name in _REPLACED_NAMES or name in deferred_close.WRAPPED) and index != sources["libc"]
-        if module in LIBC_MODULE_NAMES and (replaced or name == _EXPORT_START):
-            return Item(own, name)
+        replaced = (
+            name in _REPLACED_NAMES or name in deferred_close.WRAPPED_LIBC_FUNCTIONS
+        ) and index != sources["libc"]
+        if module in LIBC_MODULE_NAMES and (replaced or name == _EXPORT_START_FUNCTION_NAME):
+            return ExportReference(own, name)
         if module == THREADS_INTERFACE and name in contexts.LINKED_FUNCTIONS:
-            return Item(own, name)
+            return ExportReference(own, name)
         found = given(module, name)
-        return Item(own, _wrapper_name(int(found.name))) if found.part < 0 else found
+        return ExportReference(own, _wrapper_name(int(found.name))) if found.part < 0 else found
 
     for index, part in enumerate(parts):
         part.given = partial(redirect, part.given, index)
     text = [
         _imports_wat(),
-        deferred_close.imports(),
+        deferred_close.imports_wat(),
         contexts.IMPORTS,
         *(f'(import "host" "{n}" (func $host{n} {each.signature}))' for n, each in host.items()),
         *(
@@ -467,9 +475,9 @@ def add_pthreads_module(parts: list[Part], exports: dict[str, Item], gil: GilLay
         _thread_switching_wat(_thread_state_offset(python.data)),
         _thread_lifecycle_wat(gil),
         _synchronization_wat(gil),
-        deferred_close.functions(_DESCRIPTORS),
-        contexts.functions(_ACTIVE_CONTEXT),
+        deferred_close.functions_wat(_DESCRIPTORS),
+        contexts.functions_wat(_ACTIVE_CONTEXT),
         *(_host_wrapper(number, function) for number, function in host.items()),
         *map(_allocator_wrapper, range(len(allocators))),
     ]
-    parts.append(Part(wat_to_wasm("\n".join(["(module", *text, ")"]).encode()), resolve_own))
+    parts.append(InputModule(wat_to_wasm("\n".join(["(module", *text, ")"]).encode()), resolve_own))

@@ -58,15 +58,15 @@ def read_component(source: bytes) -> ComponentInfo:
     """Read what a component declares. Raises the errors of `read_module`."""
     info = ComponentInfo()
     data = byte_view(source)
-    _read(data, Cursor(data, 8, len(data)), info, depth=0)
+    _read_sections(data, Cursor(data, 8, len(data)), info, depth=0)
     return info
 
 
-def _read(data: Buffer, cursor: Cursor, info: ComponentInfo, depth: int) -> None:
+def _read_sections(data: Buffer, cursor: Cursor, info: ComponentInfo, depth: int) -> None:
     if depth > MAX_DEPTH:
         raise _too_many_error("levels of nested components", depth, MAX_DEPTH)
     while cursor.pos < cursor.end:
-        number, size = cursor.byte(), cursor.unsigned()
+        number, size = cursor.read_byte(), cursor.read_unsigned()
         start = cursor.skip(size)
         if number > _LAST_SECTION:
             raise cursor.malformed_error(f"has a section with the unknown id {number}")
@@ -76,9 +76,9 @@ def _read(data: Buffer, cursor: Cursor, info: ComponentInfo, depth: int) -> None
         elif number == _COMPONENT:
             if cursor.pos - start < 8:
                 raise section.truncated_error()
-            _read(data, Cursor(data, start + 8, cursor.pos, "a nested component"), info, depth + 1)
+            _read_sections(data, Cursor(data, start + 8, cursor.pos, "a nested component"), info, depth + 1)
         elif number == _CORE_INSTANCE_SECTION:
-            info.instances += section.unsigned()
+            info.instances += section.read_unsigned()
         elif number == _IMPORTS and not depth:
             _read_imports(section, info)
         elif number == _EXPORTS and not depth:
@@ -109,40 +109,40 @@ def _too_many_error(what: str, used: int, allowed: int) -> ModuleTooLargeError:
 
 def read_name(cursor: Cursor) -> str:
     """Read the name of an import or export."""
-    form = cursor.byte()
+    form = cursor.read_byte()
     if form > 2:
         raise cursor.malformed_error(f"has a name with the unknown encoding {form}")
-    name = cursor.name(MAX_NAME_BYTES)
+    name = cursor.read_utf8_name(MAX_NAME_BYTES)
     if form == 2:  # attributes, such as the suffix of a version
-        for _ in range(cursor.unsigned()):
-            cursor.byte()
-            cursor.name(MAX_NAME_BYTES)
+        for _ in range(cursor.read_unsigned()):
+            cursor.read_byte()
+            cursor.read_utf8_name(MAX_NAME_BYTES)
     return name
 
 
 def read_description(cursor: Cursor) -> str:
     """Read the description of an import or export, and return the name of its kind ("sort")."""
-    sort = cursor.byte()
+    sort = cursor.read_byte()
     if sort >= len(_SORT_NAMES):
         raise cursor.malformed_error(f"declares an item of the unknown sort {sort}")
     if sort == 0:
-        cursor.byte()
-        cursor.unsigned()
+        cursor.read_byte()
+        cursor.read_unsigned()
     elif sort == 3:
-        if cursor.byte() == 0:
-            cursor.unsigned()
+        if cursor.read_byte() == 0:
+            cursor.read_unsigned()
     elif sort == 2:
-        if cursor.byte() == 0:
-            cursor.unsigned()
+        if cursor.read_byte() == 0:
+            cursor.read_unsigned()
         else:
-            cursor.signed()
+            cursor.read_signed()
     else:
-        cursor.unsigned()
+        cursor.read_unsigned()
     return _SORT_NAMES[sort]
 
 
 def _read_imports(cursor: Cursor, info: ComponentInfo) -> None:
-    for _ in range(cursor.unsigned()):
+    for _ in range(cursor.read_unsigned()):
         name = read_name(cursor)
         info.imports[name] = read_description(cursor)
         if len(info.imports) > MAX_NAMES:
@@ -150,16 +150,16 @@ def _read_imports(cursor: Cursor, info: ComponentInfo) -> None:
 
 
 def _read_exports(cursor: Cursor, info: ComponentInfo) -> None:
-    for _ in range(cursor.unsigned()):
+    for _ in range(cursor.read_unsigned()):
         name = read_name(cursor)
-        sort = cursor.byte()
+        sort = cursor.read_byte()
         if sort >= len(_SORT_NAMES):
             raise cursor.malformed_error(f"exports an item of the unknown sort {sort}")
         if sort == 0:
-            cursor.byte()
-        cursor.unsigned()
+            cursor.read_byte()
+        cursor.read_unsigned()
         info.exports[name] = _SORT_NAMES[sort]
-        if cursor.byte():
+        if cursor.read_byte():
             read_description(cursor)
         if len(info.exports) > MAX_NAMES:
             raise _too_many_error("exports", len(info.exports), MAX_NAMES)

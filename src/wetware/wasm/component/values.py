@@ -144,10 +144,10 @@ def decode(address: int, caller: Caller, context: int) -> Any:
         size, data = _SIZE_AND_ADDRESS_LAYOUT.unpack(raw)
         return tuple(decode(data + i * _ENTRY_BYTES + 16, caller, context) for i in range(size))
     if kind == _ENUM:
-        return _name(raw[8:24])
+        return _decode_name(raw[8:24])
     if kind == _VARIANT:
         _, _, value = _NAME_AND_VALUE_LAYOUT.unpack(raw)
-        return _name(raw[8:24]), decode(value, caller, context) if value else None
+        return _decode_name(raw[8:24]), decode(value, caller, context) if value else None
     if kind == _OPTION:
         (value,) = struct.unpack_from("<Q", raw, 8)
         return decode(value, caller, context) if value else None
@@ -157,7 +157,7 @@ def decode(address: int, caller: Caller, context: int) -> Any:
     if kind == _FLAGS:
         size, data = _SIZE_AND_ADDRESS_LAYOUT.unpack(raw)
         names = ctypes.string_at(data, size * 16) if size else b""
-        return {_name(names[i : i + 16]) for i in range(0, len(names), 16)}
+        return {_decode_name(names[i : i + 16]) for i in range(0, len(names), 16)}
     raise ValueError(f"host functions do not support values of kind {kind}")
 
 
@@ -203,7 +203,7 @@ def parameters(*kinds: str) -> Parameters:
     return Parameters(kinds)
 
 
-def _name(raw: bytes) -> str:
+def _decode_name(raw: bytes) -> str:
     size, data = _NAME_LAYOUT.unpack(raw)
     return ctypes.string_at(data, size).decode()
 
@@ -220,17 +220,17 @@ def _take_resource_number(resource: int, context: int) -> int:
 
 
 # --- to the engine ---
-def _number(kind: int, letter: str) -> Shape:
+def _number_encoder(kind: int, letter: str) -> Shape:
     layout = struct.Struct(f"<B7x{letter}{24 - struct.calcsize(letter)}x")
     return lambda value, _caller, _context: layout.pack(kind, value)
 
 
-boolean = _number(_BOOL, "?")
-u8 = _number(_U8, "B")
-u16 = _number(_U16, "H")
-u32 = _number(_U32, "I")
-u64 = _number(_U64, "Q")
-s32 = _number(_S32, "i")
+boolean = _number_encoder(_BOOL, "?")
+u8 = _number_encoder(_U8, "B")
+u16 = _number_encoder(_U16, "H")
+u32 = _number_encoder(_U32, "I")
+u64 = _number_encoder(_U64, "Q")
+s32 = _number_encoder(_S32, "i")
 
 
 def _bytes_vector(content: bytes) -> tuple[int, int]:
@@ -396,13 +396,13 @@ def owned_resource_encoder(resource: int) -> Shape:
 
     def encode(value: Any, caller: Caller, context: int) -> bytes:
         if caller.handles.numbered:
-            return u32(caller.handles.add_numbered(value, resource), caller, context)
+            return u32(caller.handles.add_with_plain_handle(value, resource), caller, context)
         representation = caller.handles.add(value)
         host = capi.component_resource_host_new(True, representation, resource)
         resource_any = ctypes.c_size_t()
         error = capi.component_resource_host_to_any(context, host, ctypes.addressof(resource_any))
         capi.component_resource_host_delete(host)
-        capi.check(error)
+        capi.raise_if_error(error)
         return _POINTER_LAYOUT.pack(_RESOURCE, resource_any.value)
 
     return encode

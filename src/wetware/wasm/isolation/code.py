@@ -11,9 +11,14 @@ from typing import IO, TYPE_CHECKING, Any, Final
 
 from wetware.errors import LocalError, WetwareError
 from wetware.wasm.engine import Module
-from wetware.wasm.isolation.recipes import ComponentRecipe, CoreRecipe, PythonRecipe, ResumedRecipe
+from wetware.wasm.isolation.recipes import (
+    ComponentRecipe,
+    CoreModuleRecipe,
+    PythonRecipe,
+    ResumedProgramRecipe,
+)
 from wetware.wasm.memory_image import MemoryImage
-from wetware.wasm.program import CoreProgram
+from wetware.wasm.program import CoreModuleProgram
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -24,10 +29,10 @@ if TYPE_CHECKING:
     from wetware.wasm.loading.cid import Cid
     from wetware.wasm.loading.compiler import Compiler
     from wetware.wasm.program import Program
-    from wetware.wasm.python.resumed import State
+    from wetware.wasm.python.resumed import ProcessSnapshot
     from wetware.wasm.python.runner import Runner
 
-__all__ = ["WorkerCode", "WorkerCodes"]
+__all__ = ["WorkerCode", "WorkerCodeCache"]
 
 _log = logging.getLogger(__name__)
 
@@ -69,7 +74,10 @@ class WorkerCode:
         self.recipe = recipe
 
     def with_recipe(self, recipe: Callable[[int], Recipe]) -> WorkerCode:
-        """Return the same code for another program. It shares the descriptors, which can be hundreds."""
+        """Return a copy with another program's recipe.
+
+        The copy shares this object's file descriptors, because there can be hundreds of them.
+        """
         other = copy.copy(self)
         other._owner, other.recipe = self, recipe  # noqa: SLF001 - the same class
         return other
@@ -79,7 +87,7 @@ class WorkerCode:
             close(descriptor)
 
 
-class WorkerCodes:
+class WorkerCodeCache:
     """Compiles programs for workers, and caches the results.
 
     Args:
@@ -94,46 +102,48 @@ class WorkerCodes:
         self._compilations: dict[Cid, asyncio.Future[WorkerCode]] = {}
         self._background_compilations: dict[Cid, asyncio.Task[None]] = {}
 
-    async def of(self, program: Program) -> WorkerCode:
+    async def get_or_compile(self, program: Program) -> WorkerCode:
         """Return a program's code for workers, compiling it if necessary.
 
         Raises:
             LocalError: Workers cannot run this kind of program, or its source is no longer cached.
             LimitError: Compilation exceeded its limits.
         """
-        state: State | None = getattr(program, "state", None)  # set on a `ResumedProgram`
+        state: ProcessSnapshot | None = getattr(program, "state", None)  # set on a `ResumedProgram`
         if state is not None:
-            return _code_for_snapshot(await self.of(state.program), state)
+            return _code_for_snapshot(await self.get_or_compile(state.program), state)
         made = self._code_by_cid.get(program.cid)
         if made is not None:
             self._code_by_cid.move_to_end(program.cid)
             return made
         making = self._compilations.get(program.cid)
         if making is None:
-            making = self._compilations[program.cid] = asyncio.ensure_future(self._make(program))
+            making = self._compilations[program.cid] = asyncio.ensure_future(self._compile_and_cache(program))
             making.add_done_callback(lambda _: self._compilations.pop(program.cid))
         return await asyncio.shield(making)
 
-    async def _make(self, program: Program) -> WorkerCode:
+    async def _compile_and_cache(self, program: Program) -> WorkerCode:
         made = await (
-            self._core(program) if isinstance(program, CoreProgram) else self._component_worker_code(program)
+            self._core_module_worker_code(program)
+            if isinstance(program, CoreModuleProgram)
+            else self._component_worker_code(program)
         )
         self._code_by_cid[program.cid] = made
         while len(self._code_by_cid) > MAX_OPEN_PROGRAMS:
             self._code_by_cid.popitem(last=False)
         return made
 
-    async def _core(self, program: CoreProgram) -> WorkerCode:
+    async def _core_module_worker_code(self, program: CoreModuleProgram) -> WorkerCode:
         source = self._bytecode.get(program.cid)
         if source is None:
             raise LocalError("the source of this program is no longer cached; load it again")
         file = await self._compiler.compile_for_workers(program.cid, source)
         needs, budget = program.needs, program.budget
-        return WorkerCode(file, lambda memory: CoreRecipe(needs, budget(memory)))
+        return WorkerCode(file, lambda memory: CoreModuleRecipe(needs, budget(memory)))
 
     async def _component_worker_code(self, program: Program) -> WorkerCode:
         from wetware.wasm.component.program import ComponentProgram
-        from wetware.wasm.python.bundle import MAIN
+        from wetware.wasm.python.bundle import MAIN_FILE_NAME
         from wetware.wasm.python.module_code import COMPILER_MAIN_SOURCE
         from wetware.wasm.python.program import PythonProgram
 
@@ -158,7 +168,7 @@ class WorkerCodes:
             made = WorkerCode(file, lambda _memory: python, image, modules)
             if program.modules is not None:
                 compiling = PythonRecipe(
-                    *parts, [(MAIN.encode(), COMPILER_MAIN_SOURCE)], worker, names, command
+                    *parts, [(MAIN_FILE_NAME.encode(), COMPILER_MAIN_SOURCE)], worker, names, command
                 )
                 program.modules.isolated = made.with_recipe(lambda _memory: compiling)
             return made
@@ -182,7 +192,7 @@ class WorkerCodes:
 
     def _compile_in_background(self, runner: Runner) -> None:
         """Compile an interpreter for workers in the background, for use by later processes."""
-        from wetware.wasm.python.runner import cached_units
+        from wetware.wasm.python.runner import cached_compilation_units
 
         cid = runner.parts.code
         if self._compiler.cache is None or cid in self._background_compilations:
@@ -190,7 +200,7 @@ class WorkerCodes:
 
         async def compile_() -> None:
             try:
-                async with cached_units(runner.cid) as units:
+                async with cached_compilation_units(runner.cid) as units:
                     if units is not None:
                         await self._compiler.cache_worker_code(cid, units.component)
                         for name, module in units.modules.items():
@@ -215,17 +225,17 @@ class WorkerCodes:
         self._code_by_cid.clear()
 
 
-def _code_for_snapshot(code: WorkerCode, state: State) -> WorkerCode:
+def _code_for_snapshot(code: WorkerCode, state: ProcessSnapshot) -> WorkerCode:
     """Return a program's code for processes that resume from a snapshot."""
     image = state.image
-    whole = MemoryImage(image.file).derive(image.size, image.parts())
+    whole = MemoryImage(image.file).with_changed_pages(image.size, image.overlay_ranges())
     runs = [(run.begin, run.size, run.offset) for run in whole.runs]
     pages = whole.runs[0].file  # a snapshot always has dirty pages
     details = runs, image.size, state.name, state.files, state.clock, state.cpu_ns
 
     def recipe(memory: int) -> Recipe:
         python: Any = code.recipe(memory)
-        return ResumedRecipe(python, *details)
+        return ResumedProgramRecipe(python, *details)
 
     with os.fdopen(os.dup(code.files[0]), "rb") as native:
         made = WorkerCode(native, recipe, image)

@@ -25,9 +25,9 @@ import socket
 import sys
 from typing import TYPE_CHECKING, Final
 
+from wetware.wasm.asyncio_without_tls import import_asyncio_without_tls
 from wetware.wasm.isolation.records import STILL_RUNNING, WORKER_STATUS_RECORD
 from wetware.wasm.linux import pidfd_open
-from wetware.wasm.quick_asyncio import import_asyncio_without_tls
 
 if TYPE_CHECKING:
     from wetware.wasm.isolation.recipes import Engines
@@ -68,7 +68,7 @@ def main() -> None:
             break
         for kind in asked:
             if kind and not complete:
-                engines.components()
+                engines.component_engine_and_linkage()
                 _freeze_heap()
                 complete = True
             count += 1

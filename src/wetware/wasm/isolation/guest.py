@@ -24,11 +24,18 @@ from wetware.errors import LocalError
 from wetware.process.reasons import ExitReason, Limit, Trapped
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.channel_socket import ChannelSocket
-from wetware.wasm.isolation.messages import Directory, MessageError, Stream, Task, message, reason_of
+from wetware.wasm.isolation.messages import (
+    Directory,
+    MessageError,
+    Stream,
+    Task,
+    decode_exit_reason,
+    encode_message,
+)
 from wetware.wasm.isolation.stream_server import StreamServer
 from wetware.wasm.linux import pidfd_send_signal
-from wetware.wasm.streams.inputs import CLOSED, BytesInput
-from wetware.wasm.streams.outputs import NULL, FileOutput
+from wetware.wasm.streams.inputs import CLOSED_INPUT, BytesInput
+from wetware.wasm.streams.outputs import NULL_OUTPUT, FileOutput
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -88,7 +95,7 @@ class Worker:
         except OSError:
             return 0
 
-    def resident(self) -> int:
+    def resident_bytes(self) -> int:
         """Return the worker's resident memory in bytes, without file pages, or 0 if it is gone."""
         try:
             with open(self._statm, "rb") as file:  # noqa: PTH123 - many times a second
@@ -189,7 +196,7 @@ class IsolatedGuest:
         """See `Fiber.connect`."""
         self._channel = channel, listening, late
 
-    def serve(self, requests: Channel, application: str) -> None:
+    def attach_request_stream(self, requests: Channel, application: str) -> None:
         """See `Fiber.serve`."""
         self._requests = requests, application
 
@@ -212,7 +219,9 @@ class IsolatedGuest:
         This is the larger of the size that the worker reported and the measured growth of the worker process.
         """
         if self.worker is not None:
-            self.size = max(self.size, self.worker.resident() - self._resident_before - MEMORY_SLACK_BYTES)
+            self.size = max(
+                self.size, self.worker.resident_bytes() - self._resident_before - MEMORY_SLACK_BYTES
+            )
         return self.size
 
     @property
@@ -228,28 +237,28 @@ class IsolatedGuest:
         self._ended = ended
         deadline = self.limits.deadline
         if deadline is not None:
-            self._call_later("deadline", min(deadline, _MAX_DEADLINE_SECONDS), self._expire)
+            self._call_later("deadline", min(deadline, _MAX_DEADLINE_SECONDS), self._enforce_deadline)
 
-    def _expire(self) -> None:
+    def _enforce_deadline(self) -> None:
         if self.deadline is not None and (left := self.deadline.seconds_left(self.cpu_ns / 1e9)):
-            self._call_later("deadline", left, self._expire)
+            self._call_later("deadline", left, self._enforce_deadline)
             return
         self.end(Limit("deadline", self.limits.deadline, self.limits.deadline))
 
-    def begin(self, worker: Worker) -> None:
+    def run_in_worker(self, worker: Worker) -> None:
         """Run the guest in a worker."""
         self.worker, self.number = worker, worker.number
         self._cpu_before = worker.cpu_ns() - self.program.spent_ns
-        self._resident_before = worker.resident()
+        self._resident_before = worker.resident_bytes()
         self._server = StreamServer(worker.connection, self.inputs, self.outputs, self, self.network)
         passed: list[socket.socket] = []
-        task, files = self._task(passed)
-        content, sent = message(messages.START_TASK, pickle.dumps(task)), 0
+        task, files = self._build_worker_task(passed)
+        content, sent = encode_message(messages.START_TASK, pickle.dumps(task)), 0
         with contextlib.suppress(OSError):  # the worker is already dead, so `lost` will be called
             sent = messages.send_with_descriptors(worker.connection, content, files)
         for connection in passed:
             connection.close()
-        self._server.begin(content[sent:])
+        self._server.start_serving(content[sent:])
         if self.suspended:
             worker.signal(signal.SIGSTOP)
         if self.limits.cpu is not None:
@@ -263,7 +272,7 @@ class IsolatedGuest:
         files.append(other.fileno())
         passed.append(other)
 
-    def _task(self, passed: list[socket.socket]) -> tuple[Task, list[int]]:
+    def _build_worker_task(self, passed: list[socket.socket]) -> tuple[Task, list[int]]:
         """Return the task for the worker, and the descriptors to send with it.
 
         The sockets that must be closed after sending are added to `passed`.
@@ -283,8 +292,8 @@ class IsolatedGuest:
             recipe=self._code.recipe(self.limits.memory),
             limits=self.limits,
             streams=[
-                _stream(self.inputs[0], files),
-                *(_stream(self.outputs[number], files) for number in (1, 2)),
+                _describe_stream(self.inputs[0], files),
+                *(_describe_stream(self.outputs[number], files) for number in (1, 2)),
             ],
             channel=channel,
             arguments=None if wasi is None else wasi.arguments,
@@ -321,7 +330,7 @@ class IsolatedGuest:
         if self.worker is not None and self._server is not None:
             self.cpu_ns, self.private_memory_bytes()  # take a last sample while the worker exists
             self.worker.signal(signal.SIGKILL)
-            self._server.discard()
+            self._server.discard_blocked_output()
         else:
             asyncio.get_running_loop().call_soon(self._report_exit_when_ready)
 
@@ -367,13 +376,13 @@ class IsolatedGuest:
     def on_memory_size(self, count: int) -> None:
         """Record the guest's new memory size, and end the guest if that exceeds a limit."""
         self.size = count
-        over = self._memory.charge_growth(self)
+        over = self._memory.charge_memory_growth(self)
         if over is not None:
             self.end(over)
 
     def ended(self, reported: Any) -> None:
         try:
-            self._reported_reason = reason_of(reported)
+            self._reported_reason = decode_exit_reason(reported)
             self._reported_output_bytes, self.memory_bytes = int(reported["output"]), int(reported["memory"])
         except (MessageError, KeyError, TypeError, ValueError) as error:
             self.on_protocol_error(error)
@@ -395,7 +404,7 @@ class IsolatedGuest:
         """Record the worker's exit status, as from `os.waitstatus_to_exitcode`; None if it is unknown."""
         self._status = (status,)
         if status != 0 and self._server is not None:
-            self._server.discard()
+            self._server.discard_blocked_output()
         self._finish_after_disconnect()
 
     def _finish_after_disconnect(self) -> None:
@@ -443,9 +452,9 @@ class IsolatedGuest:
             streams.clear()
 
 
-def _stream(stream: Input | Output, files: list[int]) -> Stream:
+def _describe_stream(stream: Input | Output, files: list[int]) -> Stream:
     """Describe a stream for a worker. A file's descriptor is appended to `files`."""
-    if stream is CLOSED or stream is NULL:
+    if stream is CLOSED_INPUT or stream is NULL_OUTPUT:
         return Stream("null", stream.filetype)
     if isinstance(stream, BytesInput):
         return Stream("bytes", stream.filetype, stream.content)

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 if TYPE_CHECKING:
     from wetware.wasm.fiber import Fiber
 
-__all__ = ["GuestWatch", "SignalInterrupter", "SliceTimer"]
+__all__ = ["SignalInterrupter", "SliceTimer", "WatchdogThread"]
 
 TICK_SECONDS: Final = 0.01
 MAX_IDLE_TICKS: Final = 50
@@ -37,7 +37,7 @@ class Pollable(Protocol):
         """
 
 
-class GuestWatch:
+class WatchdogThread:
     """A thread in the worker that periodically polls the objects that are passed to `start_watching`.
 
     Attributes:
@@ -82,7 +82,7 @@ class SliceTimer:
         lock: The watch's lock.
     """
 
-    def __init__(self, fiber: Fiber, watch: GuestWatch) -> None:
+    def __init__(self, fiber: Fiber, watch: WatchdogThread) -> None:
         self._fiber = fiber
         self._watch = watch
         self._is_computing = False
@@ -93,13 +93,13 @@ class SliceTimer:
         self._is_computing = True
         self._watch.start_watching(self)
 
-    def begin(self) -> None:
+    def on_computing_started(self) -> None:
         """Record that the guest has started computing."""
         fiber = self._fiber
         if fiber.interrupt is not None or fiber.gathered is not None or fiber.threads is not None:
             self.start_watching()
 
-    def end(self) -> None:
+    def on_computing_stopped(self) -> None:
         """Record that the guest has stopped computing."""
         self._is_computing = False
 
@@ -122,25 +122,25 @@ class SignalInterrupter(SliceTimer):
         stdin_descriptor: The descriptor that becomes readable when the node sends data.
     """
 
-    def __init__(self, fiber: Fiber, watch: GuestWatch, stdin_descriptor: int) -> None:
+    def __init__(self, fiber: Fiber, watch: WatchdogThread, stdin_descriptor: int) -> None:
         super().__init__(fiber, watch)
         self._stdin_ready = False
         self._poller = select.poll()
         self._poller.register(stdin_descriptor, select.POLLIN)
 
-    def begin(self) -> None:
+    def on_computing_started(self) -> None:
         """Record that the guest has started computing. The guest is signalled while stdin has unread data."""
         fiber = self._fiber
         self._stdin_ready = fiber.interrupt is not None and fiber.inputs[0].available(fiber) is not None
-        super().begin()
+        super().on_computing_started()
 
-    def end(self) -> None:
+    def on_computing_stopped(self) -> None:
         """Record that the guest has stopped computing.
 
         No signal may be written to the guest's memory after this call, because the memory may be freed.
         """
         with self.lock:
-            super().end()
+            super().on_computing_stopped()
 
     def poll_output(self, *, last: bool = False) -> bool:
         """Deliver any pending interrupt, and flush the guest's output. Return True if it is computing."""

@@ -24,7 +24,15 @@ if TYPE_CHECKING:
     from wetware.wasm.isolation.recipes import Recipe
     from wetware.wasm.limits import Limits
 
-__all__ = ["Directory", "MessageError", "MessageParser", "Stream", "Task", "message", "reason_of"]
+__all__ = [
+    "Directory",
+    "MessageError",
+    "MessageParser",
+    "Stream",
+    "Task",
+    "decode_exit_reason",
+    "encode_message",
+]
 
 # --- from the worker ---
 WRITE_OUTPUT: Final = 1
@@ -90,7 +98,7 @@ class MessageError(Exception):
     """A worker has violated the protocol."""
 
 
-def message(kind: int, content: bytes | bytearray | memoryview = b"") -> bytes:
+def encode_message(kind: int, content: bytes | bytearray | memoryview = b"") -> bytes:
     """Encode a message."""
     return b"".join((_HEADER.pack(kind, len(content)), content))
 
@@ -116,7 +124,7 @@ class MessageParser:
         self._buffer = bytearray()
         self._max_bytes = max_bytes
 
-    def add(self, content: bytes) -> None:
+    def feed(self, content: bytes) -> None:
         self._buffer += content
 
     def __iter__(self) -> Iterator[tuple[int, bytes]]:
@@ -192,7 +200,7 @@ class Task:
     application: str | None = None
 
 
-def reason_of(fields: Any) -> ExitReason:
+def decode_exit_reason(fields: Any) -> ExitReason:
     """Decode an exit reason that a worker encoded with `ExitReason.to_dict`. Raises `MessageError`."""
     try:
         kind = fields["kind"]

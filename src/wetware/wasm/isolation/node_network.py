@@ -86,7 +86,7 @@ class NodeNetwork:
         self._send_request(messages.CONNECT_REQUEST, number + U32.pack(port) + address.encode())
         return connecting
 
-    def take_activity(self, _waker: Waker) -> bool:
+    def poll_activity(self, _waker: Waker) -> bool:
         has_activity, self.has_activity = self.has_activity, False
         return has_activity
 

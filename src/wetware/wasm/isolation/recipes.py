@@ -14,10 +14,10 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, ClassVar
 
 from wetware.wasm.engine import Engine
+from wetware.wasm.fast_fd_write import FdWriteWithFastPath
 from wetware.wasm.loading.bytecode import BytecodeCache
 from wetware.wasm.loading.cid import Cid
-from wetware.wasm.program import CoreProgram
-from wetware.wasm.quick_write import QuickWrite
+from wetware.wasm.program import CoreModuleProgram
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -27,12 +27,12 @@ if TYPE_CHECKING:
     from wetware.wasm.linkage import Linkage
     from wetware.wasm.loading.types import MemoryType, TableType
     from wetware.wasm.memory_budget import MemoryBudget
-    from wetware.wasm.program import ModuleNeeds, Program
+    from wetware.wasm.program import CoreModuleProperties, Program
     from wetware.wasm.python.interpreter_addresses import InterpreterAddresses
     from wetware.wasm.python.program import PythonProgram
     from wetware.wasm.wasi2.file_tree import SavedFile
 
-__all__ = ["ComponentRecipe", "CoreRecipe", "Engines", "PythonRecipe", "Recipe", "ResumedRecipe"]
+__all__ = ["ComponentRecipe", "CoreModuleRecipe", "Engines", "PythonRecipe", "Recipe", "ResumedProgramRecipe"]
 
 
 class Engines:
@@ -49,7 +49,7 @@ class Engines:
         self.linkage: Linkage = Linkage(
             self.core,
             inline=True,
-            instead={} if interpreted else {"fd_write": QuickWrite(inline=True, moves=False)},
+            instead={} if interpreted else {"fd_write": FdWriteWithFastPath(inline=True, moves=False)},
         )
         self._components: dict[bool, tuple[Engine, ComponentLinkage]] = {}
 
@@ -62,13 +62,16 @@ class Engines:
         from wetware.wasm.component.linkage import ComponentLinkage
         from wetware.wasm.image_memory import ImageMemories
 
-        for_files, _ = self.components()
+        for_files, _ = self.component_engine_and_linkage()
         engine = self.core if worker else for_files
-        other = engine.with_memories(ImageMemories(), command=command and not worker)
+        other = engine.create_companion_engine(ImageMemories(), command=command and not worker)
         return ComponentLinkage(other, for_files)
 
-    def components(self, *, command: bool = False) -> tuple[Engine, ComponentLinkage]:
-        """Return the engine and linkage for components. `command` selects the `COMMAND` configuration."""
+    def component_engine_and_linkage(self, *, command: bool = False) -> tuple[Engine, ComponentLinkage]:
+        """Return the engine and the linkage that run components.
+
+        If `command` is true, the engine has the configuration for `ww` commands (`COMMAND`).
+        """
         if command not in self._components:
             import wetware.wasm.isolation.worker_snapshot
             import wetware.wasm.python.program
@@ -83,7 +86,7 @@ class Engines:
 
 
 @dataclass(frozen=True, slots=True)
-class CoreRecipe:
+class CoreModuleRecipe:
     """What a worker needs, besides the compiled code, to create the `Program` for a core Wasm module.
 
     Attributes:
@@ -91,15 +94,15 @@ class CoreRecipe:
         budget: The size limits of its memories and tables.
     """
 
-    needs: ModuleNeeds
+    needs: CoreModuleProperties
     budget: MemoryBudget
     files: ClassVar[int] = 1
 
-    def make(self, engines: Engines, cid: Cid, size: int, code: str) -> Program:
+    def build_program(self, engines: Engines, cid: Cid, size: int, code: str) -> Program:
         """Make the program from the native code in a file."""
         module = engines.core.load(code)
         parts = (engines.core, engines.linkage, BytecodeCache(), module, cid, size, self.needs)
-        return CoreProgram(*parts, lambda _memory: self.budget)
+        return CoreModuleProgram(*parts, lambda _memory: self.budget)
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,11 +118,11 @@ class ComponentRecipe:
     command: bool
     files: ClassVar[int] = 1
 
-    def make(self, engines: Engines, cid: Cid, size: int, code: str) -> Program:
-        """See `CoreRecipe.make`."""
+    def build_program(self, engines: Engines, cid: Cid, size: int, code: str) -> Program:
+        """See `CoreModuleRecipe.build_program`."""
         from wetware.wasm.component.program import ComponentProgram
 
-        engine, linkage = engines.components(command=self.command)
+        engine, linkage = engines.component_engine_and_linkage(command=self.command)
         component = engine.load_component(code)
         return ComponentProgram(engine, linkage, BytecodeCache(), component, cid, size, self.info)
 
@@ -151,13 +154,13 @@ class PythonRecipe:
 
     @property
     def files(self) -> int:
-        """The number of files: code, image and modules."""
+        """The number of attached files: the native code, the memory image, and one for each module."""
         return 2 + len(self.modules)
 
-    def make(
+    def build_program(
         self, engines: Engines, cid: Cid, size: int, code: str, image: str, *modules: str
     ) -> PythonProgram:
-        """Like `CoreRecipe.make`. `image` is the file with the initial memory image."""
+        """Like `CoreModuleRecipe.build_program`. `image` is the file with the initial memory image."""
         import wetware.wasm.isolation.worker_snapshot  # noqa: F401 - nothing can be imported behind the walls
         from wetware.wasm.image_memory import MemoryImage
         from wetware.wasm.python.interpreter_files import InterpreterParts
@@ -175,14 +178,14 @@ class PythonRecipe:
 
 
 @dataclass(frozen=True, slots=True)
-class ResumedRecipe:
+class ResumedProgramRecipe:
     """The information that a worker needs to rebuild a Python program that resumes from a snapshot.
 
     Attributes:
         python: The program's own recipe.
         runs: The overlay pages, each as (memory offset, size, file offset).
         memory: The memory size in bytes.
-        name, files, clock, cpu_ns: See `State`.
+        name, files, clock, cpu_ns: See `ProcessSnapshot`.
     """
 
     python: PythonRecipe
@@ -198,18 +201,22 @@ class ResumedRecipe:
         """The number of attached files: the program's files, plus one that holds the changed pages."""
         return self.python.files + 1
 
-    def make(self, engines: Engines, cid: Cid, size: int, code: str, image: str, *others: str) -> Program:
-        """Like `PythonRecipe.make`. The last file has the changed pages."""
+    def build_program(
+        self, engines: Engines, cid: Cid, size: int, code: str, image: str, *others: str
+    ) -> Program:
+        """Like `PythonRecipe.build_program`. The last file holds the snapshot's changed memory pages."""
         from wetware.wasm.dirty_pages import OwnedFile
         from wetware.wasm.memory_image import MemoryImage, PageRun
-        from wetware.wasm.python.resumed import ResumedProgram, State
+        from wetware.wasm.python.resumed import ProcessSnapshot, ResumedProgram
 
         *modules, pages = others
         file = OwnedFile(pages)
         runs = [PageRun(begin, count, file, offset) for begin, count, offset in self.runs]
-        program = self.python.make(engines, cid, size, code, image, *modules)
+        program = self.python.build_program(engines, cid, size, code, image, *modules)
         content = MemoryImage(image, runs, self.memory)
-        return ResumedProgram(State(program, self.name, content, self.state_files, self.clock, self.cpu_ns))
+        return ResumedProgram(
+            ProcessSnapshot(program, self.name, content, self.state_files, self.clock, self.cpu_ns)
+        )
 
 
-Recipe = CoreRecipe | ComponentRecipe | PythonRecipe | ResumedRecipe
+Recipe = CoreModuleRecipe | ComponentRecipe | PythonRecipe | ResumedProgramRecipe

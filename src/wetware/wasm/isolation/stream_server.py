@@ -19,7 +19,7 @@ from collections import deque
 from typing import IO, TYPE_CHECKING, Any, Final, Protocol
 
 from wetware.wasm.isolation import messages
-from wetware.wasm.isolation.messages import U32, U64, MessageError, MessageParser, message
+from wetware.wasm.isolation.messages import U32, U64, MessageError, MessageParser, encode_message
 from wetware.wasm.isolation.network_server import NetworkServer
 from wetware.wasm.streams.inputs import InheritedInput
 
@@ -104,17 +104,17 @@ class StreamServer:
         self._closed = False
         self._woken = False
 
-    def begin(self, content: bytes) -> None:
+    def start_serving(self, content: bytes) -> None:
         """Send `content`, the unsent rest of the worker's task message, and start serving its streams."""
         self._unsent = content
         self._flush()
         self._read(on=True)
 
     def _is_closed(self) -> bool:
-        """Return whether `close` has been called. A callback may have called it in the meantime."""
+        """Return whether the server is closed. Any callback can close it, so check again after each one."""
         return self._closed
 
-    def discard(self) -> None:
+    def discard_blocked_output(self) -> None:
         """Drop any output that cannot be written immediately, because the guest was killed."""
         self._discarding = True
         self._handle_messages()
@@ -161,7 +161,7 @@ class StreamServer:
         except OSError:
             content = b""
         if content:
-            self._received.add(content)
+            self._received.feed(content)
             self._handle_messages()
         else:
             self.close()
@@ -173,9 +173,9 @@ class StreamServer:
 
     def _send(self, kind: int, content: bytes, file: socket.socket | IO[bytes] | None = None) -> None:
         if file is None and not self._messages_with_files:
-            self._unsent += message(kind, content)
+            self._unsent += encode_message(kind, content)
         else:
-            self._messages_with_files.append((message(kind, content), file))
+            self._messages_with_files.append((encode_message(kind, content), file))
         self._flush()
 
     def _send_with_file(self) -> None:
@@ -218,7 +218,7 @@ class StreamServer:
                 self._network.report_connections(self)
             self._send_module_code()
             if self._stdin_request is not None:
-                self._answer(*self._stdin_request)
+                self._respond_to_stdin_request(*self._stdin_request)
             while (following := self._pending or next(iter(self._received), None)) is not None:
                 self._pending = following
                 if not self._handle_message(*following):
@@ -243,9 +243,9 @@ class StreamServer:
         if kind in {messages.FLUSH_OUTPUT, messages.CLOSE_STREAM} and len(content) == 1:
             self._flush_or_close_stream(kind, content[0])
         elif kind == messages.READ_INPUT and len(content) == U32.size:
-            self._answer(kind, U32.unpack(content)[0])
+            self._respond_to_stdin_request(kind, U32.unpack(content)[0])
         elif kind == messages.POLL_INPUT:
-            self._answer(kind, 0)
+            self._respond_to_stdin_request(kind, 0)
         elif (
             kind in {messages.LOOKUP_REQUEST, messages.CONNECT_REQUEST, messages.CONNECTION_CLOSED}
             and self._network is not None
@@ -260,7 +260,7 @@ class StreamServer:
         elif kind == messages.SNAPSHOT_WRITTEN:
             self._listener.on_snapshot_written(content)
         elif kind == messages.GUEST_ENDED:
-            self._end(content)
+            self._on_guest_ended(content)
         else:
             raise MessageError(f"a message of kind {kind} is unknown or malformed")
         return True
@@ -290,7 +290,7 @@ class StreamServer:
             if stream is not None:
                 stream.close()
 
-    def _answer(self, kind: int, limit: int) -> None:
+    def _respond_to_stdin_request(self, kind: int, limit: int) -> None:
         """Respond to the guest's stdin request, or hold it until there is data."""
         self._stdin_request = kind, limit
         source = self._inputs.get(0)
@@ -322,7 +322,7 @@ class StreamServer:
                 self._requested_module = None
                 self._send(messages.CODE_RESPONSE, code)
 
-    def _end(self, content: bytes) -> None:
+    def _on_guest_ended(self, content: bytes) -> None:
         try:
             reported = json.loads(content)
         except (ValueError, RecursionError):

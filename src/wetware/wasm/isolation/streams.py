@@ -18,7 +18,7 @@ import socket
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.isolation import messages
-from wetware.wasm.isolation.messages import U32, MessageParser, message
+from wetware.wasm.isolation.messages import U32, MessageParser, encode_message
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from wetware.wasm.isolation.node_network import NodeNetwork
     from wetware.wasm.streams.waker import Waker
 
-__all__ = ["FileOutput", "Link", "NodeCode", "NodeInput", "NodeOutput"]
+__all__ = ["FileOutput", "Link", "ModuleCodeFetcher", "RelayedInput", "RelayedOutput"]
 
 _RECEIVE_BYTES: Final = 256 * 1024
 _SENDS_BETWEEN_POLLS: Final = 64
@@ -52,9 +52,9 @@ class Link:
         self._unsent = b""
         self._sent = 0
         self._received = MessageParser(max_bytes=1 << 32)
-        self.outputs: dict[int, NodeOutput] = {}
-        self.stdin: NodeInput | None = None
-        self.code = NodeCode(self)
+        self.outputs: dict[int, RelayedOutput] = {}
+        self.stdin: RelayedInput | None = None
+        self.code = ModuleCodeFetcher(self)
         self.network: NodeNetwork | None = None
         self.on_snapshot_file: Callable[[int], object] = os.close
         self._files: list[int] = []
@@ -77,7 +77,7 @@ class Link:
         if self._unsent and not self.flush():
             self.waiting = waker or self.waiting
             return False
-        self._unsent = message(kind, content)
+        self._unsent = encode_message(kind, content)
         self.flush()
         self._sent += 1
         if not self._sent % _SENDS_BETWEEN_POLLS:
@@ -114,7 +114,7 @@ class Link:
             content = b""
         if not content:
             os._exit(1)
-        self._received.add(content)
+        self._received.feed(content)
         for kind, content in self._received:
             if kind == messages.OUTPUT_BROKEN:
                 output = self.outputs.get(content[0])
@@ -135,7 +135,7 @@ class Link:
         return True
 
 
-class NodeCode:
+class ModuleCodeFetcher:
     """Fetches the compiled code of a Python program's modules from the node."""
 
     __slots__ = ("_link", "_requested", "_response")
@@ -149,8 +149,8 @@ class NodeCode:
         """Handle the node's response."""
         self._response = content
 
-    def take(self, waker: Waker, path: str) -> bytes | None:
-        """See `ModuleCode.take`. A guest requests one module at a time."""
+    def request_code(self, waker: Waker, path: str) -> bytes | None:
+        """See `ModuleBytecodeCache.request_code`. A guest requests one module at a time."""
         answer, self._response = self._response, None
         if answer is not None:
             self._requested = False
@@ -161,7 +161,7 @@ class NodeCode:
         return answer
 
 
-class NodeInput:
+class RelayedInput:
     """A guest's stdin, relayed by the node."""
 
     __slots__ = ("_available", "_link", "_requested", "_response", "filetype")
@@ -181,7 +181,7 @@ class NodeInput:
         else:
             self._available = U32.unpack(content)[0]
 
-    def _request(self, waker: Waker, kind: int, content: bytes = b"") -> None:
+    def _send_request(self, waker: Waker, kind: int, content: bytes = b"") -> None:
         self._link.response_waiter = waker
         if not self._requested:
             self._requested = kind  # set first, because `send` may already receive the response
@@ -191,7 +191,7 @@ class NodeInput:
     def read(self, waker: Waker, limit: int) -> bytes | None:
         answer = self._response
         if answer is None:
-            self._request(waker, messages.READ_INPUT, U32.pack(limit))
+            self._send_request(waker, messages.READ_INPUT, U32.pack(limit))
             return None
         self._available = None
         self._response = answer[limit:] or None  # the node may have read ahead
@@ -201,14 +201,14 @@ class NodeInput:
         if self._response is not None:
             return len(self._response)
         if self._available is None:
-            self._request(waker, messages.POLL_INPUT)
+            self._send_request(waker, messages.POLL_INPUT)
         return self._available
 
     def close(self) -> None:
         self._link.send(messages.CLOSE_STREAM, b"\0")
 
 
-class NodeOutput:
+class RelayedOutput:
     """A stdout or stderr that goes through the node.
 
     Attributes:
@@ -236,7 +236,7 @@ class NodeOutput:
         self._partial = not piece.endswith(b"\n")
         return len(piece)
 
-    def add(self, content: bytes) -> None:
+    def write_all(self, content: bytes) -> None:
         """Write all bytes, blocking until the node has accepted them. Raises `OSError`."""
         while content:
             self._raise_if_broken()
@@ -273,7 +273,7 @@ class FileOutput:
     def write(self, _waker: Waker, content: bytes) -> int | None:
         return os.write(self._descriptor, content)
 
-    def add(self, content: bytes) -> None:
+    def write_all(self, content: bytes) -> None:
         """Write all bytes at once. Raises OSError."""
         while content:
             content = content[os.write(self._descriptor, content) :]

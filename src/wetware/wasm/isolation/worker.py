@@ -28,15 +28,15 @@ from wetware.process.reasons import ExitReason, Trapped
 from wetware.wasm.fiber import BLOCKED, ENDED, Fiber
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.confinement import confine
-from wetware.wasm.isolation.guest_watch import GuestWatch, SignalInterrupter, SliceTimer
+from wetware.wasm.isolation.guest_watch import SignalInterrupter, SliceTimer, WatchdogThread
 from wetware.wasm.isolation.messages import U64
 from wetware.wasm.isolation.node_network import NodeNetwork, socket_from_descriptor
-from wetware.wasm.isolation.streams import FileOutput, Link, NodeInput, NodeOutput
+from wetware.wasm.isolation.streams import FileOutput, Link, RelayedInput, RelayedOutput
 from wetware.wasm.loading.cid import Cid
-from wetware.wasm.program import CoreProgram
+from wetware.wasm.program import CoreModuleProgram
 from wetware.wasm.streams.channel import Channel
-from wetware.wasm.streams.inputs import CLOSED, BytesInput
-from wetware.wasm.streams.outputs import NULL
+from wetware.wasm.streams.inputs import CLOSED_INPUT, BytesInput
+from wetware.wasm.streams.outputs import NULL_OUTPUT
 from wetware.wasm.wasi.setup import Directory, WasiSetup
 
 if TYPE_CHECKING:
@@ -75,7 +75,7 @@ class SingleFiberScheduler:
     def wake_at(self, _fiber: Fiber, deadline: int) -> None:
         self._wake_at = deadline if self._wake_at is None else min(self._wake_at, deadline)
 
-    def charge_growth(self, _fiber: Fiber) -> None:
+    def charge_memory_growth(self, _fiber: Fiber) -> None:
         """Do nothing, because the node enforces the guest's memory limits."""
 
     def call(self, _fiber: Fiber, callback: Callable[[], object]) -> None:
@@ -87,7 +87,7 @@ class SingleFiberScheduler:
         fiber.woken = fiber.woken or came
         return came
 
-    def should_take_over(self, _fiber: Fiber) -> bool:
+    def should_take_over_fiber(self, _fiber: Fiber) -> bool:
         return False
 
     # --- the event loop's methods, for channels ---
@@ -117,7 +117,7 @@ class SingleFiberScheduler:
         """Handle messages and transfer bytes without blocking. Return True if anything arrived."""
         came = self._link.receive()
         for carrier in list(self._relays):
-            if carrier.pump():
+            if carrier.send_and_receive():
                 came = True
                 if self._network is not None:
                     self._network.has_activity = True
@@ -132,10 +132,10 @@ class SingleFiberScheduler:
             try:
                 self._woken = False
                 if self.slices is not None:
-                    self.slices.begin()
-                outcome = fiber.advance()
+                    self.slices.on_computing_started()
+                outcome = fiber.run_time_slice()
                 if self.slices is not None:
-                    self.slices.end()
+                    self.slices.on_computing_stopped()
                 if fiber.over is not None:
                     outcome, fiber.reason = ENDED, fiber.over
                 if outcome == BLOCKED:
@@ -162,7 +162,7 @@ class SingleFiberScheduler:
         poller = select.poll()
         poller.register(link, select.POLLIN | (select.POLLOUT if link.congested else 0))
         for carrier in self._relays:
-            if interest := carrier.interest:
+            if interest := carrier.wanted_poll_events:
                 poller.register(carrier, interest)
         timeout = None
         if self._wake_at is not None:
@@ -187,13 +187,13 @@ class _ChannelSocket:
         self._write_closed = False  # the guest has stopped writing
         self._reads = True
         self._writes = True
-        channel.receive(self._send, self._end)
+        channel.receive(self._send, self._on_guest_eof)
 
     def fileno(self) -> int:
         return self._socket.fileno()
 
     @property
-    def interest(self) -> int:
+    def wanted_poll_events(self) -> int:
         return (select.POLLIN if self._reads and self._has_space() else 0) | (
             select.POLLOUT if self._unsent else 0
         )
@@ -207,7 +207,7 @@ class _ChannelSocket:
         self._socket.close()
 
     def _has_space(self) -> bool:
-        return self._channel.unread < _RECEIVE_BYTES
+        return self._channel.unread_byte_count < _RECEIVE_BYTES
 
     def _send(self, content: bytes) -> None:
         self._unsent += content
@@ -234,7 +234,7 @@ class _ChannelSocket:
                 self._shut_down_socket()
         return True
 
-    def _end(self) -> None:
+    def _on_guest_eof(self) -> None:
         self._write_closed = True
         if not self._unsent:
             self._shut_down_socket()
@@ -243,7 +243,7 @@ class _ChannelSocket:
         with contextlib.suppress(OSError):
             self._socket.shutdown(socket.SHUT_RDWR if self._channel.reader.closed else socket.SHUT_WR)
 
-    def pump(self) -> bool:
+    def send_and_receive(self) -> bool:
         """Send and receive without blocking. Return True if any bytes moved, or an EOF arrived."""
         came = self._flush()
         while self._reads and self._has_space():
@@ -268,26 +268,28 @@ class _ChannelSocket:
                 select.select([], [self._socket], [])
 
 
-def _stream(link: Link, descriptor: int, stream: Stream, files: list[int]) -> Any:
+def _open_stream(link: Link, descriptor: int, stream: Stream, files: list[int]) -> Any:
     if stream.kind == "file":
         return FileOutput(files.pop(0), stream.filetype)
     if descriptor == 0:
         if stream.kind == "node":
-            link.stdin = NodeInput(link, stream.filetype)
+            link.stdin = RelayedInput(link, stream.filetype)
             return link.stdin
-        return BytesInput(stream.content) if stream.kind == "bytes" else CLOSED
+        return BytesInput(stream.content) if stream.kind == "bytes" else CLOSED_INPUT
     if stream.kind == "null":
-        return NULL
-    link.outputs[descriptor] = output = NodeOutput(link, descriptor, stream.filetype)
+        return NULL_OUTPUT
+    link.outputs[descriptor] = output = RelayedOutput(link, descriptor, stream.filetype)
     return output
 
 
-def _fiber(
+def _create_fiber(
     engines: Engines, scheduler: SingleFiberScheduler, link: Link, task: Task, files: list[int]
 ) -> Fiber:
     """Create the fiber that a task describes. Raises `LocalError` if a granted directory is gone."""
     native = [files.pop(0) for _ in range(task.recipe.files)]
-    program = task.recipe.make(engines, Cid(task.cid), task.size, *(f"/proc/self/fd/{fd}" for fd in native))
+    program = task.recipe.build_program(
+        engines, Cid(task.cid), task.size, *(f"/proc/self/fd/{fd}" for fd in native)
+    )
     for descriptor in native:
         os.close(descriptor)
     program.set_module_source(link.code)
@@ -298,7 +300,7 @@ def _fiber(
     requests = (
         None if task.application is None else scheduler.socket_channel(socket_from_descriptor(files.pop(0)))
     )
-    streams = [_stream(link, number, stream, files) for number, stream in enumerate(task.streams)]
+    streams = [_open_stream(link, number, stream, files) for number, stream in enumerate(task.streams)]
     wasi = None
     if task.arguments is not None:
         dirs = [Directory(d.host, d.guest, writable=d.writable) for d in task.directories]
@@ -310,18 +312,18 @@ def _fiber(
     if channel is not None:
         fiber.connect(channel, listening=listening, late=late)
     if requests is not None:
-        fiber.serve(requests, task.application or "")
+        fiber.attach_request_stream(requests, task.application or "")
     return fiber
 
 
-def _watch(fiber: Fiber, scheduler: SingleFiberScheduler, link: Link) -> None:
-    if not isinstance(fiber.program, CoreProgram):
-        watch, epochs = GuestWatch(), not fiber.program.engine.worker
+def _set_up_watchdog(fiber: Fiber, scheduler: SingleFiberScheduler, link: Link) -> None:
+    if not isinstance(fiber.program, CoreModuleProgram):
+        watch, epochs = WatchdogThread(), not fiber.program.engine.worker
         fiber.output_watch = scheduler.slices = (
             SliceTimer(fiber, watch) if epochs else SignalInterrupter(fiber, watch, link.fileno())
         )
     elif fiber.program.gathers and fiber.limits.output is None:
-        fiber.output_watch = GuestWatch()
+        fiber.output_watch = WatchdogThread()
 
 
 def _snapshot_when_idle(fiber: Fiber, link: Link, file: int) -> None:
@@ -336,10 +338,10 @@ def run(engines: Engines, connection: socket.socket, task: Task, files: list[int
     scheduler = SingleFiberScheduler(link)
     used = {"memory": 0, "output": 0}
     try:
-        fiber = _fiber(engines, scheduler, link, task, files)
+        fiber = _create_fiber(engines, scheduler, link, task, files)
         link.on_snapshot_file = partial(_snapshot_when_idle, fiber, link)
         fiber.program.precompile_helpers(fiber)  # after confinement, new code cannot become executable
-        confine(task, lambda: _watch(fiber, scheduler, link))
+        confine(task, lambda: _set_up_watchdog(fiber, scheduler, link))
     except (LocalError, OSError) as error:
         reason: ExitReason = Trapped(str(error))
     except Exception as error:  # noqa: BLE001 - as in `SingleFiberScheduler.run`
@@ -362,6 +364,6 @@ def receive_task(connection: socket.socket) -> tuple[Task, list[int]]:
         if not content:
             os._exit(0)
         files += descriptors
-        received.add(content)
+        received.feed(content)
         for _, pickled in received:
             return pickle.loads(pickled), files  # noqa: S301 - of the node that has started this process

@@ -20,9 +20,14 @@ from wetware.wasm.dirty_pages import PAGE_BYTES, OwnedFile
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.messages import U64, MessageError
 from wetware.wasm.linux import memfd_create, seal_size
-from wetware.wasm.memory_image import MemoryImage, MemoryRange, PageRun, overlay_runs
+from wetware.wasm.memory_image import MemoryImage, MemoryRange, PageRun, visible_page_runs
 from wetware.wasm.python import session_format as layout
-from wetware.wasm.python.resumed import ResumedProgram, State, capture_files_and_clock, check_no_threads
+from wetware.wasm.python.resumed import (
+    ProcessSnapshot,
+    ResumedProgram,
+    capture_files_and_clock,
+    check_no_threads,
+)
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Guest
@@ -32,7 +37,7 @@ if TYPE_CHECKING:
 
 __all__ = ["SnapshotWriter", "WorkerSnapshot", "create_snapshot_file"]
 
-_MAX_NON_PAGE_BYTES: Final = layout.MAX_DESCRIPTION_BYTES + layout.MAX_CONTENT_BYTES
+_MAX_DESCRIPTION_AND_FILES_BYTES: Final = layout.MAX_DESCRIPTION_BYTES + layout.MAX_CONTENT_BYTES
 """The maximum size of a snapshot, excluding its memory pages."""
 
 
@@ -47,7 +52,7 @@ class SnapshotWriter:
 
     def __call__(self, fiber: Guest) -> None:
         try:
-            report = b"".join(map(U64.pack, _write(fiber, self._file)))
+            report = b"".join(map(U64.pack, _write_snapshot(fiber, self._file)))
         except (OSError, WetwareError) as error:
             report = str(error).encode()[: messages.MAX_CHUNK_BYTES]
         os.close(self._file)
@@ -55,7 +60,7 @@ class SnapshotWriter:
             self._link.drain()
 
 
-def _write(fiber: Guest, file: int) -> tuple[int, int, int]:
+def _write_snapshot(fiber: Guest, file: int) -> tuple[int, int, int]:
     """Write a guest's snapshot. Return the sizes of its three parts: memory pages, description and files."""
     check_no_threads(fiber)
     program: Any = fiber.program
@@ -66,11 +71,11 @@ def _write(fiber: Guest, file: int) -> tuple[int, int, int]:
         placed.append((begin // PAGE_BYTES, count // PAGE_BYTES, 0, at // PAGE_BYTES))
         at += count
     files, clock = capture_files_and_clock(fiber)
-    name = program.name_of(fiber)
+    name = program.traceback_name(fiber)
     described = layout.encode(
-        layout.Description(name, size, placed, files, clock, fiber.cpu_now_ns(), fiber.limits)
+        layout.SessionDescription(name, size, placed, files, clock, fiber.cpu_now_ns(), fiber.limits)
     )
-    contents = layout.content_of(files)
+    contents = layout.concatenate_file_contents(files)
     for part in (described, contents):
         rest = memoryview(part)
         while rest:
@@ -84,7 +89,7 @@ def create_snapshot_file(limits: Limits) -> OwnedFile:
     """Create the snapshot file for a guest with these limits. Raises `OSError`."""
     file = memfd_create("ww-rested", sealable=True)
     held = OwnedFile(file)
-    os.ftruncate(file, min(limits.memory, layout.MAX_MEMORY_BYTES) + _MAX_NON_PAGE_BYTES)
+    os.ftruncate(file, min(limits.memory, layout.MAX_MEMORY_BYTES) + _MAX_DESCRIPTION_AND_FILES_BYTES)
     seal_size(file)
     return held
 
@@ -104,10 +109,13 @@ class WorkerSnapshot:
         self._program = program
         self._file = file
         self._sizes = [U64.unpack_from(report, at * U64.size)[0] for at in range(3)]
-        if sum(self._sizes) > os.fstat(file.descriptor).st_size or sum(self._sizes[1:]) > _MAX_NON_PAGE_BYTES:
+        if (
+            sum(self._sizes) > os.fstat(file.descriptor).st_size
+            or sum(self._sizes[1:]) > _MAX_DESCRIPTION_AND_FILES_BYTES
+        ):
             raise MessageError("the reported snapshot size exceeds the size of its file")
 
-    def state(self) -> State:
+    def state(self) -> ProcessSnapshot:
         """Copy the state out of the worker's file. Raises `InvalidSessionError`."""
         pages, described, contents = self._sizes
         start = self._program.state if isinstance(self._program, ResumedProgram) else None
@@ -122,11 +130,11 @@ class WorkerSnapshot:
             PageRun(begin * PAGE_BYTES, count * PAGE_BYTES, self._file, first * PAGE_BYTES)
             for begin, count, _, first in found.pages
         ]
-        theirs = MemoryImage(image.file, overlay_runs(image.runs, runs), found.memory)
-        return State(
+        theirs = MemoryImage(image.file, visible_page_runs(image.runs, runs), found.memory)
+        return ProcessSnapshot(
             program=self._program if start is None else start.program,
             name=found.name,
-            image=image.derive(
+            image=image.with_changed_pages(
                 found.memory, [MemoryRange(run.begin, run.size, theirs.address + run.begin) for run in runs]
             ),
             files=found.files,

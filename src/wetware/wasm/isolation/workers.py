@@ -108,7 +108,7 @@ class Workers:
             if guest.ending is None:
                 worker = self._idle.popleft()
                 self._running[worker.number] = guest
-                guest.begin(worker)
+                guest.run_in_worker(worker)
         # Guests that were killed before their workers arrived would otherwise leave them idle for good.
         while len(self._idle) > SPARE_WORKERS:
             self._idle.pop().close()
@@ -130,11 +130,11 @@ class Workers:
                 )
             self._server.request_workers(count, components=self._components)
         except OSError as error:
-            self._fail(f"no process could be started for it: {error.strerror or error}")
+            self._fail_waiting_guests(f"no process could be started for it: {error.strerror or error}")
         else:
             self._requested_count += count
 
-    def _fail(self, why: str) -> None:
+    def _fail_waiting_guests(self, why: str) -> None:
         while self._waiting:
             self._waiting.popleft().end(Trapped(why))
 
@@ -162,7 +162,7 @@ class Workers:
         for guest in list(self._running.values()):
             guest.on_worker_exited(None)
         if failed:
-            self._fail("the fork server exited before it started a worker")
+            self._fail_waiting_guests("the fork server exited before it started a worker")
 
     def _on_guest_ended(self, guest: IsolatedGuest, reason: ExitReason) -> None:
         self._running.pop(guest.number, None)
@@ -175,7 +175,7 @@ class Workers:
             used = guest.cpu_ns
             over = self._memory.charge(guest.budgets, used - guest.charged) if guest.budgets else None
             guest.charged = used
-            over = over or self._memory.charge_growth(guest)
+            over = over or self._memory.charge_memory_growth(guest)
             if over is not None:
                 guest.end(over)
         if self._running:
@@ -229,7 +229,10 @@ class _ForkServer:
         self._loop.add_reader(self._socket, self._on_readable)
 
     def request_workers(self, count: int, *, components: bool) -> None:
-        """Request `count` workers, prepared for components if `components` is set. Raises `OSError`."""
+        """Ask the fork server for `count` new workers. Raises `OSError`.
+
+        If `components` is true, the workers are prepared to run WebAssembly components.
+        """
         self._socket.send(bytes([components]) * count)
 
     def _on_readable(self) -> None:

@@ -45,11 +45,11 @@ class _FunctionPointerFinder:
         for place, content in library.data:
             self._image[place : place + len(content)] = content
 
-    def _word(self, at: int) -> int:
+    def _read_u32(self, at: int) -> int:
         return int.from_bytes(self._image[at : at + 4], "little")
 
     def _is_null(self, at: int) -> bool:
-        return at not in self._pointers and not self._word(at)
+        return at not in self._pointers and not self._read_u32(at)
 
     def _is_function_pointer(self, at: int) -> bool:
         return at in self._pointers and self._pointers[at].base == _TABLE
@@ -84,7 +84,7 @@ class _FunctionPointerFinder:
         for at in sorted(self._pointers):
             if not self._is_name_pointer(at):
                 continue
-            parameters = _PARAMETER_COUNTS.get(self._word(at + 8) & ~_IGNORED_METHOD_FLAGS)
+            parameters = _PARAMETER_COUNTS.get(self._read_u32(at + 8) & ~_IGNORED_METHOD_FLAGS)
             if (
                 parameters
                 and self._is_function_pointer(at + 4)
@@ -124,8 +124,8 @@ def adapt_functions(library: SharedLibrary) -> int:
     """Add an adapter for each function pointer that has the wrong type. Return the number of adapters."""
     places: dict[tuple[int, int], int] = {}
     stores = bytearray()
-    bases = {each.name: leb(index) for index, each in enumerate(library.imported(GLOBAL))}
-    imported = len(library.imported(FUNCTION))
+    bases = {each.name: leb(index) for index, each in enumerate(library.imports_of_kind(GLOBAL))}
+    imported = len(library.imports_of_kind(FUNCTION))
     for slot, function, parameters in _find_mistyped_pointers(library):
         wanted, count = _encode_i32_signature(parameters), library.type_of(function)[1]
         if (function, parameters) not in places:

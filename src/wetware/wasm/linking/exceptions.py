@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.wasm.linking.shared_library import TAG, split_function_type
 from wetware.wasm.loading.binary import Buffer, Cursor, leb, signed_leb
-from wetware.wasm.loading.instructions import GrowthFinder, ordinary_instructions_pattern
+from wetware.wasm.loading.instructions import GrowInstructionFinder, ordinary_instructions_pattern
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -84,17 +84,17 @@ def convert_legacy_exceptions(library: SharedLibrary) -> None:
 
     Raises `MalformedModuleError` or `UnknownInstructionError` if the code is corrupt.
     """
-    if not library.tags and not library.imported(TAG):
+    if not library.tags and not library.imports_of_kind(TAG):
         return
     tags = library.tag_types()
-    finder = GrowthFinder(steps=1 << 62)  # a library's size is already bounded
+    finder = GrowInstructionFinder(steps=1 << 62)  # a library's size is already bounded
     for index, body in enumerate(library.bodies):
         cursor = Cursor(body, 0, len(body), f"a function of {library.name}")
-        groups, start = cursor.unsigned(), cursor.pos
+        groups, start = cursor.read_unsigned(), cursor.pos
         first_free = len(split_function_type(library.types[library.functions[index]])[0])
         for _ in range(groups):
-            first_free += cursor.unsigned()
-            cursor.byte()
+            first_free += cursor.read_unsigned()
+            cursor.read_byte()
         declared = body[start : cursor.pos]
         found = _first_try_opcode(
             Cursor(body, cursor.pos, len(body), f"a function of {library.name}"), finder
@@ -108,7 +108,7 @@ def convert_legacy_exceptions(library: SharedLibrary) -> None:
             library.bodies[index] = b"".join([leb(groups + bool(added)), declared, added, code])
 
 
-def _first_try_opcode(cursor: Cursor, finder: GrowthFinder) -> int | None:
+def _first_try_opcode(cursor: Cursor, finder: GrowInstructionFinder) -> int | None:
     """Return the opcode of the first `try` or `try_table`, or None if there is neither."""
     ordinary = ordinary_instructions_pattern(frozenset())
     while cursor.pos < cursor.end:
@@ -127,7 +127,9 @@ class _Reader:
     Parsing is a separate pass, because a `try` can be rewritten only once all its clauses are known.
     """
 
-    def __init__(self, library: SharedLibrary, tags: int, cursor: Cursor, finder: GrowthFinder) -> None:
+    def __init__(
+        self, library: SharedLibrary, tags: int, cursor: Cursor, finder: GrowInstructionFinder
+    ) -> None:
         self._types, self._tags, self._cursor, self._finder = library.types, tags, cursor, finder
         self.function = _Block(_BLOCK)
         self._open = [self.function]
@@ -141,7 +143,7 @@ class _Reader:
             start = cursor.pos
             if (found := ordinary.match(cursor.data, start, cursor.end)) is not None:
                 cursor.pos = found.end()
-            elif (control := self._read_control_instruction(cursor.byte())) is not None:
+            elif (control := self._read_control_instruction(cursor.read_byte())) is not None:
                 instructions.append(control)
                 continue
             else:
@@ -155,16 +157,16 @@ class _Reader:
     def _read_control_instruction(self, opcode: int) -> _Instruction | None:
         """Read the operands of a control instruction. Return None for any other instruction."""
         if opcode in (_BLOCK, _LOOP, _IF, _TRY):
-            return _Instruction(opcode, [self._begin(opcode)])
+            return _Instruction(opcode, [self._read_block_start(opcode)])
         if opcode in (_BR, _BR_IF, _BR_TABLE):
-            count = self._cursor.unsigned() + 1 if opcode == _BR_TABLE else 1
-            return _Instruction(opcode, [self._open[self._label()] for _ in range(count)])
+            count = self._cursor.read_unsigned() + 1 if opcode == _BR_TABLE else 1
+            return _Instruction(opcode, [self._open[self._read_label()] for _ in range(count)])
         if opcode in (_CATCH, _CATCH_ALL):
-            return self._read_catch(self._cursor.unsigned() if opcode == _CATCH else None)
+            return self._read_catch(self._cursor.read_unsigned() if opcode == _CATCH else None)
         if opcode in (_END, _DELEGATE):
             return _Instruction(_END, [self._open.pop() if opcode == _END else self._read_delegate()])
         if opcode == _RETHROW:
-            block = self._open[self._label()]
+            block = self._open[self._read_label()]
             if block.clause < 0:
                 raise self._cursor.malformed_error("has a rethrow instruction outside a handler")
             block.rethrown.add(block.clause)
@@ -173,16 +175,16 @@ class _Reader:
             raise self._cursor.malformed_error("mixes legacy and standard exception handling")
         return None
 
-    def _label(self) -> int:
+    def _read_label(self) -> int:
         """Read a label, and return the position of its block among the currently open blocks."""
-        position = len(self._open) - 1 - self._cursor.unsigned()
+        position = len(self._open) - 1 - self._cursor.read_unsigned()
         if position < 0:
             raise self._cursor.malformed_error("branches to a label that does not exist")
         return position
 
-    def _begin(self, opcode: int) -> _Block:
+    def _read_block_start(self, opcode: int) -> _Block:
         cursor, outer = self._cursor, self._open[-1]
-        start, index = cursor.pos, cursor.signed(33)
+        start, index = cursor.pos, cursor.read_signed(33)
         if index >= len(self._types):
             raise cursor.malformed_error(f"uses type {index}, which does not exist")
         if opcode == _TRY and index >= 0 and split_function_type(self._types[index])[0]:
@@ -206,7 +208,7 @@ class _Reader:
         if block.opcode != _TRY or block.clauses:
             raise self._cursor.malformed_error("has a delegate instruction outside a try block")
         # The label may name any block. The exception goes to the nearest `try` body from there outwards.
-        around = reversed(self._open[: self._label() + 1])
+        around = reversed(self._open[: self._read_label() + 1])
         block.delegate = next(
             (each for each in around if each.opcode == _TRY and each.clause < 0), self.function
         )
@@ -230,12 +232,12 @@ class _Writer:
     def write(self, instructions: Sequence[_Instruction], function: _Block) -> bytes:
         """Return the function's code."""
         if function.is_delegated_to:
-            function.receiver = self._begin(_BLOCK, _EXNREF)
+            function.receiver = self._open_block(_BLOCK, _EXNREF)
         for opcode, blocks, clause, code in instructions:
             if opcode == _UNCHANGED_CODE_MARKER:
                 self._out.append(code)
             elif opcode in (_BLOCK, _LOOP, _IF):
-                blocks[0].label = self._begin(opcode, blocks[0].type)
+                blocks[0].label = self._open_block(opcode, blocks[0].type)
             elif opcode == _TRY:
                 self._begin_try(blocks[0])
             elif opcode == _CATCH:
@@ -243,19 +245,19 @@ class _Writer:
             elif opcode == _END:
                 if not blocks[0].clauses:
                     self._end_body(blocks[0])
-                self._end()
+                self._close_block()
             elif opcode == _RETHROW:
                 self._out.append(_LOCAL_GET + self._exception_local_index(blocks[0]) + _THROW_REF)
             else:
                 self._write_branch(opcode, blocks)
         return b"".join(self._out)
 
-    def _begin(self, opcode: int, operands: bytes) -> int:
+    def _open_block(self, opcode: int, operands: bytes) -> int:
         self._out.append(bytes([opcode]) + operands)
         self._depth += 1
         return self._depth
 
-    def _end(self) -> None:
+    def _close_block(self) -> None:
         self._out.append(bytes([_END]))
         self._depth -= 1
 
@@ -270,9 +272,9 @@ class _Writer:
 
     def _begin_try(self, block: _Block) -> None:
         if block.clauses:
-            block.label = self._begin(_BLOCK, block.type)
+            block.label = self._open_block(_BLOCK, block.type)
             for clause in reversed(range(len(block.clauses))):
-                self._begin(_BLOCK, self._handler_type(block, clause))
+                self._open_block(_BLOCK, self._handler_type(block, clause))
         # The kinds of clauses are 0: catch, 1: catch_ref, 2: catch_all, 3: catch_all_ref.
         catches = [
             bytes([2 * (tag is None) + (n in block.rethrown)]) + (b"" if tag is None else leb(tag)) + leb(n)
@@ -280,10 +282,10 @@ class _Writer:
         ]
         if block.delegate is not None:
             catches = [_CATCH_ALL_REF + leb(self._depth - block.delegate.receiver)]
-        inner = self._begin(_TRY_TABLE, block.type + leb(len(catches)) + b"".join(catches))
+        inner = self._open_block(_TRY_TABLE, block.type + leb(len(catches)) + b"".join(catches))
         block.label = block.label or inner
         if block.is_delegated_to:
-            block.receiver = self._begin(_BLOCK, _EXNREF)
+            block.receiver = self._open_block(_BLOCK, _EXNREF)
 
     def _handler_type(self, block: _Block, clause: int) -> bytes:
         """Return the type of the block to which a clause branches."""
@@ -297,9 +299,9 @@ class _Writer:
     def _begin_handler(self, block: _Block, clause: int) -> None:
         if clause == 0:
             self._end_body(block)
-            self._end()
+            self._close_block()
         self._write_branch(_BR, [block])
-        self._end()
+        self._close_block()
         if clause in block.rethrown:
             self._out.append(_LOCAL_SET + self._exception_local_index(block))
 
@@ -307,5 +309,5 @@ class _Writer:
         """End the body of a `try` block with code that rethrows the exceptions delegated to the block."""
         if block.is_delegated_to:
             self._write_branch(_BR, [block])
-            self._end()
+            self._close_block()
             self._out.append(_THROW_REF)

@@ -118,7 +118,7 @@ class Layout:
                     self.table = place + size
         missing = {}
         for library in self.libraries:
-            if names := self._resolve(library):
+            if names := self._resolve_imports(library):
                 missing[library.name] = names
         if missing:
             library_name, names = next(iter(missing.items()))
@@ -134,10 +134,10 @@ class Layout:
         """Return the names of the libraries whose functions or data a library uses."""
         return self._dependencies.get(library.name, set())
 
-    def _resolve(self, library: SharedLibrary) -> set[str]:
+    def _resolve_imports(self, library: SharedLibrary) -> set[str]:
         """Point each of a library's imports at its source, and return the unresolved names."""
         missing = set()
-        self._import_own_tags(library)
+        self._replace_defined_tags_with_imports(library)
         for index, each in enumerate(library.imports):
             if each.kind == GLOBAL and each.name in (MEMORY_BASE, TABLE_BASE):
                 found: tuple[str, str] | None = (ADDRESSES_MODULE, f"{library.name} {each.name}")
@@ -149,7 +149,9 @@ class Layout:
                 if found is not None:
                     library.imports[index] = LibraryImport(*found, GLOBAL, _CONSTANT_I32_TYPE)
             elif each.kind == FUNCTION:
-                found = self._source(library, each.name) or self._undefined_function_stub(library, each)
+                found = self._resolve_function(library, each.name) or self._undefined_function_stub(
+                    library, each
+                )
                 if found is not None:
                     library.imports[index] = LibraryImport(*found, FUNCTION, each.description)
             elif each.kind == TAG:
@@ -169,13 +171,13 @@ class Layout:
                 missing.add(each.name)
         return missing
 
-    def _import_own_tags(self, library: SharedLibrary) -> None:
+    def _replace_defined_tags_with_imports(self, library: SharedLibrary) -> None:
         """Replace a library's own exception tags with imported tags that have the same indices.
 
         See invariant 3 in the module docstring.
         """
         names = {index: name for name, (kind, index) in library.exports.items() if kind == TAG}
-        for index, description in enumerate(library.tags, len(library.imported(TAG))):
+        for index, description in enumerate(library.tags, len(library.imports_of_kind(TAG))):
             name = names.get(index, f"{index} of {library.name}")
             library.imports.append(LibraryImport(_ENVIRONMENT, name, TAG, description))
         library.tags = []
@@ -197,7 +199,7 @@ class Layout:
         self.absent[key] = library.types[read_index(wanted.description)]
         return ADDRESSES_MODULE, key
 
-    def _source(self, library: SharedLibrary, name: str) -> tuple[str, str] | None:
+    def _resolve_function(self, library: SharedLibrary, name: str) -> tuple[str, str] | None:
         """Resolve a function to its module and name."""
         if library.exports.get(name, (-1, 0))[0] == FUNCTION:  # no instance can import from itself
             key = f"{name} of {library.name}"

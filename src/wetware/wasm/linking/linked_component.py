@@ -21,7 +21,7 @@ from wetware.wasm.component.index_spaces import CORE_INSTANCE, CORE_MODULE, Inde
 from wetware.wasm.linking.adapters import adapt_functions
 from wetware.wasm.linking.exceptions import convert_legacy_exceptions
 from wetware.wasm.linking.layout import ADDRESSES_MODULE, INTERPRETER, Interpreter, Layout, is_library_needed
-from wetware.wasm.linking.setup import addresses_module, initializer_module
+from wetware.wasm.linking.setup import build_address_exports_module, initializer_module
 from wetware.wasm.linking.shared_library import SharedLibrary
 from wetware.wasm.linking.stack_checks import add_stack_checks
 from wetware.wasm.linking.start_function import export_start_without_zeroing
@@ -78,7 +78,7 @@ def _prepared_file_name(content: bytes) -> str:
     return f"{blake3(content).update(_LINKER_VERSION).hexdigest()}.prepared"
 
 
-def _prepare(name: str, content: bytes, folders: Sequence[Path] = ()) -> SharedLibrary:
+def _prepare_library(name: str, content: bytes, folders: Sequence[Path] = ()) -> SharedLibrary:
     """Parse and rewrite a library, or load an already rewritten copy from one of `folders`."""
     file_name = _prepared_file_name(content)
     for folder in folders:
@@ -99,7 +99,8 @@ def prepared_files(libraries: Mapping[str, bytes]) -> dict[str, bytes]:
     """
     everything = {name: _support_library(name) for name in (_SUPPORT, _LIBCXX)} | dict(libraries)
     return {
-        _prepared_file_name(content): _prepare(name, content).dump() for name, content in everything.items()
+        _prepared_file_name(content): _prepare_library(name, content).dump()
+        for name, content in everything.items()
     }
 
 
@@ -107,11 +108,11 @@ def _prepare_libraries(
     interpreter: Interpreter, contents: Mapping[str, bytes], folders: Sequence[Path]
 ) -> list[SharedLibrary]:
     """Return the required support libraries, followed by the libraries in `contents`."""
-    libraries = [_prepare(_SUPPORT, _support_library(_SUPPORT), folders)]
-    libraries += (_prepare(name, content, folders) for name, content in contents.items())
+    libraries = [_prepare_library(_SUPPORT, _support_library(_SUPPORT), folders)]
+    libraries += (_prepare_library(name, content, folders) for name, content in contents.items())
     libcxx = _support_library(_LIBCXX)
     if is_library_needed(SharedLibrary.read(_LIBCXX, libcxx, interface=True), interpreter, libraries):
-        libraries.insert(1, _prepare(_LIBCXX, libcxx, folders))
+        libraries.insert(1, _prepare_library(_LIBCXX, libcxx, folders))
     return libraries
 
 
@@ -142,8 +143,10 @@ def link(
         for place, content in library.data:
             memory[start + place : start + place + len(content)] = content
     appender = _ComponentAppender(data)
-    instances = {INTERPRETER: appender.instance_of(main_module(data)[0])}
-    instances[ADDRESSES_MODULE] = appender.add(addresses_module(layout, table - interpreter.table), instances)
+    instances = {INTERPRETER: appender.instance_of_module(main_module(data)[0])}
+    instances[ADDRESSES_MODULE] = appender.add(
+        build_address_exports_module(layout, table - interpreter.table), instances
+    )
     waiting = list(layout.libraries)
     while waiting:
         ready = [each for each in waiting if {given.module for given in each.imports} <= instances.keys()]
@@ -151,7 +154,7 @@ def link(
             raise waiting[0].unlinkable_error("it has a circular dependency on another native module")
         for library in ready:
             given = {each.module: instances[each.module] for each in library.imports}
-            instances[library.name] = appender.add(library.encoded(), given)
+            instances[library.name] = appender.add(library.encode_without_data(), given)
             waiting.remove(library)
     appender.add(opening, instances)
     return LinkedInterpreter(b"".join([data, *appender.added]), bytes(memory) + behind, table)
@@ -166,7 +169,7 @@ class _ComponentAppender:
         self._instances = len(self._spaces.core_instances)
         self.added: list[Buffer] = []
 
-    def instance_of(self, module: int) -> int:
+    def instance_of_module(self, module: int) -> int:
         """Return the only instance of a core module."""
         return next(n for n, each in enumerate(self._spaces.core_instances) if each.module == module)
 

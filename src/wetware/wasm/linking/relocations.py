@@ -44,38 +44,40 @@ def read_pointers(library: SharedLibrary) -> dict[int, Pointer]:
     """Return the pointers in a library's data, keyed by their offset. Raises `UnlinkableError`."""
     found: dict[int, Pointer] = {}
     if RELOCATION_EXPORT in library.exports:
-        _run(library, library.exports[RELOCATION_EXPORT][1], found, set())
+        _interpret_relocation_function(library, library.exports[RELOCATION_EXPORT][1], found, set())
     return found
 
 
-def _run(library: SharedLibrary, function: int, found: dict[int, Pointer], running: set[int]) -> None:
-    imported = len(library.imported(FUNCTION))
+def _interpret_relocation_function(
+    library: SharedLibrary, function: int, found: dict[int, Pointer], running: set[int]
+) -> None:
+    imported = len(library.imports_of_kind(FUNCTION))
     if not 0 <= function - imported < len(library.bodies) or function in running:
         raise library.unlinkable_error("its relocation code has an unsupported form")
     running.add(function)
     body = library.bodies[function - imported]
-    names = [f"{each.module}.{each.name}" for each in library.imported(GLOBAL)]
+    names = [f"{each.module}.{each.name}" for each in library.imports_of_kind(GLOBAL)]
     cursor = Cursor(body, 0, len(body), "a function")
     local: dict[int, Pointer] = {}
-    for _ in range(cursor.unsigned()):
-        cursor.unsigned()
-        cursor.byte()
+    for _ in range(cursor.read_unsigned()):
+        cursor.read_unsigned()
+        cursor.read_byte()
     stack: list[Pointer] = []
     while cursor.pos < cursor.end:
-        code = cursor.byte()
+        code = cursor.read_byte()
         if code == _I32_CONST:
-            stack.append(Pointer("", cursor.signed(32)))
+            stack.append(Pointer("", cursor.read_signed(32)))
         elif code == _GLOBAL_GET:
-            index = cursor.unsigned()
+            index = cursor.read_unsigned()
             stack.append(Pointer(names[index] if index < len(names) else f"own {index}", 0))
         elif code == _LOCAL_GET:
-            stack.append(local.get(cursor.unsigned(), Pointer("", 0)))
+            stack.append(local.get(cursor.read_unsigned(), Pointer("", 0)))
         elif code == _CALL:  # the compiler splits a long function into several
-            _run(library, cursor.unsigned(), found, running)
+            _interpret_relocation_function(library, cursor.read_unsigned(), found, running)
         elif code in (_END, _RETURN):
             break
         elif code in (_LOCAL_SET, _LOCAL_TEE) and stack:
-            local[cursor.unsigned()] = stack.pop() if code == _LOCAL_SET else stack[-1]
+            local[cursor.read_unsigned()] = stack.pop() if code == _LOCAL_SET else stack[-1]
         elif code in (_I32_ADD, _I32_SUB) and len(stack) > 1:
             second, first = stack.pop(), stack.pop()
             if second.base and (first.base or code == _I32_SUB):
@@ -83,8 +85,8 @@ def _run(library: SharedLibrary, function: int, found: dict[int, Pointer], runni
             distance = second.distance if code == _I32_ADD else -second.distance
             stack.append(Pointer(first.base or second.base, first.distance + distance))
         elif code == _I32_STORE and len(stack) > 1:
-            cursor.unsigned()
-            value, to = cursor.unsigned(), stack.pop()
+            cursor.read_unsigned()
+            value, to = cursor.read_unsigned(), stack.pop()
             place = stack.pop()
             found[place.distance + value] = to
         else:

@@ -1,4 +1,4 @@
-"""Builds two helper modules for linked libraries.
+"""Builds the two WebAssembly modules that set up linked libraries.
 
 One provides the libraries' addresses, and the other registers the libraries with `dlopen`.
 
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from wetware.wasm.linking.layout import Layout
     from wetware.wasm.linking.shared_library import SharedLibrary
 
-__all__ = ["addresses_module", "initializer_module"]
+__all__ = ["build_address_exports_module", "initializer_module"]
 
 _MODULE_INIT_PREFIXES: Final = ("PyInit_", "PyModExport_")
 """The name prefixes of the functions through which Python imports a native module."""
@@ -37,7 +37,7 @@ def _wat_string(name: str) -> str:
     return '"' + "".join(f"\\{byte:02x}" for byte in name.encode()) + '"'
 
 
-def addresses_module(layout: Layout, more: int) -> bytes:
+def build_address_exports_module(layout: Layout, more: int) -> bytes:
     """Return a module that grows the table by `more` slots, and exports library addresses as globals.
 
     The module also exports the functions that libraries import from themselves, and calls them through the
@@ -70,7 +70,7 @@ def _signature_wat(kind: bytes) -> str:
     return " ".join(words)
 
 
-class _OpenerModuleBuilder:
+class _InitializerModuleBuilder:
     """Builds the WAT text of the module that initializes libraries when they are opened."""
 
     def __init__(self, layout: Layout) -> None:
@@ -85,7 +85,7 @@ class _OpenerModuleBuilder:
         self.imports.append(f"(import {_wat_string(module)} {_wat_string(name)} (func ${label} {signature}))")
         return f"(call ${label})"
 
-    def library(self, number: int, library: SharedLibrary) -> list[tuple[str, int]]:
+    def add_library(self, number: int, library: SharedLibrary) -> list[tuple[str, int]]:
         """Add a library. Return the name and table slot of the init function of each Python module in it."""
         names = [each.name for each in self.layout.libraries]
         flag = f"(i32.const {self.flags + number})"
@@ -107,7 +107,7 @@ class _OpenerModuleBuilder:
                 self.opened.append(f"${label}")
         return found
 
-    def text(self, libraries: int) -> str:
+    def to_wat(self, libraries: int) -> str:
         """Return the module's text. `libraries` is the address of the list that `dlopen` reads."""
         begins = [
             self._add_import(library.name, START_EXPORT, f"begin{number}")
@@ -134,7 +134,7 @@ def initializer_module(layout: Layout) -> tuple[bytes, bytes, int]:
 
     Returns the module, the data to place after the libraries' data, and the new table size.
     """
-    opening = _OpenerModuleBuilder(layout)
+    opening = _InitializerModuleBuilder(layout)
     start = layout.memory
     content = bytearray(-(-len(layout.libraries) // 4) * 4)  # the flags
 
@@ -150,8 +150,8 @@ def initializer_module(layout: Layout) -> tuple[bytes, bytes, int]:
     libraries = []
     for number, library in enumerate(layout.libraries):
         symbols = [
-            (name.encode(), struct.pack("<I", place)) for name, place in opening.library(number, library)
+            (name.encode(), struct.pack("<I", place)) for name, place in opening.add_library(number, library)
         ]
         libraries.append((library.name.encode(), struct.pack("<2I", len(symbols), put(named(symbols)))))
     all_ = put(struct.pack("<2I", len(libraries), put(named(libraries))))
-    return wat_to_wasm(opening.text(all_).encode()), bytes(content), opening.first + len(opening.opened)
+    return wat_to_wasm(opening.to_wat(all_).encode()), bytes(content), opening.first + len(opening.opened)

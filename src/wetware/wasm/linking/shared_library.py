@@ -115,12 +115,12 @@ class SharedLibrary:
             raise library.unlinkable_error("it is not a WebAssembly module")
         cursor = Cursor(data, 8, len(data))
         while cursor.pos < cursor.end:
-            number, size = cursor.byte(), cursor.unsigned()
+            number, size = cursor.read_byte(), cursor.read_unsigned()
             content = Cursor(data, cursor.skip(size), cursor.pos, f"a section of {name}")
             if number == _CODE:
                 library.code_bytes = size
             if not interface or number in _INTERFACE_SECTIONS:
-                library._section(number, content)
+                library._read_section(number, content)
         if not library.memory[0] and library.data:
             raise library.unlinkable_error("it is not a shared library: it has no dylink.0 section")
         if not interface:
@@ -139,10 +139,10 @@ class SharedLibrary:
 
     def _check_indices(self) -> None:
         """Validate all indices outside the code section, so that later steps need not validate them."""
-        counts = {kind: len(self.imported(kind)) for kind in (FUNCTION, TABLE, MEMORY, GLOBAL, TAG)}
+        counts = {kind: len(self.imports_of_kind(kind)) for kind in (FUNCTION, TABLE, MEMORY, GLOBAL, TAG)}
         for kind, own in ((FUNCTION, self.functions), (GLOBAL, self.globals), (TAG, self.tags)):
             counts[kind] += len(own)
-        types = [*self.functions, *(read_index(each.description) for each in self.imported(FUNCTION))]
+        types = [*self.functions, *(read_index(each.description) for each in self.imports_of_kind(FUNCTION))]
         types += self._tag_type_indices()
         functions = [*self.elements, *([] if self.start is None else [self.start])]
         for what, indices, count in (
@@ -163,76 +163,82 @@ class SharedLibrary:
         """Return the error for an unsupported feature."""
         return UnlinkableError(f"the native module {self.name} cannot be linked: {why}")
 
-    def _section(self, number: int, content: Cursor) -> None:
+    def _read_section(self, number: int, content: Cursor) -> None:
         if number == _CUSTOM:
-            if content.name(_MAX_NAME_BYTES) == "dylink.0":
+            if content.read_utf8_name(_MAX_NAME_BYTES) == "dylink.0":
                 self._read_dylink_section(content)
         elif number == _START:
-            self.start = content.unsigned()
+            self.start = content.read_unsigned()
         elif number == _DATA_COUNT:
             pass  # not needed: data goes into the memory image
         else:
             readers = {
                 _TYPE: self._read_type_entry,
                 _IMPORT: self._read_import_entry,
-                _FUNCTION: lambda cursor: self.functions.append(cursor.unsigned()),
-                _TAG: lambda cursor: self.tags.append(bytes([cursor.byte()]) + leb(cursor.unsigned())),
+                _FUNCTION: lambda cursor: self.functions.append(cursor.read_unsigned()),
+                _TAG: lambda cursor: self.tags.append(
+                    bytes([cursor.read_byte()]) + leb(cursor.read_unsigned())
+                ),
                 _GLOBAL: self._read_global_entry,
                 _EXPORT: self._read_export_entry,
                 _ELEMENT: self._read_element_segment,
-                _CODE: self._body,
+                _CODE: self._read_function_body,
                 _DATA: self._read_data_segment,
             }
             if number not in readers:
                 raise self.unlinkable_error(f"it has an unsupported section with id {number}")
-            for _ in range(content.unsigned()):
+            for _ in range(content.read_unsigned()):
                 readers[number](content)
             content.expect_end()
 
     def _read_dylink_section(self, cursor: Cursor) -> None:
         while cursor.pos < cursor.end:
-            number, size = cursor.byte(), cursor.unsigned()
+            number, size = cursor.read_byte(), cursor.read_unsigned()
             part = Cursor(cursor.data, cursor.skip(size), cursor.pos, f"the section dylink.0 of {self.name}")
             if number == _DYLINK_SIZES:
-                memory, memory_align, table, table_align = (part.unsigned() for _ in range(4))
+                memory, memory_align, table, table_align = (part.read_unsigned() for _ in range(4))
                 if max(memory, table) > _MAX_REQUESTED_SIZE or max(memory_align, table_align) > 16:
                     raise self.unlinkable_error(
                         f"its size ({memory} bytes, {table} table slots) or alignment is too large"
                     )
                 self.memory, self.table = (memory, 1 << memory_align), (table, 1 << table_align)
             elif number == _DYLINK_IMPORTS:
-                for _ in range(part.unsigned()):
+                for _ in range(part.read_unsigned()):
                     _module, name, flags = (
-                        part.name(_MAX_NAME_BYTES),
-                        part.name(_MAX_NAME_BYTES),
-                        part.unsigned(),
+                        part.read_utf8_name(_MAX_NAME_BYTES),
+                        part.read_utf8_name(_MAX_NAME_BYTES),
+                        part.read_unsigned(),
                     )
                     if flags & _WEAK_FLAG:
                         self.weak.add(name)
 
     def _read_type_entry(self, cursor: Cursor) -> None:
         start = cursor.pos
-        if cursor.byte() != 0x60:
+        if cursor.read_byte() != 0x60:
             raise self.unlinkable_error("it declares a type other than a function type")
         for _ in range(2):
-            cursor.skip(cursor.unsigned())
+            cursor.skip(cursor.read_unsigned())
         self.types.append(bytes(cursor.data[start : cursor.pos]))
 
     def _read_import_entry(self, cursor: Cursor) -> None:
-        module, name, kind = cursor.name(_MAX_NAME_BYTES), cursor.name(_MAX_NAME_BYTES), cursor.byte()
+        module, name, kind = (
+            cursor.read_utf8_name(_MAX_NAME_BYTES),
+            cursor.read_utf8_name(_MAX_NAME_BYTES),
+            cursor.read_byte(),
+        )
         start = cursor.pos
         if kind == GLOBAL:
             cursor.skip(2)
         elif kind in (FUNCTION, TAG):
             cursor.skip(int(kind == TAG))
-            cursor.unsigned()
+            cursor.read_unsigned()
         elif kind in (TABLE, MEMORY):
             cursor.skip(int(kind == TABLE))
-            flags = cursor.byte()
+            flags = cursor.read_byte()
             if flags > 1:
                 raise self.unlinkable_error("it imports a shared or 64-bit memory or table")
             for _ in range(1 + flags):
-                cursor.unsigned()
+                cursor.read_unsigned()
         else:
             raise self.unlinkable_error(f"it imports {name}, which is of an unknown kind")
         self.imports.append(LibraryImport(module, name, kind, bytes(cursor.data[start : cursor.pos])))
@@ -243,51 +249,51 @@ class SharedLibrary:
         self.globals.append(bytes(cursor.data[start : cursor.pos]))
 
     def _read_export_entry(self, cursor: Cursor) -> None:
-        name = cursor.name(_MAX_NAME_BYTES)
-        self.exports[name] = cursor.byte(), cursor.unsigned()
+        name = cursor.read_utf8_name(_MAX_NAME_BYTES)
+        self.exports[name] = cursor.read_byte(), cursor.read_unsigned()
 
     def _read_offset(self, cursor: Cursor, base: str) -> int:
         """Read the expression `base + constant`, where `base` is an imported global. Return the constant."""
-        code, index = cursor.byte(), cursor.unsigned()
+        code, index = cursor.read_byte(), cursor.read_unsigned()
         given = [each.name for each in self.imports if each.kind == GLOBAL]
         found = 0
         if code != _GLOBAL_GET or index >= len(given) or given[index] != base:
             raise self.unlinkable_error("it has a segment whose offset is not constant")
-        if (following := cursor.byte()) == _I32_CONST:
-            found = cursor.signed(32)
-            if cursor.byte() != _I32_ADD:
+        if (following := cursor.read_byte()) == _I32_CONST:
+            found = cursor.read_signed(32)
+            if cursor.read_byte() != _I32_ADD:
                 raise self.unlinkable_error("it has a segment whose offset is not constant")
-            following = cursor.byte()
+            following = cursor.read_byte()
         if following != _END or found < 0:
             raise self.unlinkable_error("it has a segment whose offset is not constant")
         return found
 
     def _read_element_segment(self, cursor: Cursor) -> None:
-        if cursor.unsigned() or self.elements or self._read_offset(cursor, "__table_base"):
+        if cursor.read_unsigned() or self.elements or self._read_offset(cursor, "__table_base"):
             raise self.unlinkable_error("it has an unsupported element segment")
-        self.elements = [cursor.unsigned() for _ in range(cursor.unsigned())]
+        self.elements = [cursor.read_unsigned() for _ in range(cursor.read_unsigned())]
 
-    def _body(self, cursor: Cursor) -> None:
-        size = cursor.unsigned()
+    def _read_function_body(self, cursor: Cursor) -> None:
+        size = cursor.read_unsigned()
         self.bodies.append(cursor.data[cursor.skip(size) : cursor.pos])
 
     def _read_data_segment(self, cursor: Cursor) -> None:
-        if cursor.unsigned():
+        if cursor.read_unsigned():
             raise self.unlinkable_error("it has an unsupported kind of data segment, such as a passive one")
-        place, size = self._read_offset(cursor, "__memory_base"), cursor.unsigned()
+        place, size = self._read_offset(cursor, "__memory_base"), cursor.read_unsigned()
         content = cursor.data[cursor.skip(size) : cursor.pos]
         if place + size > self.memory[0]:
             raise self.unlinkable_error("its data exceeds its declared memory size")
         self.data.append((place, content))
 
     # --- queries
-    def imported(self, kind: int) -> list[LibraryImport]:
+    def imports_of_kind(self, kind: int) -> list[LibraryImport]:
         """Return the imports of one kind, in index order."""
         return [each for each in self.imports if each.kind == kind]
 
     def type_of(self, function: int) -> bytes:
         """Return the type of a function, in binary form."""
-        given = self.imported(FUNCTION)
+        given = self.imports_of_kind(FUNCTION)
         own = function - len(given)
         index = read_index(given[function].description) if own < 0 else self.functions[own]
         return self.types[index]
@@ -297,18 +303,18 @@ class SharedLibrary:
         return [self.types[index] for index in self._tag_type_indices()]
 
     def _tag_type_indices(self) -> list[int]:
-        descriptions = (*(each.description for each in self.imported(TAG)), *self.tags)
+        descriptions = (*(each.description for each in self.imports_of_kind(TAG)), *self.tags)
         return [read_index(each[1:]) for each in descriptions]
 
     def exported_data_offset(self, name: str) -> int:
         """Return the offset of exported data within the library's memory."""
-        own = self.exports[name][1] - len(self.imported(GLOBAL))
+        own = self.exports[name][1] - len(self.imports_of_kind(GLOBAL))
         if not 0 <= own < len(self.globals):
             raise self.unlinkable_error(f"its export {name} does not have a constant address")
         cursor = Cursor(self.globals[own], 2, len(self.globals[own]), "a global")
-        if cursor.byte() != _I32_CONST:
+        if cursor.read_byte() != _I32_CONST:
             raise self.unlinkable_error(f"its export {name} does not have a constant address")
-        return cursor.signed(32) & 0xFFFF_FFFF
+        return cursor.read_signed(32) & 0xFFFF_FFFF
 
     def type_index(self, of: bytes) -> int:
         """Return the index of a type, adding the type if necessary."""
@@ -322,14 +328,15 @@ class SharedLibrary:
         values = {each.name: getattr(self, each.name) for each in fields(self) if each.name != "name"}
         return marshal.dumps(values | {"imports": list(map(tuple, self.imports))}, _MARSHAL_VERSION)
 
-    def encoded(self) -> bytes:
+    def encode_without_data(self) -> bytes:
         """Encode the module without its data segments, because the memory image already contains them."""
         imports = [
             name_bytes(each.module) + name_bytes(each.name) + bytes([each.kind]) + each.description
             for each in self.imports
         ]
         table = next(
-            (n for n, each in enumerate(self.imported(GLOBAL)) if each.name.endswith("__table_base")), 0
+            (n for n, each in enumerate(self.imports_of_kind(GLOBAL)) if each.name.endswith("__table_base")),
+            0,
         )
         functions = leb(len(self.elements)) + b"".join(map(leb, self.elements))
         sections: dict[int, Sequence[Buffer]] = {
@@ -346,13 +353,15 @@ class SharedLibrary:
         for number, entries in sections.items():
             if entries:
                 count = len(self.bodies) if number == _CODE else len(entries)
-                content += _section(number, [leb(count), *entries])
+                content += _encode_section(number, [leb(count), *entries])
         # Backtraces show this name.
         named = name_bytes(self.name)
-        return b"".join([*content, *_section(_CUSTOM, [name_bytes("name"), b"\0", leb(len(named)), named])])
+        return b"".join(
+            [*content, *_encode_section(_CUSTOM, [name_bytes("name"), b"\0", leb(len(named)), named])]
+        )
 
 
-def _section(number: int, content: Iterable[Buffer]) -> list[Buffer]:
+def _encode_section(number: int, content: Iterable[Buffer]) -> list[Buffer]:
     parts = list(content)
     return [bytes([number]), leb(sum(map(len, parts))), *parts]
 
@@ -360,10 +369,10 @@ def _section(number: int, content: Iterable[Buffer]) -> list[Buffer]:
 def split_function_type(function_type: bytes) -> tuple[bytes, bytes]:
     """Split a function type into its parameter types and its result types, one byte each."""
     cursor = Cursor(function_type, 1, len(function_type))
-    parameters = function_type[cursor.skip(cursor.unsigned()) : cursor.pos]
-    return parameters, function_type[cursor.skip(cursor.unsigned()) : cursor.pos]
+    parameters = function_type[cursor.skip(cursor.read_unsigned()) : cursor.pos]
+    return parameters, function_type[cursor.skip(cursor.read_unsigned()) : cursor.pos]
 
 
 def read_index(description: bytes) -> int:
     """Read the type index at the start of an encoded function import or declaration."""
-    return Cursor(description, 0, len(description)).unsigned()
+    return Cursor(description, 0, len(description)).read_unsigned()

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.linking.shared_library import FUNCTION, GLOBAL, I32, LibraryImport
 from wetware.wasm.loading.binary import Buffer, Cursor, leb, signed_leb
-from wetware.wasm.loading.instructions import GrowthFinder, ordinary_instructions_pattern
+from wetware.wasm.loading.instructions import GrowInstructionFinder, ordinary_instructions_pattern
 from wetware.wasm.loading.merging import STACK_POINTER_GLOBAL
 
 if TYPE_CHECKING:
@@ -45,7 +45,7 @@ def add_stack_checks(library: SharedLibrary) -> None:
 
     Raises `MalformedModuleError` or `UnknownInstructionError` if the code is corrupt.
     """
-    names = [each.name for each in library.imported(GLOBAL)]
+    names = [each.name for each in library.imports_of_kind(GLOBAL)]
     if STACK_POINTER_GLOBAL not in names:
         return
     floor = len(names)
@@ -59,7 +59,7 @@ def add_stack_checks(library: SharedLibrary) -> None:
     }
     pointer, overflow = (
         names.index(STACK_POINTER_GLOBAL),
-        len(library.imported(FUNCTION)) + len(library.functions),
+        len(library.imports_of_kind(FUNCTION)) + len(library.functions),
     )
     rewriter = _StackCheckInserter(
         pointer, floor, moved, encode_overflow_check(pointer, floor, _RED_ZONE_BYTES, overflow)
@@ -69,11 +69,15 @@ def add_stack_checks(library: SharedLibrary) -> None:
 
 
 class _StackCheckInserter:
-    """Inserts `check` after writes to the global `pointer`, and renumbers the global `old` to `new`."""
+    """Rewrites function bodies to check for a stack overflow after they write the stack pointer.
+
+    `check` is the code to insert, and `pointer` is the index of the stack pointer's global. References to the
+    global with the index `old` are changed to the index `new`.
+    """
 
     def __init__(self, pointer: int, old: int, new: int, check: bytes) -> None:
         self._pointer, self._old, self._new, self._check = pointer, old, new, check
-        self._finder = GrowthFinder(steps=1 << 62)  # a library's size is already bounded
+        self._finder = GrowInstructionFinder(steps=1 << 62)  # a library's size is already bounded
 
     def rewrite(self, original: Buffer, name: str) -> Buffer:
         body = bytes(original)
@@ -85,16 +89,16 @@ class _StackCheckInserter:
             frozenset((_GLOBAL_GET, _GLOBAL_SET) if reads_old else (_GLOBAL_SET,))
         )
         cursor = Cursor(body, 0, len(body), f"a function of {name}")
-        for _ in range(cursor.unsigned()):  # groups of local variables: a count and a type
-            cursor.unsigned()
-            cursor.byte()
+        for _ in range(cursor.read_unsigned()):  # groups of local variables: a count and a type
+            cursor.read_unsigned()
+            cursor.read_byte()
         copied, pieces = 0, []
         while (at := cursor.pos) < cursor.end:
             if (found := ordinary.match(body, at)) is not None:
                 cursor.pos = found.end()
             elif body[at] not in (_GLOBAL_GET, _GLOBAL_SET):
                 self._finder.skip_instruction(cursor)
-            elif (operation := (cursor.byte(), cursor.unsigned()))[1] == self._old:
+            elif (operation := (cursor.read_byte(), cursor.read_unsigned()))[1] == self._old:
                 pieces += [body[copied : at + 1], leb(self._new)]
                 copied = cursor.pos
             elif operation == (_GLOBAL_SET, self._pointer) and not _is_epilogue(body, at):

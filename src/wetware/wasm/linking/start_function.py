@@ -1,4 +1,4 @@
-"""Removes the one-time initialization from a library's start function, which runs in every process.
+"""Removes the code that zeroes memory from a library's start function, because every process runs it.
 
 The start function computes the library's addresses, which each instance keeps in globals. It also zeroes the
 uninitialized variables. Those are already zero in the initial image, and in a later snapshot they must keep
@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.linking.shared_library import FUNCTION
 from wetware.wasm.loading.binary import Cursor
-from wetware.wasm.loading.instructions import GrowthFinder
+from wetware.wasm.loading.instructions import GrowInstructionFinder
 
 if TYPE_CHECKING:
     from wetware.wasm.linking.shared_library import SharedLibrary
@@ -38,7 +38,7 @@ def export_start_without_zeroing(library: SharedLibrary) -> None:
 
 
 def _remove_zeroing(library: SharedLibrary, function: int, changed: set[int]) -> None:
-    own = function - len(library.imported(FUNCTION))
+    own = function - len(library.imports_of_kind(FUNCTION))
     if not 0 <= own < len(library.bodies):
         raise library.unlinkable_error("its start code calls a function that it does not define")
     if function in changed:
@@ -46,22 +46,24 @@ def _remove_zeroing(library: SharedLibrary, function: int, changed: set[int]) ->
     changed.add(function)
     body = bytearray(library.bodies[own])
     content = bytes(body)
-    cursor, finder = Cursor(content, 0, len(content), "a function"), GrowthFinder()
-    for _ in range(cursor.unsigned()):
-        cursor.unsigned()
-        cursor.byte()
+    cursor, finder = Cursor(content, 0, len(content), "a function"), GrowInstructionFinder()
+    for _ in range(cursor.read_unsigned()):
+        cursor.read_unsigned()
+        cursor.read_byte()
     constant = None
     while cursor.pos < cursor.end:
         start, code = cursor.pos, content[cursor.pos]
         finder.skip_instruction(cursor)
         size = cursor.pos - start
         if code == _CALL:
-            _remove_zeroing(library, Cursor(content, start + 1, cursor.pos).unsigned(), changed)
+            _remove_zeroing(library, Cursor(content, start + 1, cursor.pos).read_unsigned(), changed)
         elif content[start : start + 2] == _MEMORY_FILL_OPCODE:
             body[start : cursor.pos] = _DROP * 3 + _NOP * (size - 3)
         elif code in _STORE_OPCODES:
             if constant != 0:
                 raise library.unlinkable_error("its start function writes non-zero data to memory")
             body[start : cursor.pos] = _DROP * 2 + _NOP * (size - 2)
-        constant = Cursor(content, start + 1, cursor.pos).signed(64) if code in _CONSTANT_OPCODES else None
+        constant = (
+            Cursor(content, start + 1, cursor.pos).read_signed(64) if code in _CONSTANT_OPCODES else None
+        )
     library.bodies[own] = bytes(body)

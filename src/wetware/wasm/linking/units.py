@@ -30,7 +30,7 @@ from wetware.wasm.loading.module import read_module
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
-__all__ = ["CompilationUnits", "split_into_units"]
+__all__ = ["CompilationUnits", "split_into_compilation_units"]
 
 _MIN_UNIT_BYTES: Final = 32 * 1024
 """The minimum code size for a module other than a library to be compiled as a separate unit."""
@@ -51,7 +51,7 @@ class CompilationUnits:
     modules: Mapping[str, bytes]
 
 
-def split_into_units(component: Buffer) -> CompilationUnits:
+def split_into_compilation_units(component: Buffer) -> CompilationUnits:
     """Split a component into compilation units. Raises the errors of `Cursor` for malformed input."""
     data = byte_view(component)
     spaces = IndexSpaces(data)
@@ -110,7 +110,7 @@ def _encode_module_type(module: SharedLibrary, content: bytes, exports: Iterable
     """Return the type of a core module, with all its imports and the given exports."""
     types: dict[bytes, int] = {}
     declared: list[bytes] = []
-    globals_ = [*(each.description for each in module.imported(GLOBAL)), *module.globals]
+    globals_ = [*(each.description for each in module.imports_of_kind(GLOBAL)), *module.globals]
 
     def function(kind: bytes) -> bytes:
         if kind not in types:

@@ -116,7 +116,7 @@ class Cursor:
         """Return the error for a format violation at this position."""
         return MalformedModuleError(f"{self.what or 'the module'} {problem}; build the program again")
 
-    def byte(self) -> int:
+    def read_byte(self) -> int:
         """Read one byte."""
         pos = self.pos
         if pos >= self.end:
@@ -132,7 +132,7 @@ class Cursor:
         self.pos = start + size
         return start
 
-    def unsigned(self, bits: int = 32) -> int:
+    def read_unsigned(self, bits: int = 32) -> int:
         """Read an unsigned LEB128 integer of at most `bits` bits."""
         pos, data = self.pos, self.data
         if pos < self.end and (first := data[pos]) < 0x80:
@@ -140,7 +140,7 @@ class Cursor:
             return first
         value = shift = 0
         while shift < bits:
-            byte = self.byte()
+            byte = self.read_byte()
             value |= (byte & 0x7F) << shift
             if byte < 0x80:
                 if value >> bits:
@@ -149,11 +149,11 @@ class Cursor:
             shift += 7
         raise self.malformed_error(f"has a number of more than {bits} bits")
 
-    def signed(self, bits: int = 33) -> int:
+    def read_signed(self, bits: int = 33) -> int:
         """Read a signed LEB128 integer of at most `bits` bits."""
         value = shift = 0
         while shift < bits:
-            byte = self.byte()
+            byte = self.read_byte()
             value |= (byte & 0x7F) << shift
             shift += 7
             if byte < 0x80:
@@ -164,9 +164,9 @@ class Cursor:
                 break
         raise self.malformed_error(f"has a number of more than {bits} bits")
 
-    def name(self, longest: int) -> str:
+    def read_utf8_name(self, longest: int) -> str:
         """Read a UTF-8 name of at most `longest` bytes."""
-        size = self.unsigned()
+        size = self.read_unsigned()
         if size > longest:
             raise self.malformed_error(f"has a name of {size} bytes, but the limit is {longest}")
         start = self.skip(size)

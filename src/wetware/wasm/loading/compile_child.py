@@ -107,16 +107,18 @@ def _set_rlimits(address_bytes: int, cpu_seconds: int) -> None:
 def _receive(requests: SimpleQueue[_Request]) -> None:
     try:
         while True:
-            size, address_bytes, cpu_seconds, *lengths = REQUEST_HEADER.unpack(_read(REQUEST_HEADER.size))
-            compiler, output = (os.fsdecode(_read(length)) for length in lengths)
-            requests.put((address_bytes, cpu_seconds, compiler, output, _read(size)))
+            size, address_bytes, cpu_seconds, *lengths = REQUEST_HEADER.unpack(
+                _read_exactly(REQUEST_HEADER.size)
+            )
+            compiler, output = (os.fsdecode(_read_exactly(length)) for length in lengths)
+            requests.put((address_bytes, cpu_seconds, compiler, output, _read_exactly(size)))
     except MemoryError:
         os._exit(STATUS_OUT_OF_MEMORY)
     except EOFError:
         os._exit(STATUS_PARENT_GONE)
 
 
-def _read(size: int) -> bytes:
+def _read_exactly(size: int) -> bytes:
     data = sys.stdin.buffer.read(size)
     if len(data) < size:
         raise EOFError

@@ -6,7 +6,7 @@ Invariants:
    it.
 2. Entries are native code, so one is used only if its keyed BLAKE3 MAC matches. The key is a per-user secret
    in this directory, which is checked at startup (`private_directory.py`). Files have mode 0600. Only this
-   class writes there: code that grants directories to programs checks `overlaps` first.
+   class writes there: code that grants directories to programs checks `overlaps_directory` first.
 3. Entries are written by rename and removed by unlink, never truncated, because a running process may have
    them mapped. Any number of processes may share the directory; the last writer of an entry wins.
 4. A corrupt entry is removed with a warning, and counts as a miss. The cache never causes a failure: a
@@ -51,7 +51,7 @@ if TYPE_CHECKING:
 
 __all__ = ["DEFAULT_MAX_BYTES", "CompiledCache", "entry_key"]
 
-_LARGE_CACHE_ENTRIES = 256
+_MIN_ENTRIES_OF_LARGE_CACHE = 256
 
 DEFAULT_MAX_BYTES = 2 * 1024 * 1024 * 1024
 
@@ -90,7 +90,7 @@ class CompiledCache:
     """
 
     def __init__(self, directory: Path | None = None, *, max_bytes: int = DEFAULT_MAX_BYTES) -> None:
-        """Open or create the cache, by default `compiled` in `cache_root()`.
+        """Open or create the cache. The default directory is `cache_root() / "compiled"`.
 
         Raises:
             UnsafeDirectoryError: Another user could write to the directory, or it is unusable.
@@ -108,9 +108,9 @@ class CompiledCache:
         """
         path = self._path(key)
         try:
-            problem = self._check(key, path)
-            if problem and self._restore():
-                problem = self._check(key, path)
+            problem = self._find_problem_with_entry(key, path)
+            if problem and self._recreate_directory():
+                problem = self._find_problem_with_entry(key, path)
         except FileNotFoundError:
             return None
         except (OSError, ValueError) as error:  # ValueError: the file shrank
@@ -142,9 +142,9 @@ class CompiledCache:
         """
         with contextlib.ExitStack() as cleanup:
             try:
-                self._restore()
-                scratch = self.scratch()
-                cleanup.callback(_remove, scratch)
+                self._recreate_directory()
+                scratch = self.create_scratch_file()
+                cleanup.callback(_remove_ignoring_errors, scratch)
                 if isinstance(compiled, Path):
                     import shutil
 
@@ -154,10 +154,10 @@ class CompiledCache:
             except OSError as error:
                 _log.warning("cannot cache a compiled program: %s", error.strerror or error)
                 return None
-            return self.adopt(key, scratch)
+            return self.store_scratch_file(key, scratch)
 
-    def _restore(self) -> bool:
-        """Recreate a removed directory and its secret.
+    def _recreate_directory(self) -> bool:
+        """Recreate the cache directory and its authentication secret, if they were removed.
 
         Returns True if another process has already written a new secret. This cache then uses the new secret.
         """
@@ -171,16 +171,19 @@ class CompiledCache:
             self._secret = directory_secret(self.directory)
         return self._secret != before
 
-    def scratch(self) -> Path:
-        """Create an empty temporary file in the cache. The caller must pass it to `adopt`, or delete it."""
+    def create_scratch_file(self) -> Path:
+        """Create an empty temporary file in the cache.
+
+        The caller must pass it to `store_scratch_file`, or delete it.
+        """
         import tempfile
 
         descriptor, name = tempfile.mkstemp(dir=self.directory, prefix=_SCRATCH_PREFIX)
         os.close(descriptor)
         return Path(name)
 
-    def adopt(self, key: str, scratch: Path) -> Path | None:
-        """Like `store`, but move a file that `scratch()` created into the cache instead of copying it.
+    def store_scratch_file(self, key: str, scratch: Path) -> Path | None:
+        """Like `store`, but move a file from `create_scratch_file` into the cache instead of copying it.
 
         If this returns None, the file remains usable and still belongs to the caller.
         """
@@ -201,7 +204,7 @@ class CompiledCache:
             return None
         return path
 
-    def overlaps(self, path: Path | str) -> bool:
+    def overlaps_directory(self, path: Path | str) -> bool:
         """Return whether granting this directory would give a program access to any part of the cache."""
         return paths_overlap(Path(path), self.directory)
 
@@ -215,7 +218,7 @@ class CompiledCache:
             raise ValueError(f"invalid cache key {key!r}: create keys with entry_key()")
         return self.directory / f"{key}.cwasm"
 
-    def _check(self, key: str, path: Path) -> str:
+    def _find_problem_with_entry(self, key: str, path: Path) -> str:
         """Return what is wrong with an entry, or "" if it may be used."""
         # Without O_NONBLOCK, a FIFO in place of an entry would block this thread forever.
         descriptor = os.open(path, os.O_RDONLY | getattr(os, "O_NOFOLLOW", 0) | getattr(os, "O_NONBLOCK", 0))
@@ -245,7 +248,7 @@ class CompiledCache:
 
     def _discard(self, path: Path, problem: str) -> None:
         _log.warning("%s is removed from the cache of compiled programs: %s", path.name, problem)
-        _remove(path)
+        _remove_ignoring_errors(path)
 
     def _entries(self) -> list[tuple[float, int, Path]]:
         """Return the last use time, size and path of every entry."""
@@ -268,11 +271,15 @@ class CompiledCache:
         entries = sorted(self._entries())
         total = sum(size for _, size, _ in entries) + wanted
         # In a large cache, free extra space, so that the next writes need no listing.
-        spare = self.max_bytes // 64 if len(entries) > _LARGE_CACHE_ENTRIES and total > self.max_bytes else 0
+        spare = (
+            self.max_bytes // 64
+            if len(entries) > _MIN_ENTRIES_OF_LARGE_CACHE and total > self.max_bytes
+            else 0
+        )
         for _, size, path in entries:
             if total <= self.max_bytes - spare:
                 break
-            _remove(path)
+            _remove_ignoring_errors(path)
             total -= size
         self._bytes_at_last_listing, self._bytes_since_listing = total, 0
         for path in self.directory.glob(f"{_SCRATCH_PREFIX}*"):
@@ -281,6 +288,6 @@ class CompiledCache:
                     path.unlink()
 
 
-def _remove(path: Path) -> None:
+def _remove_ignoring_errors(path: Path) -> None:
     with contextlib.suppress(OSError):
         path.unlink(missing_ok=True)

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.wasm.loading.cid import Cid
-    from wetware.wasm.loading.compiling import CompileLimits, CompileProcesses
+    from wetware.wasm.loading.compiling import CompileLimits, CompilerProcessPool
     from wetware.wasm.loading.module import ModuleInfo
 
 __all__ = ["Compiler", "open_cache"]
@@ -72,9 +72,11 @@ class Compiler:
     Args:
         engine: The engine.
         cache: The cache for compiled programs; None for no cache.
-        seconds: The timeout for programs from guests and peers; the default comes from `UNTRUSTED_LIMITS`.
-        memory_bytes: The memory limit for compiling such programs; the default comes from `UNTRUSTED_LIMITS`.
-        own_seconds: The timeout for all other programs; the default comes from `TRUSTED_LIMITS`.
+        seconds: The timeout for programs from guests and peers; the default comes from
+            `UNTRUSTED_PROGRAM_LIMITS`.
+        memory_bytes: The memory limit for compiling such programs; the default comes from
+            `UNTRUSTED_PROGRAM_LIMITS`.
+        own_seconds: The timeout for all other programs; the default comes from `TRUSTED_PROGRAM_LIMITS`.
         background: Whether this is background work that no program waits for.
     """
 
@@ -93,9 +95,9 @@ class Compiler:
         self._engine = engine
         self.cache = cache
         self._untrusted_limits = seconds, memory_bytes
-        self._processes: CompileProcesses | None = None
+        self._processes: CompilerProcessPool | None = None
 
-    def for_interpreters(self, engine: Engine, *, background: bool = False) -> Compiler:
+    def create_interpreter_compiler(self, engine: Engine, *, background: bool = False) -> Compiler:
         """Return a compiler for Python interpreters.
 
         That compiler ignores the timeout for ordinary programs.
@@ -133,13 +135,17 @@ class Compiler:
         """Return a component's native code if it is cached."""
         if self.cache is None:
             return None
-        return await _to_thread_uninterrupted(self.cache.load, self._key(cid), self._engine.load_component)
+        return await _to_thread_uninterrupted(
+            self.cache.load, self._cache_key(cid), self._engine.load_component
+        )
 
     async def cached_module(self, cid: Cid) -> Module | None:
         """Return a core module's native code if it is cached."""
         if self.cache is None:
             return None
-        return await _to_thread_uninterrupted(self.cache.load, self._key(cid, core=True), self._engine.load)
+        return await _to_thread_uninterrupted(
+            self.cache.load, self._cache_key(cid, core=True), self._engine.load
+        )
 
     async def load_module(self, path: Path) -> Module | None:
         """Like `load_component`, for a core module."""
@@ -171,7 +177,7 @@ class Compiler:
         if self.cache is None:
             return None
         return await _to_thread_uninterrupted(
-            self.cache.load, self._key(cid, core=core, worker=True), _open_binary
+            self.cache.load, self._cache_key(cid, core=core, worker=True), _open_binary
         )
 
     async def cache_worker_code(self, cid: Cid, source: bytes, *, core: bool = False) -> None:
@@ -185,7 +191,7 @@ class Compiler:
     async def cached_native_code(self, cid: Cid, code: Component | Module, engine: Engine) -> IO[bytes]:
         """Return an open file with the native code of `code`, taken from the cache or else serialized now."""
         if self.cache is not None:
-            key = self._key(cid, core=isinstance(code, Module), engine=engine)
+            key = self._cache_key(cid, core=isinstance(code, Module), engine=engine)
             kept: IO[bytes] | None = await _to_thread_uninterrupted(self.cache.load, key, _open_binary)
             if kept is not None:
                 return kept
@@ -207,7 +213,7 @@ class Compiler:
         """Return the approximate completed fraction of the current compilation, or None if unknown."""
         return None if self._processes is None else self._processes.progress
 
-    def _key(
+    def _cache_key(
         self, cid: Cid, *, core: bool = False, worker: bool = False, engine: Engine | None = None
     ) -> str:
         configured = configuration(worker=worker, command=(engine or self._engine).command)
@@ -236,7 +242,7 @@ class Compiler:
         code_bytes: int = 0,
         background: bool = False,
     ) -> _Code:
-        key = self._key(cid, core=core, worker=worker)
+        key = self._cache_key(cid, core=core, worker=worker)
         if self.cache is not None:
             if len(source) < VERIFY_IN_THREAD_MIN_BYTES:
                 kept = self.cache.load(key, load)
@@ -271,10 +277,10 @@ class Compiler:
     ) -> _Code:
         from wetware.base.scratch import scratch_path
         from wetware.wasm.loading import compiling
-        from wetware.wasm.loading.compiling import CompileProcesses, trusted_limits, untrusted_limits
+        from wetware.wasm.loading.compiling import CompilerProcessPool, trusted_limits, untrusted_limits
 
         if self._processes is None:
-            self._processes = CompileProcesses()
+            self._processes = CompilerProcessPool()
         # Not in the cache directory, so that a full or read-only cache only slows the next start.
         with scratch_path() as scratch:
             if allowance is None:
@@ -284,10 +290,17 @@ class Compiler:
                     else trusted_limits(self._own_seconds)
                 )
             if worker:
-                native, interpreted = compiling.WORKER_COMPILER, compiling.INTERPRETING_WORKER_COMPILER
+                native, interpreted = (
+                    compiling.WORKER_COMPILE_FUNCTION,
+                    compiling.PULLEY_WORKER_COMPILE_FUNCTION,
+                )
             else:
-                native = compiling.COMMAND_COMPILER if self._engine.command else compiling.COMPILER
-                interpreted = compiling.INTERPRETER_COMPILER
+                native = (
+                    compiling.CLI_COMPILE_FUNCTION
+                    if self._engine.command
+                    else compiling.DEFAULT_COMPILE_FUNCTION
+                )
+                interpreted = compiling.PULLEY_COMPILE_FUNCTION
             compiler = interpreted if self._engine.interpreted else native
             await self._processes.compile(
                 source, scratch, allowance, compiler=compiler, code_bytes=code_bytes

@@ -7,8 +7,8 @@ Invariants:
 2. A child is a new Python process (spawned, never forked) with this one's import path, minus the current
    directory.
 3. The bytecode is sent through a pipe, not by file name, so what is compiled is exactly what was hashed.
-4. After a module of ordinary size, a child waits `IDLE_SECONDS` for another, because starting one takes
-   longer than most compilations.
+4. After a module of ordinary size, a child waits `CHILD_IDLE_TIMEOUT_SECONDS` for another, because starting
+   one takes longer than most compilations.
 5. Programs of the node's user compile at normal priority, and those from guests and peers at idle priority
    (`CompileLimits.low_priority`).
 6. At most `CompileLimits.concurrency` compilations with the same limits run at a time. Others queue, and
@@ -44,30 +44,30 @@ from wetware.wasm.loading.compile_child import (
 
 __all__ = [
     "BACKGROUND_LIMITS",
-    "COMPILER",
-    "TRUSTED_LIMITS",
-    "UNTRUSTED_LIMITS",
+    "DEFAULT_COMPILE_FUNCTION",
+    "TRUSTED_PROGRAM_LIMITS",
+    "UNTRUSTED_PROGRAM_LIMITS",
     "CompileLimitError",
     "CompileLimits",
-    "CompileProcesses",
+    "CompilerProcessPool",
     "trusted_limits",
     "untrusted_limits",
 ]
 
-COMPILER = "wetware.wasm.engine:compile_for_cache"
-COMMAND_COMPILER = "wetware.wasm.engine:compile_for_command"
-INTERPRETER_COMPILER = "wetware.wasm.engine:compile_for_interpreter"
-WORKER_COMPILER = "wetware.wasm.engine:compile_for_worker"
-INTERPRETING_WORKER_COMPILER = "wetware.wasm.engine:compile_for_interpreting_worker"
+DEFAULT_COMPILE_FUNCTION = "wetware.wasm.engine:compile_for_cache"
+CLI_COMPILE_FUNCTION = "wetware.wasm.engine:compile_for_cli_engine"
+PULLEY_COMPILE_FUNCTION = "wetware.wasm.engine:compile_for_pulley"
+WORKER_COMPILE_FUNCTION = "wetware.wasm.engine:compile_for_worker"
+PULLEY_WORKER_COMPILE_FUNCTION = "wetware.wasm.engine:compile_for_pulley_worker"
 
-IDLE_SECONDS: Final = 10.0
+CHILD_IDLE_TIMEOUT_SECONDS: Final = 10.0
 """How long a child waits for another module."""
-MAX_REUSE_MODULE_BYTES: Final = 4 * 1024 * 1024
+MAX_MODULE_BYTES_FOR_CHILD_REUSE: Final = 4 * 1024 * 1024
 """The module size above which a child is not reused, because it may have grown too much."""
 
 _COMPILE_SECONDS_PER_BYTE: Final = 2e-6
 """The approximate CPU time to compile one byte of code."""
-_MAX_PROGRESS: Final = 0.95
+_MAX_REPORTED_PROGRESS: Final = 0.95
 """The highest progress that is reported."""
 
 _PIPE_CHUNK_BYTES: Final = 1024 * 1024
@@ -92,34 +92,38 @@ class CompileLimits:
     low_priority: bool = False
 
 
-TRUSTED_LIMITS: Final = CompileLimits(cpu_seconds=600)
+TRUSTED_PROGRAM_LIMITS: Final = CompileLimits(cpu_seconds=600)
 """The default limits for programs that the node's own user runs.
 
 They allow more than six times the CPU time and twice the memory that the largest known program needs (99 MB:
 92 s, 2.2 GB). The wall-clock timeout is very long, because compilation is slow on a busy machine.
 """
-BACKGROUND_LIMITS: Final = replace(TRUSTED_LIMITS, concurrency=1, low_priority=True)
+BACKGROUND_LIMITS: Final = replace(TRUSTED_PROGRAM_LIMITS, concurrency=1, low_priority=True)
 """The limits for background recompilation of programs that already run."""
-UNTRUSTED_LIMITS: Final = CompileLimits(
+UNTRUSTED_PROGRAM_LIMITS: Final = CompileLimits(
     seconds=60.0, memory_bytes=2 * 1024 * 1024 * 1024, cpu_seconds=120, concurrency=1, low_priority=True
 )
 """The default limits for programs that guests and peers send."""
 
 
 def trusted_limits(seconds: float | None = None) -> CompileLimits:
-    """Return the limits for compiling the node's own programs (`TRUSTED_LIMITS`).
+    """Return the limits for compiling the node's own programs (`TRUSTED_PROGRAM_LIMITS`).
 
     If `seconds` is given, that wall-clock timeout replaces the CPU time limit.
     """
-    return TRUSTED_LIMITS if seconds is None else replace(TRUSTED_LIMITS, seconds=seconds, cpu_seconds=0)
+    return (
+        TRUSTED_PROGRAM_LIMITS
+        if seconds is None
+        else replace(TRUSTED_PROGRAM_LIMITS, seconds=seconds, cpu_seconds=0)
+    )
 
 
 def untrusted_limits(seconds: float | None = None, memory_bytes: int | None = None) -> CompileLimits:
-    """Return the limits for compiling programs from guests and peers (`UNTRUSTED_LIMITS`).
+    """Return the limits for compiling programs from guests and peers (`UNTRUSTED_PROGRAM_LIMITS`).
 
     The arguments override the timeout and the memory limit. The CPU limit is derived from the timeout.
     """
-    allowance = UNTRUSTED_LIMITS
+    allowance = UNTRUSTED_PROGRAM_LIMITS
     if seconds is not None:
         allowance = replace(allowance, seconds=seconds, cpu_seconds=math.ceil(2 * seconds))
     return allowance if memory_bytes is None else replace(allowance, memory_bytes=memory_bytes)
@@ -129,7 +133,7 @@ class CompileLimitError(LimitError):
     """A compilation was stopped because it took too long or used too much memory."""
 
 
-class CompileProcesses:
+class CompilerProcessPool:
     """The compiler subprocesses of one node. Call `close` to end them.
 
     Test: `test_compiling.py`.
@@ -150,18 +154,18 @@ class CompileProcesses:
         if not measured:
             return None
         child = max(measured, key=measured.__getitem__)
-        return min(child.cpu_seconds / measured[child], _MAX_PROGRESS)
+        return min(child.cpu_seconds / measured[child], _MAX_REPORTED_PROGRESS)
 
     async def compile(
         self,
         bytecode: bytes,
         output: Path,
-        allowance: CompileLimits = TRUSTED_LIMITS,
+        allowance: CompileLimits = TRUSTED_PROGRAM_LIMITS,
         *,
-        compiler: str = COMPILER,
+        compiler: str = DEFAULT_COMPILE_FUNCTION,
         code_bytes: int = 0,
     ) -> None:
-        """Compile a module into an existing file, such as one from `CompiledCache.scratch`.
+        """Compile a module into an existing file, such as one from `CompiledCache.create_scratch_file`.
 
         Args:
             bytecode: The module.
@@ -187,11 +191,11 @@ class CompileProcesses:
                     child.usable
                     and self._idle is None
                     and not self._closed
-                    and len(bytecode) <= MAX_REUSE_MODULE_BYTES
+                    and len(bytecode) <= MAX_MODULE_BYTES_FOR_CHILD_REUSE
                 ):
                     self._keep_idle_child(child)
                 else:
-                    await uninterrupted(child.end())
+                    await uninterrupted(child.kill_and_clean_up())
 
     async def _acquire_child(self, *, low_priority: bool) -> _Child:
         if self._closed:
@@ -203,15 +207,17 @@ class CompileProcesses:
         if child is not None:
             if child.is_alive and child.low_priority == low_priority:
                 return child
-            await uninterrupted(child.end())
+            await uninterrupted(child.kill_and_clean_up())
         # Cancelling halfway through the start would leak a process.
         return await uninterrupted(_Child.start(low_priority=low_priority), self._kill_child)
 
     def _keep_idle_child(self, child: _Child) -> None:
         self._idle = child
-        self._idle_timer = asyncio.get_running_loop().call_later(IDLE_SECONDS, self._expire, child)
+        self._idle_timer = asyncio.get_running_loop().call_later(
+            CHILD_IDLE_TIMEOUT_SECONDS, self._on_idle_timeout, child
+        )
 
-    def _expire(self, child: _Child) -> None:
+    def _on_idle_timeout(self, child: _Child) -> None:
         if self._idle is child:
             self._idle = None
             self._kill_child(child)
@@ -223,7 +229,7 @@ class CompileProcesses:
 
     async def _reap(self) -> None:
         while self._killed_children:
-            await uninterrupted(self._killed_children.pop().end())
+            await uninterrupted(self._killed_children.pop().kill_and_clean_up())
 
     async def close(self) -> None:
         """Stop the idle child. Every compilation must have finished or been cancelled. Idempotent."""
@@ -313,7 +319,7 @@ class _Child:
             ) from None
         self.usable = replied and code in (STATUS_COMPILED, STATUS_COMPILE_ERROR)
         if not self.usable:
-            raise _failure(code, message, allowance)
+            raise _error_for_failed_child(code, message, allowance)
         if code == STATUS_COMPILE_ERROR:
             raise InvalidModuleError(f"the program cannot be compiled: {compiler_message(message)}")
 
@@ -347,7 +353,7 @@ class _Child:
         with contextlib.suppress(ProcessLookupError):
             self._process.kill()
 
-    async def end(self) -> None:
+    async def kill_and_clean_up(self) -> None:
         """Kill the child, wait for it, and always close its pipe and file."""
         self.kill()
         if self._process.stdin is not None:
@@ -358,7 +364,7 @@ class _Child:
             self._errors.close()
 
 
-def _failure(code: int, message: str, allowance: CompileLimits) -> WetwareError:
+def _error_for_failed_child(code: int, message: str, allowance: CompileLimits) -> WetwareError:
     """Return the error for a child that failed its request, or died before replying."""
     if code == -getattr(signal, "SIGXCPU", 0) and allowance.cpu_seconds:
         return CompileLimitError(

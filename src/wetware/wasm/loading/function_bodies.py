@@ -1,4 +1,4 @@
-"""Finds the functions of a core module that may contain an instruction, without parsing the others."""
+"""Searches a core module for the functions that may contain a given instruction, without parsing the rest."""
 
 from __future__ import annotations
 
@@ -25,19 +25,19 @@ def find_matching_bodies(
         The offsets of the body's size field, its first instruction, and its end.
     """
     cursor = Cursor(data, code.content, code.end, "the code section")
-    bodies = cursor.unsigned()
+    bodies = cursor.read_unsigned()
     candidate = pattern.search(data, cursor.pos, code.end)
     for _ in range(bodies):
         if candidate is None:
             return
         start = cursor.pos
-        size = cursor.unsigned()
+        size = cursor.read_unsigned()
         content = cursor.skip(size)
         if candidate.start() >= cursor.pos:
             continue
         inside = Cursor(data, content, cursor.pos, "a function")
-        for _ in range(inside.unsigned()):  # groups of local variables
-            inside.unsigned()
+        for _ in range(inside.read_unsigned()):  # groups of local variables
+            inside.read_unsigned()
             read_value_type(inside)
         yield start, inside.pos, cursor.pos
         candidate = pattern.search(data, cursor.pos, code.end)

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 __all__ = [
     "CallFinder",
     "GrowInstruction",
-    "GrowthFinder",
+    "GrowInstructionFinder",
     "UnknownInstructionError",
     "ordinary_instructions_pattern",
     "skip_expression",
@@ -73,7 +73,7 @@ _BYTE_PATTERNS = {n: rb"[\x00-\xff]{%d}" % n for n in (1, 4, 8, 16)}
 _CAST_PATTERN = _BYTE_PATTERNS[1] + _NUMBER_PATTERN * 3
 
 # The most frequent first.
-_PLAIN_OPCODES: list[tuple[bytes, Iterable[int]]] = [
+_ORDINARY_OPCODES_BY_OPERAND_PATTERN: list[tuple[bytes, Iterable[int]]] = [
     (
         _NUMBER_PATTERN,
         [*range(0x20, 0x27), 0x41, 0x42, 0x10, 0x0C, 0x0D],
@@ -146,7 +146,10 @@ class _Patterns:
     def __init__(self) -> None:
         one = b"|".join(
             [
-                *(_byte_class_pattern(codes) + operands for operands, codes in _PLAIN_OPCODES),
+                *(
+                    _byte_class_pattern(codes) + operands
+                    for operands, codes in _ORDINARY_OPCODES_BY_OPERAND_PATTERN
+                ),
                 *_prefixed_opcode_patterns(),
             ]
         )
@@ -169,14 +172,14 @@ def _patterns() -> _Patterns:
 
 @cache
 def ordinary_instructions_pattern(besides: frozenset[int]) -> re.Pattern[bytes]:
-    """Return a regular expression that matches a sequence of ordinary instructions.
+    """Return a regular expression that matches a run of instructions that need no special handling.
 
     The match ends at the one-byte opcodes in `besides`, at blocks with a type index, at exception
     instructions, and at instructions that refer to segments.
     """
     left_out = besides | {0x06, 0x07, 0x08, 0x09, 0x18, 0x19}
     parts = []
-    for operands, codes in _PLAIN_OPCODES:
+    for operands, codes in _ORDINARY_OPCODES_BY_OPERAND_PATTERN:
         if rest := [code for code in codes if code not in left_out]:
             parts.append(
                 _byte_class_pattern(rest)
@@ -189,7 +192,7 @@ def ordinary_instructions_pattern(besides: frozenset[int]) -> re.Pattern[bytes]:
     return re.compile(b"(?:" + b"|".join(parts) + b"){1,500}", re.DOTALL)
 
 
-class GrowthFinder:
+class GrowInstructionFinder:
     """Finds the `memory.grow` and `table.grow` instructions in one module, in a limited number of steps.
 
     One step handles an instruction, or an entry of an instruction's vector, that the regular expression
@@ -231,7 +234,7 @@ class GrowthFinder:
         else:
             cursor.pos = match.end()
 
-    def _spend_steps(self, steps: int) -> None:
+    def _charge_decoding_steps(self, steps: int) -> None:
         self._steps -= steps
         if self._steps < 0:
             raise UnknownInstructionError(
@@ -240,26 +243,26 @@ class GrowthFinder:
 
     def _skip_unmatched_instruction(self, cursor: Cursor) -> GrowInstruction | None:
         """Skip one instruction that the regular expression does not cover."""
-        self._spend_steps(1)
+        self._charge_decoding_steps(1)
         start = cursor.pos
-        opcode = cursor.byte()
+        opcode = cursor.read_byte()
         match opcode:
             case 0x40:  # memory.grow
-                target = cursor.unsigned()
+                target = cursor.read_unsigned()
                 return GrowInstruction(start, cursor.pos, table=False, target=target)
             case 0x0E:  # br_table: its labels, and the default one
-                self._skip_branch_labels(cursor, cursor.unsigned() + 1)
+                self._skip_branch_labels(cursor, cursor.read_unsigned() + 1)
             case 0x1C:  # select with its types
-                count = cursor.unsigned()
-                self._spend_steps(count)
+                count = cursor.read_unsigned()
+                self._charge_decoding_steps(count)
                 for _ in range(count):
                     _skip_operands(_patterns().type_operand, cursor)
             case 0x1F:
                 self._skip_try_table(cursor)
             case 0xFB | 0xFC | 0xFD | 0xFE:
-                code = cursor.unsigned()
+                code = cursor.read_unsigned()
                 if (opcode, code) == (0xFC, 15):  # table.grow
-                    target = cursor.unsigned()
+                    target = cursor.read_unsigned()
                     return GrowInstruction(start, cursor.pos, table=True, target=target)
                 if (opcode, code) not in _patterns().operands:
                     raise UnknownInstructionError(f"unknown instruction 0x{opcode:02x} 0x{code:02x}")
@@ -272,25 +275,25 @@ class GrowthFinder:
         start = cursor.skip(count)  # each takes at least one byte, and almost always exactly one
         if bytes(cursor.data[start : cursor.pos]).isascii():
             return
-        self._spend_steps(count)
+        self._charge_decoding_steps(count)
         cursor.pos = start
         for _ in range(count):
-            cursor.unsigned()
+            cursor.read_unsigned()
 
     def _skip_try_table(self, cursor: Cursor) -> None:
         _skip_operands(_patterns().type_operand, cursor)
-        count = cursor.unsigned()
-        self._spend_steps(count)
+        count = cursor.read_unsigned()
+        self._charge_decoding_steps(count)
         for _ in range(count):
-            kind = cursor.byte()
+            kind = cursor.read_byte()
             if kind > 3:
                 raise UnknownInstructionError(f"unknown catch clause 0x{kind:02x}")
             if kind < 2:
-                cursor.unsigned()  # the tag
-            cursor.unsigned()  # the label
+                cursor.read_unsigned()  # the tag
+            cursor.read_unsigned()  # the label
 
 
-class CallFinder(GrowthFinder):
+class CallFinder(GrowInstructionFinder):
     """Finds calls in one module's functions, within a bounded number of steps."""
 
     def calls(self, data: Buffer, start: int, end: int, pattern: re.Pattern[bytes]) -> list[tuple[int, int]]:
@@ -323,7 +326,7 @@ class CallFinder(GrowthFinder):
 
 def skip_expression(cursor: Cursor) -> None:
     """Skip a constant expression and its closing `end`."""
-    while cursor.byte() != _END_OPCODE:
+    while cursor.read_byte() != _END_OPCODE:
         cursor.pos -= 1
         match = _patterns().single.match(cursor.data, cursor.pos, cursor.end)
         if match is None:

@@ -38,30 +38,30 @@ from wetware.wasm.loading.module import (
     kind_of,
     read_module,
 )
-from wetware.wasm.loading.preparation import defers_start
+from wetware.wasm.loading.preparation import is_start_function_deferred
 from wetware.wasm.loading.refused_tables import report_refused_table_growth
 from wetware.wasm.loading.runnable import PROVIDED_IMPORTS, check_runnable, module_requirements
 from wetware.wasm.memory_budget import memory_budget
 from wetware.wasm.memory_maps import memory_map_count
-from wetware.wasm.program import CoreProgram, ModuleNeeds, Program
-from wetware.wasm.python.bundle import MAIN, BundleError, bundle, is_bundle, unbundle
+from wetware.wasm.program import CoreModuleProgram, CoreModuleProperties, Program
+from wetware.wasm.python.bundle import MAIN_FILE_NAME, BundleError, bundle, is_bundle, unbundle
 
 if TYPE_CHECKING:
     from wetware.wasm.component.linkage import ComponentLinkage
-    from wetware.wasm.isolation.code import WorkerCode, WorkerCodes
+    from wetware.wasm.isolation.code import WorkerCode, WorkerCodeCache
     from wetware.wasm.python.interpreters import Interpreters
-    from wetware.wasm.python.module_code import ModuleCode, ModuleCompiler
+    from wetware.wasm.python.module_code import ModuleBytecodeCache, ModuleCompiler
     from wetware.wasm.python.preloading import IsolatedRunner, PreloadedPrograms
     from wetware.wasm.python.runner import Runner
 
 __all__ = ["Loader", "NotFoundError", "NotRunnableError", "program_bytes"]
 
 MAX_IDLE_PROGRAMS: Final = 256
-MAX_IDLE_BYTES: Final = 256 * 1024 * 1024
+MAX_IDLE_PROGRAM_BYTES: Final = 256 * 1024 * 1024
 """The maximum number and total size of unused programs that stay compiled and cached."""
 SMALL_PROGRAM_BYTES: Final = 4096
 """The size up to which a loaded program is looked up by its content, without hashing."""
-SLOW_NOTICE_SECONDS: Final = 0.5
+PROGRESS_NOTICE_DELAY_SECONDS: Final = 0.5
 """How long compilation may take before the user is told that it is in progress."""
 
 MTIME_GRANULARITY_SECONDS: Final = 2.0
@@ -119,9 +119,9 @@ class Loader:
         self._pending_loads: dict[Cid, _PendingLoad] = {}
         self._cancelled_loads: set[asyncio.Task[Program]] = set()
         self._component_linkage: ComponentLinkage | None = None
-        self._worker_codes: WorkerCodes | None = None
+        self._worker_codes: WorkerCodeCache | None = None
         self._interpreters: Interpreters | None = None
-        self._module_code: set[ModuleCode] = set()
+        self._module_code: set[ModuleBytecodeCache] = set()
         self.start_module_compiler: Callable[[Program, float, WorkerCode | None], ModuleCompiler] | None = (
             None
         )
@@ -184,7 +184,7 @@ class Loader:
         """Return whether `load_cached` would find the program right now."""
         return cid in self._programs or self._bytecode.has(cid)
 
-    def loaded(self, cid: Cid) -> Program | None:
+    def get_if_loaded(self, cid: Cid) -> Program | None:
         """Return the program with this CID if it is ready to be spawned, otherwise None."""
         return self._programs.get(cid)
 
@@ -217,7 +217,7 @@ class Loader:
         making.waiting += 1
         try:
             if on_slow is not None:
-                done, _ = await asyncio.wait([making.task], timeout=SLOW_NOTICE_SECONDS)
+                done, _ = await asyncio.wait([making.task], timeout=PROGRESS_NOTICE_DELAY_SECONDS)
                 if not done:
                     on_slow()
             return await asyncio.shield(making.task)
@@ -254,9 +254,9 @@ class Loader:
         try:
             self._bytecode.put(source, expected=cid, pin=True)
         except LimitError:  # the cache is full of running programs, so this one cannot be shared by CID
-            program.keep(pinned=False)
+            program.mark_cached(pinned=False)
         else:
-            program.keep(pinned=True)
+            program.mark_cached(pinned=True)
         self._loaded_bytes += program.size
         self._evict_idle_programs()
         return program
@@ -269,12 +269,12 @@ class Loader:
         problems: list[Exception] = list(check_runnable(info, PROVIDED_IMPORTS))
         if problems:
             raise NotRunnableError(problems)
-        return self._program(cid, info, await self.compiler.compile(cid, source, info))
+        return self._create_core_program(cid, info, await self.compiler.compile(cid, source, info))
 
     async def _load_component(self, cid: Cid, source: bytes) -> Program:
+        from wetware.wasm.component.fast_calls import rewrite_with_fast_calls
         from wetware.wasm.component.linkage import check_component
         from wetware.wasm.component.program import ComponentProgram
-        from wetware.wasm.component.quick_calls import rewrite_with_fast_calls
         from wetware.wasm.component.reader import read_component
 
         try:
@@ -305,9 +305,9 @@ class Loader:
             raise LocalError("the source of this program is no longer cached; start a new session")
         return source
 
-    def owns(self, program: Program) -> bool:
+    def owns_program(self, program: Program) -> bool:
         """Return whether a program was loaded by this node."""
-        return self._engine.includes(program.engine)
+        return self._engine.is_self_or_companion(program.engine)
 
     async def load_for_runner(self, runner: Runner, source: bytes) -> Program:
         """Load a Python program to run on `runner`, an interpreter that came with a snapshot.
@@ -318,7 +318,7 @@ class Loader:
 
     async def _load_python_program(self, cid: Cid, source: bytes, runner: Runner | None = None) -> Program:
         from wetware.wasm.python.linked_interpreter import find_native_modules
-        from wetware.wasm.python.module_code import COMPILER_MAIN_SOURCE, ModuleCode, code_cache_key
+        from wetware.wasm.python.module_code import COMPILER_MAIN_SOURCE, ModuleBytecodeCache, code_cache_key
         from wetware.wasm.python.preloading import IMPORTS_FILE, PreloadedPrograms, read_imports_file
         from wetware.wasm.python.program import PythonProgram
 
@@ -331,7 +331,7 @@ class Loader:
         files.update(dict.fromkeys(libraries, b""))  # a process only needs to see that they exist
         if runner is None:
             try:
-                runner = await self.interpreters.with_modules(libraries)
+                runner = await self.interpreters.get_with_native_modules(libraries)
             except LocalError as error:
                 raise NotRunnableError([error]) from None
         else:
@@ -340,10 +340,14 @@ class Loader:
         start, module_code = self.start_module_compiler, None
         if start is not None:
             compiling = python(
-                Cid.of(COMPILER_MAIN_SOURCE), len(COMPILER_MAIN_SOURCE), {MAIN: COMPILER_MAIN_SOURCE}
+                Cid.of(COMPILER_MAIN_SOURCE),
+                len(COMPILER_MAIN_SOURCE),
+                {MAIN_FILE_NAME: COMPILER_MAIN_SOURCE},
             )
             cache, key = self.compiler.cache, code_cache_key(cid, runner.cid)
-            module_code = partial(ModuleCode, cache, key, partial(start, compiling), self._module_code)
+            module_code = partial(
+                ModuleBytecodeCache, cache, key, partial(start, compiling), self._module_code
+            )
         program = python(cid, len(source), files, module_code)
         if imports and self.run_alone is not None:
             if self._preloading is None:
@@ -370,23 +374,23 @@ class Loader:
         for cid, program in list(self._programs.items()):
             if getattr(program, "runner", None) is runner:
                 self._loaded_bytes -= self._programs.pop(cid).size
-                program.drop()
+                program.mark_evicted()
 
-    def _program(self, cid: Cid, info: ModuleInfo, module: Module) -> Program:
+    def _create_core_program(self, cid: Cid, info: ModuleInfo, module: Module) -> Program:
         needs = module_requirements(info)
         memories, tables = info.memories, info.tables
 
-        program = CoreProgram(
+        program = CoreModuleProgram(
             self._engine,
             self._linkage,
             self._bytecode,
             module,
             cid,
             info.size,
-            ModuleNeeds(
+            CoreModuleProperties(
                 frozenset(needs.wasi),
                 needs.exports_memory,
-                defers_start=defers_start(info),
+                defers_start=is_start_function_deferred(info),
             ),
             partial(memory_budget, memories, tables),
         )
@@ -394,21 +398,21 @@ class Loader:
         return program
 
     @property
-    def worker_code_cache(self) -> WorkerCodes:
+    def worker_code_cache(self) -> WorkerCodeCache:
         """The cache of programs that were compiled for isolated worker processes."""
         if self._worker_codes is None:
-            from wetware.wasm.isolation.code import WorkerCodes
+            from wetware.wasm.isolation.code import WorkerCodeCache
 
-            self._worker_codes = WorkerCodes(self.compiler, self._bytecode)
+            self._worker_codes = WorkerCodeCache(self.compiler, self._bytecode)
         return self._worker_codes
 
     def _evict_idle_programs(self) -> None:
         while len(self._programs) > MAX_IDLE_PROGRAMS or (
-            self._loaded_bytes > MAX_IDLE_BYTES and len(self._programs) > 1
+            self._loaded_bytes > MAX_IDLE_PROGRAM_BYTES and len(self._programs) > 1
         ):
             _, oldest = self._programs.popitem(last=False)
             self._loaded_bytes -= oldest.size
-            oldest.drop()  # its native code is freed with the last reference
+            oldest.mark_evicted()  # its native code is freed with the last reference
 
     async def close(self) -> None:
         """Drop every program, and cancel the loads in progress."""
@@ -427,7 +431,7 @@ class Loader:
         if self._interpreters is not None:
             await self._interpreters.close()
         for program in self._programs.values():
-            program.drop()
+            program.mark_evicted()
         self._programs.clear()
 
 
@@ -443,7 +447,7 @@ async def program_bytes(source: Source) -> bytes:
     if not isinstance(source, bytes):
         path = os.fspath(source)
         python = stat.S_ISDIR(_stat(path).st_mode) or path.endswith(".py")
-        source = await asyncio.to_thread(_bundle_python_program if python else _read, path)
+        source = await asyncio.to_thread(_bundle_python_program if python else _read_program_file, path)
     source = strip_bom(source)
     if kind_of(source) is ModuleKind.TEXT:
         try:
@@ -478,7 +482,7 @@ def _bundle_python_program(path: str) -> bytes:
         raise NotRunnableError([error]) from None
 
 
-def _read(path: str) -> bytes:
+def _read_program_file(path: str) -> bytes:
     try:
         if not Path(path).is_file():
             raise NotRunnableError([LocalError(f"{path} is not a regular file")])

@@ -306,8 +306,8 @@ def _too_many_error(what: str, used: int, allowed: int, limit: str) -> ModuleToo
     )
 
 
-def _count(cursor: Cursor, what: str, allowed: int, already: int = 0) -> int:
-    count = cursor.unsigned()
+def _read_count(cursor: Cursor, what: str, allowed: int, already: int = 0) -> int:
+    count = cursor.read_unsigned()
     if count + already > allowed:
         raise _too_many_error(what, count + already, allowed, f"module-{what}")
     return count
@@ -317,8 +317,8 @@ def _read_sections(cursor: Cursor, info: ModuleInfo) -> None:
     place, name_bytes = -1, 0
     while cursor.pos < cursor.end:
         start = cursor.pos
-        number = cursor.byte()
-        size = cursor.unsigned()
+        number = cursor.read_byte()
+        size = cursor.read_unsigned()
         content = cursor.skip(size)
         if number not in _SECTION_NAMES:
             raise cursor.malformed_error(f"has a section with the unknown id {number}")
@@ -330,7 +330,7 @@ def _read_sections(cursor: Cursor, info: ModuleInfo) -> None:
                     f"has its {_SECTION_NAMES[number]} section twice or out of order"
                 )
         else:
-            name = Cursor(cursor.data, content, cursor.pos, "a custom section").name(MAX_NAME_BYTES)
+            name = Cursor(cursor.data, content, cursor.pos, "a custom section").read_utf8_name(MAX_NAME_BYTES)
         info.sections.append(Section(number, start, content, cursor.pos, name))
         name_bytes += len(name)
         if name_bytes > MAX_ITEM_BYTES:
@@ -346,9 +346,9 @@ def _read_type_section(cursor: Cursor, info: ModuleInfo) -> None:
 
 
 def _read_imports(cursor: Cursor, info: ModuleInfo) -> None:
-    for _ in range(_count(cursor, "imports", MAX_IMPORTS)):
-        module, name = cursor.name(MAX_NAME_BYTES), cursor.name(MAX_NAME_BYTES)
-        kind = cursor.byte()
+    for _ in range(_read_count(cursor, "imports", MAX_IMPORTS)):
+        module, name = cursor.read_utf8_name(MAX_NAME_BYTES), cursor.read_utf8_name(MAX_NAME_BYTES)
+        kind = cursor.read_byte()
         what: FuncType | MemoryType | TableType | str
         match kind:
             case 0:
@@ -359,11 +359,11 @@ def _read_imports(cursor: Cursor, info: ModuleInfo) -> None:
             case 2:
                 info.memories.append(what := read_memory_type(cursor))
             case 3:
-                value, mutable = read_value_type(cursor), cursor.byte()
+                value, mutable = read_value_type(cursor), cursor.read_byte()
                 what = f"(mut {value})" if mutable & 1 else value
                 info.globals += 1
             case 4:
-                cursor.byte()
+                cursor.read_byte()
                 what = str(info.types[_read_type_index(cursor, info)])
             case _:
                 raise cursor.malformed_error(f"has an import of the unknown kind 0x{kind:02x}")
@@ -378,19 +378,19 @@ def _check_count(what: str, used: int, allowed: int) -> None:
 
 
 def _read_type_index(cursor: Cursor, info: ModuleInfo) -> int:
-    index = cursor.unsigned()
+    index = cursor.read_unsigned()
     if index >= len(info.types):
         raise cursor.malformed_error(f"refers to type {index}, but only {len(info.types)} are declared")
     return index
 
 
 def _read_functions(cursor: Cursor, info: ModuleInfo) -> None:
-    count = _count(cursor, "functions", MAX_FUNCTIONS, len(info.imported_functions))
+    count = _read_count(cursor, "functions", MAX_FUNCTIONS, len(info.imported_functions))
     info.functions = [_read_type_index(cursor, info) for _ in range(count)]
 
 
 def _read_tables(cursor: Cursor, info: ModuleInfo) -> None:
-    for _ in range(_count(cursor, "tables", MAX_TABLES, len(info.tables))):
+    for _ in range(_read_count(cursor, "tables", MAX_TABLES, len(info.tables))):
         if cursor.pos < cursor.end and cursor.data[cursor.pos] == 0x40:  # with an initial value
             cursor.skip(2)
             info.tables.append(read_table_type(cursor))
@@ -400,13 +400,13 @@ def _read_tables(cursor: Cursor, info: ModuleInfo) -> None:
 
 
 def _read_memories(cursor: Cursor, info: ModuleInfo) -> None:
-    count = _count(cursor, "memories", MAX_MEMORIES, len(info.memories))
+    count = _read_count(cursor, "memories", MAX_MEMORIES, len(info.memories))
     info.memories += [read_memory_type(cursor) for _ in range(count)]
 
 
 def _read_exports(cursor: Cursor, info: ModuleInfo) -> None:
-    for _ in range(_count(cursor, "exports", MAX_EXPORTS)):
-        name, kind, index = cursor.name(MAX_NAME_BYTES), cursor.byte(), cursor.unsigned()
+    for _ in range(_read_count(cursor, "exports", MAX_EXPORTS)):
+        name, kind, index = cursor.read_utf8_name(MAX_NAME_BYTES), cursor.read_byte(), cursor.read_unsigned()
         if kind >= len(_EXTERNAL_KINDS):
             raise cursor.malformed_error(f"has an export of the unknown kind 0x{kind:02x}")
         info.exports.append(
@@ -415,7 +415,7 @@ def _read_exports(cursor: Cursor, info: ModuleInfo) -> None:
 
 
 def _read_start(cursor: Cursor, info: ModuleInfo) -> None:
-    info.start = cursor.unsigned()
+    info.start = cursor.read_unsigned()
 
 
 _SECTION_READERS = {
@@ -432,13 +432,13 @@ _SECTION_READERS = {
 def _check_code_section(data: Buffer, info: ModuleInfo) -> None:
     """Record the sizes of the skipped sections, and check that every function has a body."""
     if section := info.section(6):
-        info.globals += Cursor(data, section.content, section.end, "the global section").unsigned()
+        info.globals += Cursor(data, section.content, section.end, "the global section").read_unsigned()
     if section := info.section(11):
         info.data_bytes = section.end - section.content
     bodies = 0
     if section := info.section(10):
         info.code_bytes = section.end - section.content
-        bodies = Cursor(data, section.content, section.end, "the code section").unsigned()
+        bodies = Cursor(data, section.content, section.end, "the code section").read_unsigned()
     if bodies != len(info.functions):
         raise MalformedModuleError(
             f"the module declares {len(info.functions)} functions but has {bodies} bodies; build it again"

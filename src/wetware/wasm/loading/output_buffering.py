@@ -92,7 +92,7 @@ _WAT_SOURCE: Final = f"""(module (import "" "" (func $write {_FD_WRITE_SIGNATURE
 
 
 @cache
-def _body() -> bytes:
+def _buffering_function_body() -> bytes:
     """Return the code of the buffering function, up to the opcode of its final `call` instruction.
 
     The operand is omitted, because it is the function index of `fd_write`, which differs between modules.
@@ -103,8 +103,8 @@ def _body() -> bytes:
     code = read_module(module).section(_CODE)
     assert code is not None
     cursor = Cursor(module, code.content, code.end)
-    cursor.unsigned()
-    size = cursor.unsigned()
+    cursor.read_unsigned()
+    size = cursor.read_unsigned()
     body = module[cursor.pos : cursor.pos + size]
     assert body.endswith(b"\x10\0\x0b")
     return body[:-2]
@@ -117,11 +117,11 @@ def add_output_buffering(bytecode: bytes) -> bytes:
     if not writers:
         return bytecode
     data = byte_view(bytecode)
-    found = _calls(data, info, writers)
+    found = _find_calling_bodies(data, info, writers)
     if not found:
         return bytecode
     new = len(info.imported_functions) + len(info.functions)
-    body = _body() + leb(writers[0]) + b"\x0b"
+    body = _buffering_function_body() + leb(writers[0]) + b"\x0b"
     added = {
         _FUNCTIONS: leb(info.imported_functions[writers[0]]),
         _MEMORIES: b"\1\0\1",
@@ -134,7 +134,7 @@ def add_output_buffering(bytecode: bytes) -> bytes:
             parts.append(data[section.start : section.end])
             continue
         cursor = Cursor(data, section.content, section.end)
-        count = leb(cursor.unsigned() + 1)
+        count = leb(cursor.read_unsigned() + 1)
         old: list[Buffer] = [data[cursor.pos : section.end]]
         if section.id == _CODE:
             old = list(_rewritten_function_bodies(data, cursor.pos, section.end, found, b"\x10" + leb(new)))
@@ -163,7 +163,7 @@ def _fd_write_indices(info: ModuleInfo) -> list[int]:
 _Body = tuple[int, int, list[tuple[int, int]]]  # start (at the size field), end, and calls
 
 
-def _calls(data: Buffer, info: ModuleInfo, functions: list[int]) -> list[_Body]:
+def _find_calling_bodies(data: Buffer, info: ModuleInfo, functions: list[int]) -> list[_Body]:
     """Return the function bodies that call one of `functions`."""
     code = info.section(_CODE)
     assert code is not None
@@ -190,7 +190,7 @@ def _rewritten_function_bodies(
     for body, body_end, calls in found:
         yield data[start:body]
         cursor = Cursor(data, body, body_end)
-        cursor.unsigned()
+        cursor.read_unsigned()
         pieces: list[Buffer] = []
         for begin, after in calls:
             pieces += [data[cursor.pos : begin], call]

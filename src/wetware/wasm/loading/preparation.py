@@ -20,7 +20,7 @@ from wetware.wasm.loading.types import FuncType
 if TYPE_CHECKING:
     from wetware.wasm.loading.module import ModuleInfo
 
-__all__ = ["REWRITE_VERSION", "START_EXPORT", "UNROLLING_VERSION", "defers_start", "prepare"]
+__all__ = ["REWRITE_VERSION", "START_EXPORT", "UNROLLING_VERSION", "is_start_function_deferred", "prepare"]
 
 REWRITE_VERSION: Final = "refused-tables-1 deferred-start-1 quick-component-calls-2"
 """The combined version of the module and component rewrites. Changing it invalidates cached code."""
@@ -48,14 +48,14 @@ def prepare(bytecode: bytes, info: ModuleInfo | None = None, *, epochs: bool = T
     from wetware.wasm.loading.unrolling import unroll
 
     info = info or read_module(bytecode)
-    if defers_start(info):
+    if is_start_function_deferred(info):
         assert info.start is not None
         bytecode = _defer_start_function(bytecode, export_entry(START_EXPORT, 0, info.start))
     bytecode = report_refused_table_growth(add_output_buffering(bytecode))
     return unroll(bytecode) if epochs else bytecode
 
 
-def defers_start(info: ModuleInfo) -> bool:
+def is_start_function_deferred(info: ModuleInfo) -> bool:
     """Return whether a module's start function is turned into the export `ww:start`, to be called later."""
     return (
         info.kind is ModuleKind.CORE
@@ -72,7 +72,7 @@ def _defer_start_function(bytecode: bytes, export: bytes) -> bytes:
     for section in read_module(bytecode).sections:
         if section.id == _EXPORTS:
             cursor = Cursor(data, section.content, section.end)
-            count = leb(cursor.unsigned() + 1)
+            count = leb(cursor.read_unsigned() + 1)
             content = [count, data[cursor.pos : section.end], export]
             parts += [bytes([_EXPORTS]) + leb(sum(map(len, content))), *content]
         elif section.id != _START:

@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.errors import WetwareError
 from wetware.wasm.loading.binary import Buffer, Cursor, byte_view, leb, signed_leb
 from wetware.wasm.loading.function_bodies import find_matching_bodies
-from wetware.wasm.loading.instructions import GrowInstruction, GrowthFinder
+from wetware.wasm.loading.instructions import GrowInstruction, GrowInstructionFinder
 from wetware.wasm.loading.module import MAX_FUNCTIONS, SECTION_ORDER, ModuleInfo, ModuleKind, read_module
 
 if TYPE_CHECKING:
@@ -51,10 +51,10 @@ def report_refused_table_growth(bytecode: bytes) -> bytes:
         parts: list[Buffer] = [data[:8]]
         cursor = Cursor(data, 8, len(data))
         while cursor.pos < len(data):
-            begin, number, size = cursor.pos, cursor.byte(), cursor.unsigned()
+            begin, number, size = cursor.pos, cursor.read_byte(), cursor.read_unsigned()
             content = bytes(data[cursor.skip(size) : cursor.pos]) if number == _CORE_MODULE_SECTION else b""
             made = report_refused_table_growth(content)
-            parts += [data[begin : cursor.pos]] if made is content else _section(number, [made])
+            parts += [data[begin : cursor.pos]] if made is content else _encode_section(number, [made])
         return b"".join(parts)
     except WetwareError:  # the engine refuses a malformed module
         return bytecode
@@ -65,7 +65,7 @@ def _rewrite_module(data: Buffer, info: ModuleInfo) -> bytes | None:
     code = info.section(_CODE)
     if code is None:
         return None
-    finder = GrowthFinder()
+    finder = GrowInstructionFinder()
     found: list[_Body] = []
     for start, begin, end in find_matching_bodies(_TABLE_GROW_PATTERN, data, code):
         if growths := [growth for growth in finder.find(data, begin, end) if growth.table]:
@@ -79,23 +79,23 @@ def _rewrite_module(data: Buffer, info: ModuleInfo) -> bytes | None:
         _TYPES: [_grow_wrapper_type(info, table) for table in tables],
         _FUNCTIONS: [leb(len(info.types) + number) for number in range(len(tables))],
         _MEMORIES: [b"\4\0"],  # 64-bit, without a maximum
-        _CODE: [_function(info, table) for table in tables],
+        _CODE: [_grow_wrapper_body(info, table) for table in tables],
     }
     parts: list[Buffer] = [data[:8]]
     missing = info.section(_MEMORIES) is None
     for section in info.sections:
         if missing and section.id and SECTION_ORDER.index(section.id) > SECTION_ORDER.index(_MEMORIES):
-            parts += _section(_MEMORIES, [b"\1", *added[_MEMORIES]])
+            parts += _encode_section(_MEMORIES, [b"\1", *added[_MEMORIES]])
             missing = False
         if section.id not in added:
             parts.append(data[section.start : section.end])
             continue
         cursor = Cursor(data, section.content, section.end)
-        count = leb(cursor.unsigned() + len(added[section.id]))
+        count = leb(cursor.read_unsigned() + len(added[section.id]))
         old: list[Buffer] = [data[cursor.pos : section.end]]
         if section.id == _CODE:
             old = list(_rewritten_function_bodies(data, cursor.pos, section.end, found, functions))
-        parts += _section(section.id, [count, *old, *added[section.id]])
+        parts += _encode_section(section.id, [count, *old, *added[section.id]])
     return b"".join(parts)
 
 
@@ -106,7 +106,7 @@ def _rewritten_function_bodies(
     for body, body_end, growths in found:
         yield data[start:body]
         cursor = Cursor(data, body, body_end)
-        cursor.unsigned()
+        cursor.read_unsigned()
         pieces: list[Buffer] = []
         for growth in growths:
             pieces += [data[cursor.pos : growth.start], b"\x10" + leb(functions[growth.target])]
@@ -124,7 +124,7 @@ def _grow_wrapper_type(info: ModuleInfo, table: int) -> bytes:
     return b"\x60\2" + info.tables[table].element_binary + number + b"\1" + number
 
 
-def _function(info: ModuleInfo, table: int) -> bytes:
+def _grow_wrapper_body(info: ModuleInfo, table: int) -> bytes:
     """Return the code of a function that wraps `table.grow` for one table.
 
     The wrapper reports to the host if growth fails although the table's declared maximum would allow it.
@@ -148,7 +148,7 @@ def _function(info: ModuleInfo, table: int) -> bytes:
     return leb(len(code)) + code
 
 
-def _section(number: int, content: list[Buffer]) -> list[Buffer]:
+def _encode_section(number: int, content: list[Buffer]) -> list[Buffer]:
     return [bytes([number]) + leb(sum(map(len, content))), *content]
 
 

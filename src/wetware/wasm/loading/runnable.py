@@ -87,7 +87,7 @@ def module_requirements(info: ModuleInfo) -> ProgramRequirements:
     return ProgramRequirements(
         wasi=tuple(sorted(wasi)),
         others=tuple(sorted(others)),
-        has_start=_start_problem(info) is None,
+        has_start=_start_export_problem(info) is None,
         exports_memory=info.export("memory", "memory") is not None,
         minimum_memory=sum(memory.minimum_bytes for memory in info.memories),
     )
@@ -108,7 +108,7 @@ def check_runnable(info: ModuleInfo, provided: Mapping[tuple[str, str], FuncType
         problem = _import_problem(wanted, provided)
         if problem is not None:
             problems.append(problem)
-    start = _start_problem(info)
+    start = _start_export_problem(info)
     if start is not None:
         problems.append(start)
     asks_through_memory = any(i.module == PREVIEW1 and i.name != "proc_exit" for i in info.imports)
@@ -172,7 +172,7 @@ _EMSCRIPTEN_IMPORT_PATTERN = re.compile(
 )
 
 
-def _start_problem(info: ModuleInfo) -> MissingStartError | None:
+def _start_export_problem(info: ModuleInfo) -> MissingStartError | None:
     export = info.export("_start")
     if export is None:
         if info.export("_initialize"):

@@ -127,7 +127,7 @@ class TableType:
 
 def read_value_type(cursor: Cursor) -> str:
     """Read a value type."""
-    code = cursor.byte()
+    code = cursor.read_byte()
     if name := _VALUE_TYPES.get(code):
         return name
     if code in {0x63, 0x64}:
@@ -143,11 +143,11 @@ def read_function_type(cursor: Cursor) -> FuncType:
 def read_types(cursor: Cursor, limit: int) -> list[FuncType | None]:
     """Read at most `limit` types from a type section. Non-function types become None."""
     types: list[FuncType | None] = []
-    for _ in range(cursor.unsigned()):
+    for _ in range(cursor.read_unsigned()):
         group = 1
         if _peek(cursor) == 0x4E:  # a recursive group
-            cursor.byte()
-            group = cursor.unsigned()
+            cursor.read_byte()
+            group = cursor.read_unsigned()
         for _ in range(group):
             types.append(_read_sub_type(cursor))
             if len(types) > limit:
@@ -157,13 +157,13 @@ def read_types(cursor: Cursor, limit: int) -> list[FuncType | None]:
 
 def read_memory_type(cursor: Cursor) -> MemoryType:
     """Read a memory's limits."""
-    flags = cursor.byte()
+    flags = cursor.read_byte()
     if flags > 0x0F:
         raise cursor.malformed_error(f"has a memory with the unknown flags 0x{flags:02x}")
-    minimum, maximum = _limits(cursor, flags)
+    minimum, maximum = _read_limits(cursor, flags)
     page_size = PAGE_SIZE
     if flags & 8:
-        exponent = cursor.unsigned()
+        exponent = cursor.read_unsigned()
         if exponent not in {0, 16}:
             raise cursor.malformed_error(f"has a memory with the unsupported page size of 2^{exponent} bytes")
         page_size = 1 << exponent
@@ -177,30 +177,30 @@ def read_table_type(cursor: Cursor) -> TableType:
         raise cursor.malformed_error("has a table whose element type is not a reference type")
     element = read_value_type(cursor)
     binary = bytes(cursor.data[start : cursor.pos])
-    flags = cursor.byte()
+    flags = cursor.read_byte()
     if flags & ~5:
         raise cursor.malformed_error(f"has a table with the unknown flags 0x{flags:02x}")
-    minimum, maximum = _limits(cursor, flags)
+    minimum, maximum = _read_limits(cursor, flags)
     return TableType(element, minimum, maximum, bool(flags & 4), binary)
 
 
-def _limits(cursor: Cursor, flags: int) -> tuple[int, int | None]:
+def _read_limits(cursor: Cursor, flags: int) -> tuple[int, int | None]:
     bits = 64 if flags & 4 else 32
-    minimum = cursor.unsigned(bits)
-    maximum = cursor.unsigned(bits) if flags & 1 else None
+    minimum = cursor.read_unsigned(bits)
+    maximum = cursor.read_unsigned(bits) if flags & 1 else None
     if maximum is not None and maximum < minimum:
         raise cursor.malformed_error(f"declares a maximum of {maximum} below its minimum of {minimum}")
     return minimum, maximum
 
 
 def _peek(cursor: Cursor) -> int:
-    byte = cursor.byte()
+    byte = cursor.read_byte()
     cursor.pos -= 1
     return byte
 
 
 def _read_heap_type(cursor: Cursor) -> str:
-    code = cursor.signed()
+    code = cursor.read_signed()
     if code >= 0:
         return str(code)
     if code not in _HEAP_TYPES:
@@ -209,7 +209,7 @@ def _read_heap_type(cursor: Cursor) -> str:
 
 
 def _read_value_types(cursor: Cursor) -> tuple[str, ...]:
-    count = cursor.unsigned()
+    count = cursor.read_unsigned()
     if count > _MAX_PARAMETERS:
         raise cursor.malformed_error(
             f"has a function of {count} parameters or results, but the limit is {_MAX_PARAMETERS}"
@@ -218,18 +218,18 @@ def _read_value_types(cursor: Cursor) -> tuple[str, ...]:
 
 
 def _read_sub_type(cursor: Cursor) -> FuncType | None:
-    form = cursor.byte()
+    form = cursor.read_byte()
     if form in {0x50, 0x4F}:
-        for _ in range(cursor.unsigned()):
-            cursor.unsigned()  # a supertype
-        form = cursor.byte()
+        for _ in range(cursor.read_unsigned()):
+            cursor.read_unsigned()  # a supertype
+        form = cursor.read_byte()
     match form:
         case 0x60:
             return read_function_type(cursor)
         case 0x5E:
             _skip_field_type(cursor)
         case 0x5F:
-            count = cursor.unsigned()
+            count = cursor.read_unsigned()
             if count > _MAX_FIELDS:
                 raise cursor.malformed_error(
                     f"has a struct of {count} fields, but the limit is {_MAX_FIELDS}"
@@ -243,8 +243,8 @@ def _read_sub_type(cursor: Cursor) -> FuncType | None:
 
 def _skip_field_type(cursor: Cursor) -> None:
     if _peek(cursor) in {0x78, 0x77}:  # packed: i8, i16
-        cursor.byte()
+        cursor.read_byte()
     else:
         read_value_type(cursor)
-    if cursor.byte() > 1:
+    if cursor.read_byte() > 1:
         raise cursor.malformed_error("has a field with an invalid mutability flag")

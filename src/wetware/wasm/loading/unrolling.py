@@ -29,7 +29,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.errors import WetwareError
 from wetware.wasm.loading.binary import Buffer, Cursor, byte_view, leb
 from wetware.wasm.loading.function_bodies import find_matching_bodies
-from wetware.wasm.loading.instructions import GrowthFinder, ordinary_instructions_pattern
+from wetware.wasm.loading.instructions import GrowInstructionFinder, ordinary_instructions_pattern
 from wetware.wasm.loading.module import ModuleKind, read_module
 
 if TYPE_CHECKING:
@@ -52,7 +52,7 @@ _EMPTY_BLOCK_TYPE: Final = 0x40
 _LOOP_START_PATTERN: Final = re.compile(rb"\x03\x40")
 _STRUCTURE_OPCODES: Final = frozenset({_BLOCK, _LOOP, _IF, _END})
 _BRANCH_OPCODES: Final = frozenset({_BR, _BR_IF, 0xD5, 0xD6})  # the last two: `br_on_null`, `br_on_non_null`
-_EXTRA_LABELS: Final = 2
+_LABELS_ADDED_BY_UNROLLING: Final = 2
 """The number of extra labels around a copied body: `$again` and `$done`."""
 
 _Loop = tuple[int, int, bytes]  # start, end, and the body to copy
@@ -65,7 +65,7 @@ def unroll(bytecode: bytes) -> bytes:
     if info.kind is not ModuleKind.CORE or code is None or code.end - code.start <= SMALL_MODULE_BYTES:
         return bytecode
     data = byte_view(bytecode)
-    reader = GrowthFinder()
+    reader = GrowInstructionFinder()
     found: list[tuple[int, int, list[_Loop]]] = []
     for start, begin, end in find_matching_bodies(_LOOP_START_PATTERN, data, code):
         with suppress(WetwareError):  # an unknown instruction, or bytes that the engine will reject
@@ -74,13 +74,15 @@ def unroll(bytecode: bytes) -> bytes:
     if not found:
         return bytecode
     cursor = Cursor(data, code.content, code.end)
-    content = [leb(cursor.unsigned()), *_rewritten_function_bodies(data, cursor.pos, code.end, found)]
+    content = [leb(cursor.read_unsigned()), *_rewritten_function_bodies(data, cursor.pos, code.end, found)]
     return b"".join(
         [data[: code.start], bytes([_CODE_SECTION]), leb(sum(map(len, content))), *content, data[code.end :]]
     )
 
 
-def _find_unrollable_loops(data: Buffer, begin: int, end: int, reader: GrowthFinder) -> Iterator[_Loop]:
+def _find_unrollable_loops(
+    data: Buffer, begin: int, end: int, reader: GrowInstructionFinder
+) -> Iterator[_Loop]:
     """Yield the loops of a function that can be unrolled, in order."""
     ordinary = ordinary_instructions_pattern(_STRUCTURE_OPCODES).match
     cursor = Cursor(data, begin, end, "a function")
@@ -116,7 +118,7 @@ def _skip_block_type(cursor: Cursor) -> bool:
     first = cursor.data[cursor.pos]
     if first in {0x63, 0x64}:  # a reference, whose type follows
         cursor.pos += 1
-    cursor.signed()
+    cursor.read_signed()
     return first == _EMPTY_BLOCK_TYPE
 
 
@@ -131,8 +133,8 @@ def _body_for_copying(data: Buffer, begin: int, end: int) -> bytes | None:
     depth = 0
 
     def label() -> bytes:
-        target = cursor.unsigned()
-        return leb(target + _EXTRA_LABELS if target > depth else target)
+        target = cursor.read_unsigned()
+        return leb(target + _LABELS_ADDED_BY_UNROLLING if target > depth else target)
 
     while cursor.pos < end:
         start = cursor.pos
@@ -140,11 +142,11 @@ def _body_for_copying(data: Buffer, begin: int, end: int) -> bytes | None:
             cursor.pos = passed.end()
             pieces.append(data[start : cursor.pos])
             continue
-        opcode = cursor.byte()
+        opcode = cursor.read_byte()
         if opcode in {_BR, _BR_IF}:
             pieces += [data[start : cursor.pos], label()]
         elif opcode == _BR_TABLE:
-            count = cursor.unsigned()
+            count = cursor.read_unsigned()
             pieces += [data[start : cursor.pos], *(label() for _ in range(count + 1))]
         elif opcode in {_BLOCK, _IF}:
             _skip_block_type(cursor)
@@ -165,7 +167,7 @@ def _rewritten_function_bodies(
     for body, body_end, loops in found:
         yield data[start:body]
         cursor = Cursor(data, body, body_end)
-        cursor.unsigned()
+        cursor.read_unsigned()
         pieces: list[Buffer] = []
         for begin, after, copied in loops:
             copy = bytes([_BLOCK, _EMPTY_BLOCK_TYPE]) + copied + bytes([_BR, 2, _END])

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from wetware.base.package_extras import COMPRESSION, EXTRAS
 from wetware.wasm.python import data_package
-from wetware.wasm.python.bundle import BundleError, collect, pack
+from wetware.wasm.python.bundle import BundleError, create_archive, read_program_files
 from wetware.wasm.python.compression import mentions_compression
 from wetware.wasm.python.declared import read_dependencies
 from wetware.wasm.python.fetch import fetch, how_to_install
@@ -23,7 +23,7 @@ __all__ = ["BuiltProgram", "build"]
 
 @dataclass(frozen=True, slots=True)
 class BuiltProgram:
-    """A built program.
+    """The result of building a Python program: an archive of its files and packages.
 
     Attributes:
         content: The bytes of the archive. The bytes are reproducible: they depend only on the files and the
@@ -63,12 +63,14 @@ def build(
         LimitError: The program is too large.
         BrokenError: The package index is unreachable.
     """
-    program = collect(path)
+    program = read_program_files(path)
     needed = read_dependencies(path)
     for line in needed.ignored:
         say(line)
     places = [*sorted({wheel.parent for wheel in needed.wheels}), *links]
-    requirements = tuple(each for each in needed.requirements if data_package.name_of(each) != COMPRESSION)
+    requirements = tuple(
+        each for each in needed.requirements if data_package.package_name_of(each) != COMPRESSION
+    )
     required = requirements != needed.requirements
     if required:  # it is added below, even if `links` replace the index and the extras
         needed = replace(needed, requirements=requirements, source=needed.source if requirements else None)
@@ -90,7 +92,7 @@ def build(
         wheels.append(read_wheel(compression))
     wheels.sort(key=lambda wheel: wheel.name.lower())
     files = merge(program, wheels) | dict(more or {})
-    return BuiltProgram(pack(files), len(files), wheels)
+    return BuiltProgram(create_archive(files), len(files), wheels)
 
 
 def _may_need_compression(program: Mapping[str, bytes], wheels: Sequence[Wheel]) -> bool:

@@ -24,19 +24,19 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
 __all__ = [
-    "MAIN",
+    "MAIN_FILE_NAME",
     "MAX_BUNDLE_BYTES",
     "MAX_FILES",
     "BundleError",
     "bundle",
     "check_name",
-    "collect",
+    "create_archive",
     "is_bundle",
-    "pack",
+    "read_program_files",
     "unbundle",
 ]
 
-MAIN: Final = "__main__.py"
+MAIN_FILE_NAME: Final = "__main__.py"
 MAX_FILES: Final = 20_000
 MAX_BUNDLE_BYTES: Final = 192 * 1024 * 1024
 """The maximum size of a program. pandas with numpy and plotly takes 75 MiB."""
@@ -66,11 +66,11 @@ def is_bundle(source: bytes) -> bool:
 
 
 def bundle(path: str) -> bytes:
-    """Archive a program on disk. Raises the errors of `collect` and `pack`."""
-    return pack(collect(path))
+    """Archive a program on disk. Raises the errors of `read_program_files` and `create_archive`."""
+    return create_archive(read_program_files(path))
 
 
-def collect(path: str | os.PathLike[str]) -> dict[str, bytes]:
+def read_program_files(path: str | os.PathLike[str]) -> dict[str, bytes]:
     """Read the files of a program on disk, keyed by their names in the archive.
 
     Hidden files, caches, virtual environments and archives are skipped, as are the top-level folders `build`,
@@ -82,9 +82,9 @@ def collect(path: str | os.PathLike[str]) -> dict[str, bytes]:
     """
     root = Path(path)
     try:
-        if root.is_dir() and not (root / MAIN).is_file():
+        if root.is_dir() and not (root / MAIN_FILE_NAME).is_file():
             raise BundleError(_missing_main_message(root))
-        found = _files_in_folder(root) if root.is_dir() else {MAIN: root}
+        found = _files_in_folder(root) if root.is_dir() else {MAIN_FILE_NAME: root}
         files: dict[str, bytes] = {}
         total = 0
         for name, file in found.items():
@@ -104,14 +104,14 @@ def _normalized_content(name: str, content: bytes) -> bytes:
 
 
 def _missing_main_message(root: Path) -> str:
-    said = f"the folder {root} has no {MAIN}: "
+    said = f"the folder {root} has no {MAIN_FILE_NAME}: "
     usual = next((name for name in _COMMON_MAIN_NAMES if (root / name).is_file()), None)
     if usual is not None:
-        return f"{said}rename its {usual} to {MAIN}, or give that file: {root / usual}"
+        return f"{said}rename its {usual} to {MAIN_FILE_NAME}, or give that file: {root / usual}"
     return f"{said}put the program's entry point into a file of that name"
 
 
-def pack(files: Mapping[str, bytes]) -> bytes:
+def create_archive(files: Mapping[str, bytes]) -> bytes:
     """Create a reproducible archive from files by name.
 
     Raises:
@@ -182,8 +182,8 @@ def unbundle(source: bytes) -> dict[str, bytes]:
     except Exception as error:  # noqa: BLE001 - each way of compressing has errors of its own
         raise BundleError(f"the archive cannot be read: {error}; make it again") from None
     _check_size_limits(len(files), sum(map(len, files.values())), max_bytes)
-    if MAIN not in files:
-        raise BundleError(f"the archive has no {MAIN}, so it has no entry point")
+    if MAIN_FILE_NAME not in files:
+        raise BundleError(f"the archive has no {MAIN_FILE_NAME}, so it has no entry point")
     return files
 
 

@@ -47,7 +47,7 @@ MIN_FREE_BYTES: Final = 128 << 10
 _MIN_FRAME_BYTES: Final = 16
 _TOP, _SOFT_LIMIT, _HARD_LIMIT = 708, 712, 716
 """The offsets of `c_stack_top`, `c_stack_soft_limit` and `c_stack_hard_limit` in a thread state."""
-_MARGIN_BYTES: Final = 8192
+_STACK_LIMIT_MARGIN_BYTES: Final = 8192
 """The distance from the end of a stack to the hard limit, and from there to the soft limit."""
 _EVAL_FRAME_EXPORT: Final = "_PyEval_EvalFrameDefault"
 _INITIALIZE_LIMITS_EXPORT: Final = "_Py_InitializeRecursionLimits"
@@ -73,9 +73,9 @@ _CONTINUE_ON_SEGMENT_WAT: Final = f"""
         (i32.store offset={_TOP} (local.get $state)
           (i32.add (global.get {{pointer}}) (i32.sub (local.get $top) (local.get $pointer))))
         (i32.store offset={_SOFT_LIMIT} (local.get $state)
-          (i32.add (local.get $segment) (i32.const {2 * _MARGIN_BYTES})))
+          (i32.add (local.get $segment) (i32.const {2 * _STACK_LIMIT_MARGIN_BYTES})))
         (i32.store offset={_HARD_LIMIT} (local.get $state)
-          (i32.add (local.get $segment) (i32.const {_MARGIN_BYTES}))))
+          (i32.add (local.get $segment) (i32.const {_STACK_LIMIT_MARGIN_BYTES}))))
       ;; Out of memory: use the rest of this stack. Without this, the call below would return here.
       (else (global.set {{spare}} (i32.const 0))))
     (local.set $result (call {{evaluate}} (local.get $state) (local.get $frame) (local.get $throw)))
@@ -93,11 +93,11 @@ _EVAL_FRAME_PROLOGUE_WAT: Final = f"""
         (then (return (call {{continue_on_segment}} (local.get 0) (local.get 1) (local.get 2)))))))"""
 
 # CPython calls this function when a thread starts, and finds the thread's stack there.
-_INITIALIZE_FLOOR_WAT: Final = f"""
+_INITIALIZE_STACK_FLOOR_WAT: Final = f"""
     (param $state i32) (local $floor i32)
     (call {{original}} (local.get $state))
     (local.set $floor
-      (i32.sub (i32.load offset={_HARD_LIMIT} (local.get $state)) (i32.const {_MARGIN_BYTES})))
+      (i32.sub (i32.load offset={_HARD_LIMIT} (local.get $state)) (i32.const {_STACK_LIMIT_MARGIN_BYTES})))
     ;; A thread state that is created on a segment has the limits of the thread's first stack.
     (if (i32.and (i32.eq (global.get {{spare}}) (i32.const {MAX_SEGMENTS}))
                  (i32.lt_u (local.get $floor) (global.get {{pointer}})))
@@ -105,7 +105,7 @@ _INITIALIZE_FLOOR_WAT: Final = f"""
 
 
 def make_stack_growable(module: CoreModule) -> None:
-    """Rewrite the interpreter's core module.
+    """Rewrite the interpreter's core module so that its C stack grows on demand.
 
     Raises:
         BrokenError: The module is not the CPython that this file describes.
@@ -134,13 +134,15 @@ def _rewrite_interpreter_module(module: CoreModule) -> None:
     }
     module.add_export(export_entry(STACK_FLOOR_GLOBAL, GLOBAL, indices["floor"]))
     overflow = module.add_function(module.interface.types.index(NO_PARAMETERS_OR_RESULTS), OVERFLOW_TRAP_BODY)
-    bodies[:] = map(_OverflowCheckInserter(indices["pointer"], indices["floor"], overflow).checked, bodies)
+    bodies[:] = map(
+        _OverflowCheckInserter(indices["pointer"], indices["floor"], overflow).with_overflow_check, bodies
+    )
     indices["continue_on_segment"] = module.add_function(
         module.type_of(evaluate), assemble(_CONTINUE_ON_SEGMENT_WAT.format(**indices))
     )
     prologue = assemble(_EVAL_FRAME_PROLOGUE_WAT.format(**indices))[1:-1]
     bodies[evaluate - module.first] = _prepend_instructions(bodies[evaluate - module.first], prologue)
-    module.wrap(initialize, _INITIALIZE_FLOOR_WAT, indices)
+    module.wrap_function(initialize, _INITIALIZE_STACK_FLOOR_WAT, indices)
 
 
 def _mutable_global(value: int) -> bytes:
@@ -160,27 +162,27 @@ class _OverflowCheckInserter:
         # The two prologues that LLVM emits: `i32.const SIZE; i32.sub`, or `local.set` if there is no frame.
         self._prologue = re.compile(re.escape(self._read) + rb"(?:\x41(" + _LEB_PATTERN + rb")\x6b|\x21)")
 
-    def checked(self, body: bytes) -> bytes:
+    def with_overflow_check(self, body: bytes) -> bytes:
         """Return a function body with a stack overflow check added, if the function uses the stack."""
         prologue = self._prologue.match(body, _first_instruction_offset(body))
         if prologue is None:
             return body
         if prologue[1]:
-            return _prepend_instructions(body, self._check(Cursor(body, *prologue.span(1)).signed(32)))
+            return _prepend_instructions(body, self._check(Cursor(body, *prologue.span(1)).read_signed(32)))
         if body.count(self._read) > 1 or self._write not in body:
             return body  # it would not restore the stack pointer from its own copy
         size = _I32_CONST + signed_leb(_MIN_FRAME_BYTES)
         copied = Cursor(body, prologue.end(), len(body))
-        copied.unsigned()
+        copied.read_unsigned()
         frame = self._check(_MIN_FRAME_BYTES) + self._read + size + b"\x6b" + self._write
         return body[: copied.pos] + frame + body[copied.pos :]
 
 
 def _first_instruction_offset(body: bytes) -> int:
     cursor = Cursor(body, 0, len(body))
-    for _ in range(cursor.unsigned()):  # groups of local variables: a count and a type
-        cursor.unsigned()
-        cursor.byte()
+    for _ in range(cursor.read_unsigned()):  # groups of local variables: a count and a type
+        cursor.read_unsigned()
+        cursor.read_byte()
     return cursor.pos
 
 

@@ -44,7 +44,7 @@ def with_compression(packages: Iterable[_Package]) -> list[_Package | str]:
     from wetware.wasm.python import data_package
 
     given, installed = list(packages), data_package.wheels()
-    named = [installed.get(data_package.name_of(each)) for each in given if isinstance(each, str)]
+    named = [installed.get(data_package.package_name_of(each)) for each in given if isinstance(each, str)]
     # Naming it needlessly would give another program, whose imports would have to be preloaded again.
     implied = any(path is not None and data_package.is_native_wheel(path) for path in named)
     return [*given, *([] if implied or COMPRESSION not in installed else [COMPRESSION])]

@@ -13,7 +13,7 @@ from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.linking.shared_library import SharedLibrary
 from wetware.wasm.loading.binary import Buffer, Cursor, leb
 from wetware.wasm.loading.instructions import skip_expression
-from wetware.wasm.loading.merging import Item, Part
+from wetware.wasm.loading.merging import ExportReference, InputModule
 from wetware.wasm.loading.module import read_module
 
 if TYPE_CHECKING:
@@ -51,7 +51,7 @@ class CoreModule:
 
     def function_indices(self) -> dict[str, int]:
         """Return the indices of all functions by name, including those that are not exported."""
-        part = Part(self._module, lambda _module, _name: Item(-1, 0))
+        part = InputModule(self._module, lambda _module, _name: ExportReference(-1, 0))
         part.read()
         return {name.decode(): index for index, name in part.names.items()} | self.exported
 
@@ -74,7 +74,7 @@ class CoreModule:
         """Append an encoded export."""
         self._added[_EXPORT_SECTION].append(entry)
 
-    def wrap(self, function: int, text: str, indices: dict[str, int]) -> None:
+    def wrap_function(self, function: int, text: str, indices: dict[str, int]) -> None:
         """Replace a function with a wrapper, whose body is given as WAT text.
 
         The text's fields in braces are keys of `indices`, or `original` for the replaced function.
@@ -86,7 +86,7 @@ class CoreModule:
         """Make the pointers to a function refer to another function. Direct calls are not affected."""
         self._table_replacements[function] = replacement
 
-    def component(self) -> bytes:
+    def encode_component(self) -> bytes:
         """Return the component with the edited module."""
         module = self._module
         pieces: list[Buffer] = [module[:8]]
@@ -95,11 +95,11 @@ class CoreModule:
                 pieces += section(each.id, _encode_vector([leb(len(body)) + body for body in self.bodies]))
             elif each.id == _ELEMENT_SECTION and self._table_replacements:
                 cursor = Cursor(module, each.content, each.end)
-                segments = [self._edit_element_segment(cursor) for _ in range(cursor.unsigned())]
+                segments = [self._edit_element_segment(cursor) for _ in range(cursor.read_unsigned())]
                 pieces += section(each.id, _encode_vector(segments))
             elif each.id in self._added:
                 cursor, more = Cursor(module, each.content, each.end), self._added[each.id]
-                count = leb(cursor.unsigned() + len(more))
+                count = leb(cursor.read_unsigned() + len(more))
                 pieces += section(each.id, b"".join([count, module[cursor.pos : each.end], *more]))
             else:
                 pieces.append(module[each.start : each.end])
@@ -108,11 +108,11 @@ class CoreModule:
 
     def _edit_element_segment(self, cursor: Cursor) -> bytes:
         start = cursor.pos
-        if kind := cursor.unsigned():
+        if kind := cursor.read_unsigned():
             raise BrokenError(f"componentize-py has built a Python with an element segment of kind {kind}")
         skip_expression(cursor)
         header = self._module[start : cursor.pos]
-        functions = [cursor.unsigned() for _ in range(cursor.unsigned())]
+        functions = [cursor.read_unsigned() for _ in range(cursor.read_unsigned())]
         return header + _encode_vector([leb(self._table_replacements.get(each, each)) for each in functions])
 
 
@@ -128,4 +128,4 @@ def _encode_vector(entries: Sequence[bytes]) -> bytes:
 def _read_function_bodies(module: bytes) -> list[bytes]:
     code = next(each for each in read_module(module).sections if each.id == _CODE_SECTION)
     cursor = Cursor(module, code.content, code.end)
-    return [module[cursor.skip(cursor.unsigned()) : cursor.pos] for _ in range(cursor.unsigned())]
+    return [module[cursor.skip(cursor.read_unsigned()) : cursor.pos] for _ in range(cursor.read_unsigned())]

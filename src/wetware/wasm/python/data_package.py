@@ -25,32 +25,32 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
 __all__ = [
-    "BYTECODE",
-    "CODE",
-    "INDEX",
-    "LINKING",
+    "BYTECODE_FOLDER",
+    "INDEX_FOLDER",
+    "NATIVE_CODE_FOLDER",
     "PACKAGE_NAME",
-    "WHEELS",
-    "folder",
-    "folders",
+    "PREPARED_LIBRARIES_FOLDER",
+    "WHEELS_FOLDER",
+    "installed_folders",
     "is_native_wheel",
-    "name_of",
-    "resolve",
+    "package_directory",
+    "package_name_of",
+    "resolve_to_installed_wheels",
     "wheels",
 ]
 
 PACKAGE_NAME: Final = "wetware_data"
-WHEELS: Final = "wheels"
-INDEX: Final = "index"
-LINKING: Final = "linking"
-CODE: Final = "code"
-BYTECODE: Final = "bytecode"
+WHEELS_FOLDER: Final = "wheels"
+INDEX_FOLDER: Final = "index"
+PREPARED_LIBRARIES_FOLDER: Final = "linking"
+NATIVE_CODE_FOLDER: Final = "code"
+BYTECODE_FOLDER: Final = "bytecode"
 
 _SIMPLE_REQUIREMENT_PATTERN: Final = re.compile(r"\s*([\w.-]+)\s*(?:>=\s*(\d+(?:\.\d+)*)\s*)?", re.ASCII)
 
 
-def folders(kind: str) -> list[Path]:
-    """Return the folders of one kind, such as `WHEELS`, that wetware's installed extras provide.
+def installed_folders(kind: str) -> list[Path]:
+    """Return the folders of one kind, such as `WHEELS_FOLDER`, that wetware's installed extras provide.
 
     There can be several such folders, because extras can be installed in different locations.
     """
@@ -59,19 +59,21 @@ def folders(kind: str) -> list[Path]:
     return [path for root in roots if (path := Path(root, kind)).is_dir()]
 
 
-def folder() -> Path | None:
+def package_directory() -> Path | None:
     """Return a directory of the `wetware_data` package, or None if no wetware extra has installed one."""
-    return next((place.parent for place in folders(WHEELS)), None)
+    return next((place.parent for place in installed_folders(WHEELS_FOLDER)), None)
 
 
-def name_of(requirement: str) -> str:
+def package_name_of(requirement: str) -> str:
     """Return the normalized name of the package that a requirement asks for."""
     return normalize_package_name(re.split(r"[^A-Za-z0-9._-]", requirement.strip(), maxsplit=1)[0])
 
 
 def wheels() -> dict[str, Path]:
     """Return the installed guest wheels, by normalized package name."""
-    paths = [path for place in reversed(folders(WHEELS)) for path in sorted(place.glob("*.whl"))]
+    paths = [
+        path for place in reversed(installed_folders(WHEELS_FOLDER)) for path in sorted(place.glob("*.whl"))
+    ]
     return {normalize_package_name(path.name.partition("-")[0]): path for path in paths}
 
 
@@ -80,7 +82,7 @@ def is_native_wheel(path: Path) -> bool:
     return path.stem.endswith(WASI_PLATFORM_TAGS)
 
 
-def resolve(requirements: Iterable[str]) -> list[Path] | None:
+def resolve_to_installed_wheels(requirements: Iterable[str]) -> list[Path] | None:
     """Return the installed wheels that satisfy the requirements, including their dependencies.
 
     Return None if pip must resolve the requirements instead. That is the case if a package is not installed,
@@ -105,7 +107,7 @@ def resolve(requirements: Iterable[str]) -> list[Path] | None:
 def _installed_wheel_dependencies() -> dict[str, list[str]]:
     """Return the dependencies of the installed wheels, by file name."""
     found: dict[str, list[str]] = {}
-    for place in folders(INDEX):
+    for place in installed_folders(INDEX_FOLDER):
         for path in place.glob("*.json"):
             try:
                 found |= json.loads(path.read_bytes())

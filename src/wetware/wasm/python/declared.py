@@ -142,7 +142,10 @@ def _read_requirement_lines(path: Path, seen: set[Path]) -> list[str]:
 
 
 def _check_is_package(requirement: str, source: Path, folder: Path) -> None:
-    """Raise `BundleError` for a package that pip would have to build. Options are left for pip to check."""
+    """Raise `BundleError` if a requirement names source code that pip would have to build into a wheel.
+
+    A line that holds a pip option, other than the one for editable installs, is left for pip to check.
+    """
     named = re.split(r"\s--|;", requirement, maxsplit=1)[0].strip()
     if named.startswith("-"):
         wrong = _EDITABLE_OPTION_PATTERN.match(named) is not None

@@ -102,9 +102,9 @@ def fetch(
     options = [f"{guest_pip.LOCAL_PROJECTS_OPTION}{COMPRESSION}", *[guest_pip.INDEX_ONLY_OPTION] * index_only]
     installed = {} if links else data_package.wheels()
     if installed:
-        if (resolved := data_package.resolve(needed.requirements)) is not None:
+        if (resolved := data_package.resolve_to_installed_wheels(needed.requirements)) is not None:
             return resolved
-        options += _find_links_arguments(data_package.folders(data_package.WHEELS))
+        options += _find_links_arguments(data_package.installed_folders(data_package.WHEELS_FOLDER))
     native = {name: path for name, path in installed.items() if data_package.is_native_wheel(path)}
     if native:
         said: list[str] = []
@@ -162,7 +162,7 @@ def _fetch(
             code, said = _pip([*command, *_find_links_arguments([pure]), *wanted], needed.folder, output)
             found = sorted(into.glob("*.whl"))
             taken = [(name, version) for name, version, *_ in (path.name.split("-") for path in found)]
-            native = output.native(taken)
+            native = output.packages_with_skipped_native_wheels(taken)
             lacking = [name for name in native if name in PACKAGES_WITH_PURE_FALLBACK and name not in known]
             known.update(lacking)
             made = [
@@ -213,7 +213,9 @@ def _repack_as_pure_wheel(
     """Repack a package without its optional native code. Return True if a pure wheel now exists."""
     if not links:
         missing = _NOT_FOUND_PATTERN.search(said)
-        wanted = missing[1] if missing is not None and data_package.name_of(missing[1]) == name else name
+        wanted = (
+            missing[1] if missing is not None and data_package.package_name_of(missing[1]) == name else name
+        )
         machine = into.parent / "machine"
         command = ["download", "--no-deps", "--dest", str(machine), "--only-binary", ":all:", wanted]
         for python in PYTHON_VERSIONS:  # an old release has no wheels for newer Pythons
@@ -298,7 +300,7 @@ def _error_for_pip_failure(
         text = " ".join(line.removeprefix("ERROR: ").strip() for line in lines)[:_MAX_MESSAGE_LENGTH]
         return BundleError(f"pip cannot resolve the program's requirements: {text or 'it gave no reason'}")
     wanted = missing[1]
-    name = data_package.name_of(wanted)
+    name = data_package.package_name_of(wanted)
     if name == "sklearn" and not links:  # the index has only a placeholder under this name
         return BundleError("sklearn is the name of a module: ask for the package scikit-learn instead")
     if name in EXTRAS and not links:  # no need to ask the index what it has

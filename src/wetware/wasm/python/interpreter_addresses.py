@@ -34,7 +34,7 @@ _SIGNAL_TABLE_ENTRY: Final = struct.Struct("<iI")
 """An entry in the signal table: whether the signal is pending, and the address of its handler."""
 _BYTES_AFTER_SIGNAL_TABLE: Final = struct.pack("<iii", -1, 1, 0)
 """The bytes that follow the signal table: no wakeup descriptor, warn when full, no signal pending."""
-_ANY_PENDING_OFFSET: Final = 8
+_ANY_SIGNAL_PENDING_OFFSET: Final = 8
 _SIGNALS_PENDING_BIT: Final = 1 << 1
 """The bit of `eval_breaker` that indicates a pending signal."""
 _OUTPUT_MARKER: Final = b"wetware's printed bytes\n"
@@ -89,7 +89,7 @@ class InterpreterAddresses(NamedTuple):
         word = ctypes.c_uint32.from_address
         word(memory + self.handlers + _SIGNAL_TABLE_ENTRY.size * signal).value = 1
         word(
-            memory + self.handlers + _SIGNAL_TABLE_ENTRY.size * _SIGNAL_COUNT + _ANY_PENDING_OFFSET
+            memory + self.handlers + _SIGNAL_TABLE_ENTRY.size * _SIGNAL_COUNT + _ANY_SIGNAL_PENDING_OFFSET
         ).value = 1
         # Write only one byte: the upper ones hold a version that the running guest may be changing.
         ctypes.c_uint8.from_address(memory + self.breaker).value |= _SIGNALS_PENDING_BIT

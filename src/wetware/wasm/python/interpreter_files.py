@@ -18,18 +18,18 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import BrokenError, LocalError
-from wetware.wasm.component.fusing import fuse
+from wetware.wasm.component.fast_calls import rewrite_with_fast_calls
+from wetware.wasm.component.fusing import merge_core_modules
 from wetware.wasm.component.image import split_data_segments
 from wetware.wasm.component.numbered_handles import rewrite_handles_as_numbers
 from wetware.wasm.component.pthreads import GilLayout
-from wetware.wasm.component.quick_calls import rewrite_with_fast_calls
 from wetware.wasm.component.reader import read_component
 from wetware.wasm.dirty_pages import OwnedFile
 from wetware.wasm.image_memory import MemoryImage
 from wetware.wasm.linking.layout import Interpreter
 from wetware.wasm.linking.linked_component import link, main_module
 from wetware.wasm.linking.shared_library import SharedLibrary
-from wetware.wasm.linking.units import CompilationUnits, split_into_units
+from wetware.wasm.linking.units import CompilationUnits, split_into_compilation_units
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.merging import LinkAddresses
 from wetware.wasm.loading.types import MemoryType, TableType
@@ -116,11 +116,11 @@ def write_interpreter_files(
     make_immortal(content)
     use_posix_locks(content)
     shared = LinkAddresses()
-    module = CoreModule(fuse(code, shared, GilLayout(*find_gil(content))))
+    module = CoreModule(merge_core_modules(code, shared, GilLayout(*find_gil(content))))
     correct_sqlite_functions(module)
     correct_type_slots(module)
     make_stack_growable(module)
-    source = rewrite_handles_as_numbers(rewrite_with_fast_calls(module.component()))
+    source = rewrite_handles_as_numbers(rewrite_with_fast_calls(module.encode_component()))
     if optimize is not None:
         source = optimize(source)
     write_atomically(path.with_suffix(".image"), content)
@@ -137,7 +137,7 @@ def _write_metadata(
     tables: list[TableType],
     landmarks: InterpreterAddresses,
 ) -> CompilationUnits:
-    units = split_into_units(source)
+    units = split_into_compilation_units(source)
     write_atomically(path, source)
     note = {
         "code": str(Cid.of(units.component)),
@@ -168,7 +168,9 @@ def write_linked_interpreter(path: Path, base: Path, libraries: Mapping[str, byt
     interpreter = Interpreter(
         *(interface, symbols["addresses"], symbols["places"], parts.image.size, largest.minimum)
     )
-    linked = link(source, interpreter, libraries, data_package.folders(data_package.LINKING))
+    linked = link(
+        source, interpreter, libraries, data_package.installed_folders(data_package.PREPARED_LIBRARIES_FOLDER)
+    )
     content = bytearray(base.with_suffix(".image").read_bytes()) + linked.memory
     content.extend(bytes(-len(content) % _WASM_PAGE_BYTES))
     write_atomically(path.with_suffix(".image"), content)

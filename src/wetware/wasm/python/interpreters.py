@@ -53,8 +53,10 @@ class Interpreters:
 
     def __init__(self, engine: Engine, compiler: Compiler, replaced: Callable[[Runner], None]) -> None:
         def tools(*, command: bool) -> tuple[Compiler, ComponentLinkage]:
-            other = engine.with_memories(ImageMemories(), command=command)
-            return compiler.for_interpreters(other, background=command), ComponentLinkage(other, engine)
+            other = engine.create_companion_engine(ImageMemories(), command=command)
+            return compiler.create_interpreter_compiler(other, background=command), ComponentLinkage(
+                other, engine
+            )
 
         self._checked = tools(command=False)
         self._unchecked = tools(command=True) if engine.command and compiler.cache is not None else None
@@ -69,10 +71,13 @@ class Interpreters:
         """Return the progress, from 0 to 1, of the compilation that a program is waiting for, or None."""
         return self._checked[0].progress
 
-    async def with_modules(self, libraries: Mapping[str, bytes]) -> Runner:
-        """Return the interpreter with these native modules. See `linked_interpreter.obtain` for errors."""
+    async def get_with_native_modules(self, libraries: Mapping[str, bytes]) -> Runner:
+        """Return the interpreter with these native modules.
+
+        See `linked_interpreter.load_or_link` for errors.
+        """
         if libraries:
-            return await linked_interpreter.obtain(*self._checked, libraries)
+            return await linked_interpreter.load_or_link(*self._checked, libraries)
         if self._standard_interpreter is None:
             self._standard_interpreter = _start_trusted_task(self._load_or_build_interpreter())
         try:
@@ -89,7 +94,7 @@ class Interpreters:
             and (found := await runner.load_if_ready(*self._unchecked)) is not None
         ):
             return found
-        checked = await runner.obtain(*self._checked)
+        checked = await runner.load_or_build(*self._checked)
         if self._unchecked is not None:
             self._recompile_task = _start_trusted_task(
                 self._recompile_without_bounds_checks(checked, *self._unchecked)
@@ -106,17 +111,17 @@ class Interpreters:
         timer = asyncio.get_running_loop().call_later(RECOMPILE_DELAY_SECONDS, self._recompile_requested.set)
         try:
             await self._recompile_requested.wait()
-            async with runner.cached_units(checked.cid) as units:
+            async with runner.cached_compilation_units(checked.cid) as units:
                 if units is None:
                     return
-                quick = await runner.compiled(compiler, linkage, checked.cid, checked.parts, units)
+                faster = await runner.load_or_compile(compiler, linkage, checked.cid, checked.parts, units)
         except (WetwareError, OSError) as error:
             _log.warning("Python programs keep using slower code with bounds checks: %s", error)
             return
         finally:
             timer.cancel()
         self._standard_interpreter = asyncio.get_running_loop().create_future()
-        self._standard_interpreter.set_result(quick)
+        self._standard_interpreter.set_result(faster)
         self._replaced(checked)
 
     async def finish_recompilation(self) -> None:

@@ -21,7 +21,7 @@ from blake3 import blake3
 
 from wetware.errors import LocalError
 from wetware.wasm.linking.linked_component import linker_digest
-from wetware.wasm.linking.units import split_into_units
+from wetware.wasm.linking.units import split_into_compilation_units
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.python import runner
 from wetware.wasm.python.interpreter_files import read_interpreter_files, write_linked_interpreter
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from wetware.wasm.loading.compiler import Compiler
     from wetware.wasm.python.runner import Runner
 
-__all__ = ["find_native_modules", "obtain", "prune"]
+__all__ = ["find_native_modules", "load_or_link", "prune"]
 
 MAX_CACHED_INTERPRETERS: Final = 8
 """The maximum number of interpreters on disk. Each takes 60 MB."""
@@ -47,21 +47,23 @@ def find_native_modules(files: Mapping[str, bytes]) -> dict[str, bytes]:
     return {name: content for name, content in files.items() if is_library(name, content)}
 
 
-async def obtain(compiler: Compiler, linkage: ComponentLinkage, libraries: Mapping[str, bytes]) -> Runner:
+async def load_or_link(
+    compiler: Compiler, linkage: ComponentLinkage, libraries: Mapping[str, bytes]
+) -> Runner:
     """Return the interpreter with these native modules, from the cache or newly linked.
 
-    Raises the errors of `runner.obtain`, and `UnlinkableError` if a module cannot be linked.
+    Raises the errors of `runner.load_or_build`, and `UnlinkableError` if a module cannot be linked.
     """
-    base = await runner.files(compiler, linkage)
-    cid = await asyncio.to_thread(_name, base, libraries)
+    base = await runner.component_path(compiler, linkage)
+    cid = await asyncio.to_thread(_linked_interpreter_cid, base, libraries)
     kept = runner.cache_path("linked", cid)
-    made = await runner.make(compiler, linkage, cid, kept, partial(_link, base, libraries))
+    made = await runner.load_or_create(compiler, linkage, cid, kept, partial(_link, base, libraries))
     if kept is not None:
         await asyncio.to_thread(prune, kept.parent, kept, ".json", MAX_CACHED_INTERPRETERS)
     return made
 
 
-def _name(base: Path, libraries: Mapping[str, bytes]) -> Cid:
+def _linked_interpreter_cid(base: Path, libraries: Mapping[str, bytes]) -> Cid:
     hasher = blake3()
     for part in (
         base.stem.encode(),
@@ -76,7 +78,7 @@ async def _link(base: Path, libraries: Mapping[str, bytes], path: Path) -> Compi
     """Write the files of an interpreter with native modules, and return the parts to compile."""
     if read_interpreter_files(path) is not None:
         with contextlib.suppress(OSError, ValueError, LookupError, LocalError):  # a corrupt file
-            return await asyncio.to_thread(lambda: split_into_units(path.read_bytes()))
+            return await asyncio.to_thread(lambda: split_into_compilation_units(path.read_bytes()))
     named = {f"/{name}": libraries[name] for name in sorted(libraries)}
     return await asyncio.to_thread(write_linked_interpreter, path, base, named)
 

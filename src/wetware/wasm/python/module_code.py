@@ -44,7 +44,7 @@ if TYPE_CHECKING:
 __all__ = [
     "COMPILER_MAIN_SOURCE",
     "MAX_COMPILE_CPU_SECONDS",
-    "ModuleCode",
+    "ModuleBytecodeCache",
     "ModuleCompiler",
     "code_cache_key",
     "encode_packaged_bytecode",
@@ -56,7 +56,7 @@ MAX_COMPILE_CPU_SECONDS: Final = 60.0
 """The CPU limit for compiling one program's modules. The largest known package needs a sixth."""
 MAX_CODE_BYTES: Final = 128 * 1024 * 1024
 """The maximum total size of one program's code."""
-IDLE_SECONDS: Final = 1.0
+COMPILER_IDLE_TIMEOUT_SECONDS: Final = 1.0
 """How long a compiler process waits for another module before it exits and its code is written to disk."""
 
 _CACHE_FORMAT: Final = "python code 1"
@@ -64,7 +64,7 @@ _INDEX_LENGTH_BYTES: Final = 8  # the first bytes of an entry: the length of its
 
 
 class CodeRequester(Waker, Protocol):
-    """A process that requests code.
+    """A process that requests the compiled bytecode of a Python module.
 
     Attributes:
         cpu_ns: The CPU time charged to the process, in nanoseconds.
@@ -77,7 +77,7 @@ class ModuleCompiler(Protocol):
     """A process that compiles modules."""
 
     @property
-    def cpu(self) -> float:
+    def cpu_seconds(self) -> float:
         """The CPU time that the process has used, in seconds."""
 
     async def compile(self, source: bytes) -> bytes:
@@ -95,7 +95,7 @@ def code_cache_key(program: Cid, interpreter: Cid) -> str:
     return entry_key(program.digest, engine=str(interpreter), configuration=_CACHE_FORMAT, target="")
 
 
-class ModuleCode:
+class ModuleBytecodeCache:
     """The compiled code of one program's modules, by file name.
 
     Args:
@@ -116,7 +116,7 @@ class ModuleCode:
         cache: CompiledCache | None,
         key: str,
         start: Callable[[float, WorkerCode | None], ModuleCompiler],
-        active: set[ModuleCode],
+        active: set[ModuleBytecodeCache],
         files: Mapping[str, bytes],
     ) -> None:
         self._cache = cache
@@ -138,14 +138,14 @@ class ModuleCode:
         self._work: asyncio.Task[None] | None = None
 
     # --- for the thread that polls a process ---
-    def take(self, requester: CodeRequester, path: str) -> bytes | None:
+    def request_code(self, requester: CodeRequester, path: str) -> bytes | None:
         """Return a module's compiled code, or b"" if the process must compile the module itself.
 
         Return None if the process must wait for the code.
         """
         if path not in self._files:
             return b""
-        code = self._find(path)
+        code = self._find_cached_code(path)
         if code is None:
             code = _packaged_code(self._files[path])
         if code is None:
@@ -153,12 +153,12 @@ class ModuleCode:
                 self._uncompiled_paths.discard(path)
                 return b""
             # `_waiting` belongs to the event loop's thread.
-            requester.call_on_loop(partial(self._request, requester, path))
+            requester.call_on_loop(partial(self._request_compilation, requester, path))
         elif path in self._costs:
             requester.cpu_ns += self._costs.pop(path, 0)
         return code
 
-    def _find(self, path: str) -> bytes | None:
+    def _find_cached_code(self, path: str) -> bytes | None:
         # Check `_unsaved_code` first: another thread moves code from it to `_cache_entry`, so the other order
         # could miss it.
         code = self._unsaved_code.get(path)
@@ -166,7 +166,7 @@ class ModuleCode:
         return kept.get(path) if code is None and kept is not None else code
 
     # --- on the event loop ---
-    def _request(self, waker: Waker, path: str) -> None:
+    def _request_compilation(self, waker: Waker, path: str) -> None:
         self._waiting.setdefault(path, {})[waker] = None
         self._request_event.set()
         if self._work is None:
@@ -181,29 +181,29 @@ class ModuleCode:
             while self._waiting:
                 while self._waiting:
                     path = next(iter(self._waiting))
-                    if self._find(path) is None:
+                    if self._find_cached_code(path) is None:
                         await self._compile(path)
-                    self._answer(path)
+                    self._wake_requesters(path)
                 if self._compiler is not None and not await self._wait_for_request():
                     await self._stop_compiler_and_save()
         finally:
             self._work = None
             # Also after an error or cancellation, or the process would wait forever.
             for path in list(self._waiting):
-                self._answer(path)
+                self._wake_requesters(path)
             if self._compiler is None and not self._unsaved_code:
                 self._active.discard(self)
 
     async def _wait_for_request(self) -> bool:
         self._request_event.clear()
         try:
-            async with asyncio.timeout(IDLE_SECONDS):
+            async with asyncio.timeout(COMPILER_IDLE_TIMEOUT_SECONDS):
                 return await self._request_event.wait()
         except TimeoutError:
             return False
 
-    def _answer(self, path: str) -> None:
-        if self._find(path) is None:
+    def _wake_requesters(self, path: str) -> None:
+        if self._find_cached_code(path) is None:
             self._uncompiled_paths.add(path)
         for waker in self._waiting.pop(path):
             waker.wake()
@@ -216,13 +216,13 @@ class ModuleCode:
                 self._compiler = self._start(self._cpu_left, self.isolated)
             except LimitError:  # no capacity for another process now
                 return
-        before = self._compiler.cpu
+        before = self._compiler.cpu_seconds
         try:
             code = await self._compiler.compile(self._files[path].decode().encode("latin-1"))
         except WetwareError:  # never retry this module; the next node retries the others
             code = b""
             self._cpu_left = 0
-        self._costs[path] = int((self._compiler.cpu - before) * 1e9)
+        self._costs[path] = int((self._compiler.cpu_seconds - before) * 1e9)
         self._record_unsaved_code(path, code)
 
     def _record_unsaved_code(self, path: str, code: bytes) -> None:
@@ -237,7 +237,7 @@ class ModuleCode:
         """End the compiler process, and write its code to the cache."""
         compiler, self._compiler = self._compiler, None
         if compiler is not None:
-            self._cpu_left -= compiler.cpu
+            self._cpu_left -= compiler.cpu_seconds
             await compiler.close()
         if self._cache is None or not self._unsaved_code:
             return
@@ -296,7 +296,10 @@ def _encode_cache_entry(kept: _CacheEntry | None, made: Mapping[str, bytes]) -> 
 
 
 def encode_packaged_bytecode(code: Mapping[bytes, bytes]) -> bytes:
-    """Encode a file for the folder `data_package.BYTECODE`. `code` maps each source to its bytecode."""
+    """Encode a file for the folder `data_package.BYTECODE_FOLDER`.
+
+    `code` maps each source to its bytecode.
+    """
     return _encode_cache_entry(
         None, {_source_key(source.decode("latin-1").encode()): code[source] for source in code}
     )
@@ -319,7 +322,7 @@ def _packaged_code(encoded: bytes) -> bytes | None:
 @lru_cache(maxsize=1)
 def _packaged_entries() -> list[_CacheEntry]:
     entries = []
-    for folder in data_package.folders(data_package.BYTECODE):
+    for folder in data_package.installed_folders(data_package.BYTECODE_FOLDER):
         for path in folder.glob("*.code"):
             with contextlib.suppress(OSError, ValueError):  # its modules are then compiled as usual
                 entries.append(_CacheEntry(path))

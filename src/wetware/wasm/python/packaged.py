@@ -2,8 +2,8 @@
 
 Invariants:
 
-1. `write` runs when a wheel is built (`hatch_build.py`). An editable installation has no prebuilt
-   interpreter.
+1. `build_packaged_files` runs when a wheel is built (`hatch_build.py`). An editable installation has no
+   prebuilt interpreter.
 2. The interpreter is named by the CID of its sources. If the installed sources differ, or the engine rejects
    the native code (another engine version, an older CPU), it is compiled as if none had been shipped.
 3. The interpreter is native code, and is trusted like the package's other files.
@@ -25,11 +25,11 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
     from pathlib import Path
 
-__all__ = ["compile_into", "write"]
+__all__ = ["build_packaged_files", "compile_into"]
 
 
-def write(directory: Path) -> list[Path]:
-    """Build the interpreter, and return the files for the package's folder `runner.PACKAGED`.
+def build_packaged_files(directory: Path) -> list[Path]:
+    """Build the interpreter, and return the files for `runner.PACKAGED_INTERPRETER_DIRECTORY`.
 
     This needs componentize-py and takes a minute, or three with `wasm-opt`. See `runner.build` for errors.
     """

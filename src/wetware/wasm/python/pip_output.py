@@ -71,7 +71,7 @@ class PipOutput:
             if name not in self._tried:
                 self._say(wanted)
 
-    def native(self, taken: Iterable[tuple[str, str]]) -> list[str]:
+    def packages_with_skipped_native_wheels(self, taken: Iterable[tuple[str, str]]) -> list[str]:
         """Return the packages for which pip skipped a newer version that has native code.
 
         The skipped version is newer than every version that pip tried or chose.

@@ -164,7 +164,7 @@ class _PreloaderProgram(PythonProgram):
         assert memories is not None  # the engine of interpreters has one
         # Otherwise the image would refer to handles or threads that later processes lack.
         if not fiber.handles and not (fiber.threads is not None and fiber.threads.count):
-            memories.write(fiber, self._path)
+            memories.write_memory_to_file(fiber, self._path)
         return None
 
     def outcome(self, _fiber: Guest) -> ExitReason:

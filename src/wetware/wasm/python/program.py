@@ -14,8 +14,9 @@ Invariants:
 5. `run` returns the exit code; the guest handles `SystemExit` and exceptions itself. An uncaught
    `MemoryError` is reported as the memory limit.
 6. Address 0 is ordinary memory, so native code that ignores a failed `malloc` continues with corrupt data
-   where Linux would stop it. After a refused growth, the host looks for such writes (`corruption`) before
-   each host call, before it takes buffered output, and after each time slice.
+   where Linux would stop it. After a refused growth, the host looks for such writes
+   (`memory_corruption_reason`) before each host call, before it takes buffered output, and after each time
+   slice.
 """
 
 from __future__ import annotations
@@ -29,14 +30,21 @@ from typing import TYPE_CHECKING, Final
 from wetware.base.snippet_request import MAX_FILE_BYTES
 from wetware.process.reasons import Exited, ExitReason, Limit, Trapped
 from wetware.wasm import capi
-from wetware.wasm.component.program import Call, InstanceProgram
+from wetware.wasm.component.program import Call, ComponentProgramBase
 from wetware.wasm.component.values import decode, encoded_text, list_of, text, tuple_of, u32
 from wetware.wasm.image_memory import ESTIMATED_DIRTY_BYTES
 from wetware.wasm.memory_maps import MAPS_PER_MEMORY
-from wetware.wasm.python.bundle import MAIN
-from wetware.wasm.streams.inputs import CLOSED
+from wetware.wasm.python.bundle import MAIN_FILE_NAME
+from wetware.wasm.streams.inputs import CLOSED_INPUT
 from wetware.wasm.traps import UNCAUGHT_EXCEPTION
-from wetware.wasm.wasi2.file_nodes import DEVICES, PROGRAM_SPACE, Node, Space, folder_of, time_zones
+from wetware.wasm.wasi2.file_nodes import (
+    DEVICES,
+    PROGRAM_FILES_SPACE,
+    Node,
+    StorageSpace,
+    folder_of,
+    time_zones,
+)
 from wetware.wasm.wasi2.file_tree import FileTree
 
 if TYPE_CHECKING:
@@ -47,7 +55,7 @@ if TYPE_CHECKING:
     from wetware.wasm.loading.bytecode import BytecodeCache
     from wetware.wasm.loading.cid import Cid
     from wetware.wasm.program import ModuleSource
-    from wetware.wasm.python.module_code import ModuleCode
+    from wetware.wasm.python.module_code import ModuleBytecodeCache
     from wetware.wasm.python.runner import Runner
     from wetware.wasm.streams.waker import Waker
 
@@ -56,12 +64,12 @@ __all__ = ["SNIPPET_RUNNER_SOURCE", "PythonProgram"]
 SNIPPET_RUNNER_SOURCE: Final = b"from wetware.guest.snippets import main\nmain()\n"
 """The main module of the program that reads and runs snippets."""
 
-_HINT_AUDIENCE: Final = os.environ.get("WW_HINTS_FOR", "python")
-"""The audience for guests' error hints (`hints.set_audience`). The `ww` command sets this variable."""
+_ERROR_HINT_AUDIENCE: Final = os.environ.get("WW_HINTS_FOR", "python")
+"""The audience for guests' error hints (`hints.set_hint_audience`). The `ww` command sets this variable."""
 
 LOADS_BEFORE_SNAPSHOT: Final = 3
 """After this many `load` calls with one program name, later processes start from a snapshot."""
-MAX_COUNTED_NAMES: Final = 100
+MAX_LOAD_COUNTERS: Final = 100
 """The maximum number of program names whose `load` calls are counted before the counts are reset."""
 
 MAX_LOADED_SOURCE_BYTES: Final = 128 << 10
@@ -70,7 +78,7 @@ MAX_LOADED_SOURCE_BYTES: Final = 128 << 10
 _NULL_PAGE: Final = bytes(1024)
 """The content of the lowest addresses. They are the far end of the C stack, whose last 8 KiB CPython keeps in
 reserve (`c_stack.py`). Reporting a `RecursionError` uses part of that reserve, so this must be smaller."""
-_NULL_WRITE_TEXT: Final = "was ended because native code ignored a failed allocation"
+_NULL_POINTER_WRITE_MESSAGE: Final = "was ended because native code ignored a failed allocation"
 
 _IMPORTS_FILE_NAME: Final = b".imports"
 _SOURCE_PLACEHOLDER: Final = b"\0"
@@ -114,7 +122,7 @@ def _files_to_load(files: Sequence[tuple[bytes, bytes]]) -> list[tuple[bytes, by
     """
     passed, space = {}, MAX_LOADED_SOURCE_BYTES
     for name, content in sorted(files, key=lambda file: len(file[1])):
-        if name in (MAIN.encode(), _IMPORTS_FILE_NAME):
+        if name in (MAIN_FILE_NAME.encode(), _IMPORTS_FILE_NAME):
             passed[name] = content
         elif name.endswith(b".py"):
             space -= len(content)
@@ -128,7 +136,7 @@ def _read_exit_status(fiber: Guest) -> tuple[int, bool] | None:
     return result
 
 
-class PythonProgram(InstanceProgram):
+class PythonProgram(ComponentProgramBase):
     """A runnable Python program, created from a bundle (a zip archive of the program's files).
 
     Attributes:
@@ -153,7 +161,7 @@ class PythonProgram(InstanceProgram):
         cid: Cid,
         size: int,
         files: Mapping[str, bytes],
-        module_code: Callable[[Mapping[str, bytes]], ModuleCode] | None = None,
+        module_code: Callable[[Mapping[str, bytes]], ModuleBytecodeCache] | None = None,
     ) -> None:
         super().__init__(
             *(runner.linkage.engine, bytecode, cid, size, runner.parts.memories, runner.parts.tables),
@@ -174,12 +182,12 @@ class PythonProgram(InstanceProgram):
         self.encoded = [(name.encode(), content) for name, content in encoded.items()]
         self.modules = None if module_code is None else module_code(encoded)
         self._source: ModuleSource | None = self.modules
-        self.reads_first = _is_snippet_runner(files.get(MAIN, b""))
+        self.reads_first = _is_snippet_runner(files.get(MAIN_FILE_NAME, b""))
         self._own_files: Node | None = None
         self._to_load: list[tuple[bytes, bytes]] | None = None
         self._by_name: dict[bytes, bytes] | None = None
 
-    def share(self, other: PythonProgram) -> None:
+    def reuse_files_of(self, other: PythonProgram) -> None:
         """Reuse another program's files and their compiled code."""
         self.encoded, self.modules, self._source = other.encoded, other.modules, other._source
 
@@ -188,7 +196,7 @@ class PythonProgram(InstanceProgram):
             if self._by_name is None:
                 self._by_name = dict(self.encoded)
             return self._by_name.get(path[1:].encode(errors="replace"), b"").decode().encode("latin-1")
-        return b"" if self._source is None else self._source.take(asker, path)
+        return b"" if self._source is None else self._source.request_code(asker, path)
 
     def set_module_source(self, source: ModuleSource) -> None:
         self._source = source
@@ -202,16 +210,18 @@ class PythonProgram(InstanceProgram):
         if self._own_files is None:
             files = ((name.decode(), packed) for name, packed in self.encoded if name != _IMPORTS_FILE_NAME)
             self._own_files = folder_of(files)
-        own, name = self._own_files, self.name_of(caller)
-        sends_files = _is_snippet_runner(own.content[MAIN].unpacked())
-        tree = FileTree(Space(MAX_FILE_BYTES) if sends_files else PROGRAM_SPACE, caller.charge_memory)
+        own, name = self._own_files, self.traceback_name(caller)
+        sends_files = _is_snippet_runner(own.content[MAIN_FILE_NAME].decoded_content())
+        tree = FileTree(
+            StorageSpace(MAX_FILE_BYTES) if sends_files else PROGRAM_FILES_SPACE, caller.charge_memory
+        )
         if len(own.content) > 1:
             tree.mount(name, own)
         elif not sends_files:
-            tree.mount(name, own.content[MAIN])
+            tree.mount(name, own.content[MAIN_FILE_NAME])
         tree.mount("dev", DEVICES)
         tree.mount("usr/share/zoneinfo", time_zones())
-        tree.mount("tmp", tree.new_folder(Space()))
+        tree.mount("tmp", tree.new_folder(StorageSpace()))
         return tree
 
     def initial_memory_charge(self, memory: int) -> tuple[int, int]:
@@ -222,10 +232,10 @@ class PythonProgram(InstanceProgram):
         own = super().initial_memory_charge(memory)[1] - (self._image.size - ESTIMATED_DIRTY_BYTES)
         return own, own  # no program makes the interpreter's tables grow
 
-    def name_of(self, fiber: Caller) -> str:
+    def traceback_name(self, fiber: Caller) -> str:
         """Return the program's name in tracebacks: argument 0, unless that is the program's CID."""
         arguments = fiber.wasi.arguments if fiber.wasi is not None else []
-        return arguments[0] if arguments and arguments[0] != self._cid_text else MAIN
+        return arguments[0] if arguments and arguments[0] != self._cid_text else MAIN_FILE_NAME
 
     def interrupt(self, fiber: Caller, signal: int) -> Callable[[], None] | None:
         address = self._memory_of(fiber)
@@ -242,7 +252,7 @@ class PythonProgram(InstanceProgram):
     # --- a thread: another instance, and a call of `run-thread` (`wasm/threads.py`) ---
     def begin_thread_instance(self, fiber: Guest, instance: int, error: int) -> int:
         """Start instantiating the interpreter in a thread's store, and return the future."""
-        capi.check(capi.context_set_wasi(fiber.context, capi.wasi_config_new()))  # for `NATIVE`
+        capi.raise_if_error(capi.context_set_wasi(fiber.context, capi.wasi_config_new()))  # for `NATIVE`
         return super().begin_instance(fiber, instance, 0, error)
 
     def begin_thread(self, fiber: Guest, identifier: int, instance: int, error: int) -> int:
@@ -256,9 +266,13 @@ class PythonProgram(InstanceProgram):
 
     # --- a process: an instance; `load`, unless the image was taken after one; and `run` ---
     def begin_instance(self, fiber: Guest, instance: int, _trap: int, error: int) -> int:
-        loaded, name = self._loaded, self.name_of(fiber)
+        loaded, name = self._loaded, self.traceback_name(fiber)
         preloaded = self._preloaded
-        if preloaded is not None and preloaded.name == name and self._fits(preloaded.image, fiber):
+        if (
+            preloaded is not None
+            and preloaded.name == name
+            and self._image_fits_memory_limit(preloaded.image, fiber)
+        ):
             fiber.keep = preloaded
         elif loaded is not None and loaded.name == name:
             fiber.keep = loaded
@@ -266,7 +280,7 @@ class PythonProgram(InstanceProgram):
             fiber.keep = _StartState(name, self._image, 0)
         return super().begin_instance(fiber, instance, _trap, error)
 
-    def _fits(self, image: MemoryImage, fiber: Guest) -> bool:
+    def _image_fits_memory_limit(self, image: MemoryImage, fiber: Guest) -> bool:
         """Return whether an image fits within a process's memory limit."""
         return image.size <= self.budget(fiber.limits.memory).memory_bytes
 
@@ -289,8 +303,8 @@ class PythonProgram(InstanceProgram):
         fiber.keep = call = Call(
             [
                 _files(self._to_load, fiber, context),
-                text(MAIN, fiber, context),
-                text(self.name_of(fiber), fiber, context),
+                text(MAIN_FILE_NAME, fiber, context),
+                text(self.traceback_name(fiber), fiber, context),
             ],
             returns=False,
         )
@@ -334,19 +348,19 @@ class PythonProgram(InstanceProgram):
         The snapshot is taken once `LOADS_BEFORE_SNAPSHOT` processes with the same name have loaded the
         program.
         """
-        name = self.name_of(fiber)
+        name = self.traceback_name(fiber)
         if self._loaded is not None and self._loaded.name == name:
             return
         loads = self._loads[name] = self._loads.get(name, 0) + 1
         if loads == LOADS_BEFORE_SNAPSHOT:
             self._loads.clear()
             # The image would refer to resources or threads that later processes lack.
-            if fiber.handles.ever_held_resource or fiber.threads is not None:
+            if fiber.handles.has_ever_held_a_resource or fiber.threads is not None:
                 return
-            image = self.engine.memories.copy(fiber).image()
+            image = self.engine.memories.copy_idle_memory(fiber).image()
             if image.size == self._image.size:  # a larger one might not fit later processes' limits
                 self._loaded = _StartState(name, image, 1)
-        elif len(self._loads) > MAX_COUNTED_NAMES:
+        elif len(self._loads) > MAX_LOAD_COUNTERS:
             self._loads.clear()
 
     def _begin_run(self, fiber: Guest, instance: int, error: int) -> int:
@@ -358,7 +372,9 @@ class PythonProgram(InstanceProgram):
                 _arguments([] if wasi is None else wasi.arguments, fiber, context),
                 _environment([] if wasi is None else wasi.environment, fiber, context),
                 text(
-                    _HINT_AUDIENCE if fiber.inputs.get(0) is not CLOSED else f"{_HINT_AUDIENCE}, no input",
+                    _ERROR_HINT_AUDIENCE
+                    if fiber.inputs.get(0) is not CLOSED_INPUT
+                    else f"{_ERROR_HINT_AUDIENCE}, no input",
                     fiber,
                     context,
                 ),
@@ -377,11 +393,11 @@ class PythonProgram(InstanceProgram):
             reason = self._with_exception_type(fiber, reason)
         return super().abnormal_exit_reason(fiber, reason)
 
-    def corruption(self, fiber: Caller) -> Limit | None:
+    def memory_corruption_reason(self, fiber: Caller) -> Limit | None:
         address = self._memory_of(fiber)
         if not address or ctypes.string_at(address, len(_NULL_PAGE)) == _NULL_PAGE:
             return None
-        return Limit("memory", None, fiber.limits.memory, _NULL_WRITE_TEXT)
+        return Limit("memory", None, fiber.limits.memory, _NULL_POINTER_WRITE_MESSAGE)
 
     def _with_exception_type(self, fiber: Guest, reason: Trapped) -> Trapped:
         """Add the type of an uncaught C++ exception to the exit reason."""

@@ -28,8 +28,8 @@ if TYPE_CHECKING:
 
 __all__ = [
     "IdleProcessCapture",
+    "ProcessSnapshot",
     "ResumedProgram",
-    "State",
     "capture_files_and_clock",
     "capture_when_idle",
     "check_no_threads",
@@ -37,7 +37,7 @@ __all__ = [
 
 
 @dataclass(frozen=True, slots=True)
-class State:
+class ProcessSnapshot:
     """The state of a Python process between two calls.
 
     Attributes:
@@ -76,7 +76,9 @@ class _IdleProcessCapture:
 
 
 def capture_when_idle(fiber: Guest, callback: Callable[[IdleProcessCapture | Exception], object]) -> None:
-    """Capture a process's state once it has prepared for a snapshot (`prepare-rest`) and become idle.
+    """Capture a process's state once the process has prepared for a snapshot and become idle.
+
+    The guest prepares by calling the host function `prepare-rest`.
 
     `prepare-rest` is declared in `guest/runner/guest.wit`. The thread that runs the process calls `callback`.
     """
@@ -95,7 +97,7 @@ def capture_files_and_clock(fiber: Guest) -> tuple[Sequence[SavedFile], int]:
     """Return a process's in-memory files, and the current time of its monotonic clock in nanoseconds."""
     tree, program = fiber.handles.tree, fiber.program
     if tree is not None:
-        files: Sequence[SavedFile] = tree.saved()
+        files: Sequence[SavedFile] = tree.saved_files()
     else:  # it has not accessed any since it started
         files = program.state.files if isinstance(program, ResumedProgram) else ()
     return files, time.monotonic_ns() - fiber.clock_base
@@ -104,7 +106,7 @@ def capture_files_and_clock(fiber: Guest) -> tuple[Sequence[SavedFile], int]:
 class IdleProcessCapture:
     """The raw data captured from an idle process.
 
-    The process can continue while its `State` is built from this data.
+    The process can continue while its `ProcessSnapshot` is built from this data.
     """
 
     def __init__(self, fiber: Guest) -> None:
@@ -114,16 +116,16 @@ class IdleProcessCapture:
             check_no_threads(fiber)
         except LocalError as error:
             raise LocalError(f"the session cannot be saved: {error}") from None
-        self._program, self._name = program, program.name_of(fiber)
+        self._program, self._name = program, program.traceback_name(fiber)
         self._files, self._clock = capture_files_and_clock(fiber)
         self._cpu_ns = fiber.cpu_now_ns()
-        self._memory = program.engine.memories.copy(fiber)
+        self._memory = program.engine.memories.copy_idle_memory(fiber)
 
-    def state(self) -> State:
+    def state(self) -> ProcessSnapshot:
         """Build the state. May run on any thread. Raises `OSError`."""
         program = self._program
         before = program.state if isinstance(program, ResumedProgram) else None
-        return State(
+        return ProcessSnapshot(
             program=program if before is None else before.program,
             name=self._name,
             image=self._memory.image(),
@@ -140,10 +142,10 @@ class ResumedProgram(PythonProgram):
 
     __slots__ = ("spent_ns", "state")
 
-    def __init__(self, state: State) -> None:
+    def __init__(self, state: ProcessSnapshot) -> None:
         program = state.program
         super().__init__(program.bytecode, program.runner, program.cid, program.size, {})
-        self.share(program)
+        self.reuse_files_of(program)
         self.reads_first = False  # a prestarted process would resume from the previous run's state
         self.spent_ns = state.cpu_ns
         self.maps = program.maps + state.image.maps
@@ -152,7 +154,7 @@ class ResumedProgram(PythonProgram):
     def image_of(self, _fiber: Guest) -> MemoryImage:
         return self.state.image
 
-    def name_of(self, _fiber: Caller) -> str:
+    def traceback_name(self, _fiber: Caller) -> str:
         return self.state.name
 
     def file_tree(self, caller: Caller) -> FileTree:

@@ -33,7 +33,7 @@ from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, LimitError, LocalError
 from wetware.wasm import capi
 from wetware.wasm.installation import check_installation_unchanged
-from wetware.wasm.linking.units import split_into_units
+from wetware.wasm.linking.units import split_into_compilation_units
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.module import read_module
 from wetware.wasm.loading.preparation import REWRITE_VERSION
@@ -50,22 +50,22 @@ if TYPE_CHECKING:
     from wetware.wasm.python.interpreter_files import InterpreterParts
 
 __all__ = [
-    "PACKAGED",
+    "PACKAGED_INTERPRETER_DIRECTORY",
     "MissingBuilderError",
     "Runner",
     "build",
     "cache_path",
-    "cached_units",
+    "cached_compilation_units",
     "cid_of",
-    "compiled",
-    "files",
+    "component_path",
     "how_to_install_builder",
     "is_interpreter_building",
     "is_interpreter_cached",
     "load_cached",
     "load_if_ready",
-    "make",
-    "obtain",
+    "load_or_build",
+    "load_or_compile",
+    "load_or_create",
     "sources",
 ]
 
@@ -76,8 +76,8 @@ MAX_BUILD_DISK_BYTES: Final = 1 << 30
 """The maximum size of the builder's directory, to which code from linked libraries can write."""
 MAX_BUILD_MEMORY_BYTES: Final = 4 << 30
 """The builder's memory limit. The interpreter without libraries needs 0.6 GB."""
-PACKAGED: Final = Path(__file__).parent / "packaged_interpreter"
-"""The folder in an installed package that holds the files from `packaged.write`."""
+PACKAGED_INTERPRETER_DIRECTORY: Final = Path(__file__).parent / "packaged_interpreter"
+"""The folder in an installed package that holds the files from `packaged.build_packaged_files`."""
 
 _BUILD_SCRIPT: Final = f"""
 try:
@@ -158,7 +158,7 @@ class Runner:
 def is_interpreter_cached() -> bool:
     """Return whether the guest interpreter is already built on this machine, or came with the package."""
     name = f"{cid_of(sources())}.wasm"
-    return (PACKAGED / name).is_file() or (cache_root() / "runners" / name).is_file()
+    return (PACKAGED_INTERPRETER_DIRECTORY / name).is_file() or (cache_root() / "runners" / name).is_file()
 
 
 def how_to_install_builder() -> str:
@@ -179,7 +179,7 @@ def is_interpreter_building() -> bool:
     return bool(_building)
 
 
-async def obtain(compiler: Compiler, linkage: ComponentLinkage) -> Runner:
+async def load_or_build(compiler: Compiler, linkage: ComponentLinkage) -> Runner:
     """Return the guest interpreter from the installed package or the cache, or else build it.
 
     Raises:
@@ -188,29 +188,29 @@ async def obtain(compiler: Compiler, linkage: ComponentLinkage) -> Runner:
     """
     files = await asyncio.to_thread(sources)
     cid = await asyncio.to_thread(cid_of, files)
-    packaged = PACKAGED / f"{cid}.wasm"
+    packaged = PACKAGED_INTERPRETER_DIRECTORY / f"{cid}.wasm"
     if (runner := await load_cached(compiler, linkage, cid, packaged)) is not None:
         return runner
     path = packaged if packaged.is_file() else cache_path("runners", cid)
-    return await make(compiler, linkage, cid, path, partial(_write_runner_files, files))
+    return await load_or_create(compiler, linkage, cid, path, partial(_write_runner_files, files))
 
 
 async def load_if_ready(compiler: Compiler, linkage: ComponentLinkage) -> Runner | None:
     """Return the guest interpreter if it can be loaded without building or compiling, or else None."""
     cid = await asyncio.to_thread(lambda: cid_of(sources()))
-    for path in (PACKAGED / f"{cid}.wasm", cache_path("runners", cid)):
+    for path in (PACKAGED_INTERPRETER_DIRECTORY / f"{cid}.wasm", cache_path("runners", cid)):
         if path is not None and (runner := await load_cached(compiler, linkage, cid, path)) is not None:
             return runner
     return None
 
 
-async def files(compiler: Compiler, linkage: ComponentLinkage) -> Path:
-    """Return the path of the guest interpreter's component. Raises the errors of `obtain`.
+async def component_path(compiler: Compiler, linkage: ComponentLinkage) -> Path:
+    """Return the path of the guest interpreter's component. Raises the errors of `load_or_build`.
 
     The interpreter's other files are in the same directory.
     """
     cid = await asyncio.to_thread(lambda: cid_of(sources()))
-    packaged = PACKAGED / f"{cid}.wasm"
+    packaged = PACKAGED_INTERPRETER_DIRECTORY / f"{cid}.wasm"
     if read_interpreter_files(packaged) is not None:
         return packaged
     path = cache_path("runners", cid)
@@ -219,7 +219,7 @@ async def files(compiler: Compiler, linkage: ComponentLinkage) -> Path:
             "native modules need a cache on disk, but the cache directory cannot be used: see `ww doctor`"
         )
     if read_interpreter_files(path) is None:
-        await obtain(compiler, linkage)
+        await load_or_build(compiler, linkage)
     return path
 
 
@@ -232,7 +232,7 @@ def cache_path(folder: str, cid: Cid) -> Path | None:
         return None
 
 
-async def make(
+async def load_or_create(
     compiler: Compiler,
     linkage: ComponentLinkage,
     cid: Cid,
@@ -267,7 +267,7 @@ async def make(
                 parts = read_interpreter_files(path or Path(scratch, "runner.wasm"))
             if parts is None:
                 raise BrokenError("the interpreter was removed while it was being built; try again")
-            return await compiled(compiler, linkage, cid, parts, units)
+            return await load_or_compile(compiler, linkage, cid, parts, units)
     finally:
         _building.remove(cid)
 
@@ -292,7 +292,10 @@ async def load_cached(compiler: Compiler, linkage: ComponentLinkage, cid: Cid, p
 
 def _packaged_code_path(code: Cid) -> Path | None:
     """Return the installed package's file with this native code, or None."""
-    places = [PACKAGED, *data_package.folders(data_package.CODE)]
+    places = [
+        PACKAGED_INTERPRETER_DIRECTORY,
+        *data_package.installed_folders(data_package.NATIVE_CODE_FOLDER),
+    ]
     return next((path for place in places if (path := place / f"{code}.cwasm").is_file()), None)
 
 
@@ -308,7 +311,7 @@ async def _cached_module(compiler: Compiler, code: Cid) -> Module | None:
     return found or await compiler.cached_module(code)
 
 
-async def compiled(
+async def load_or_compile(
     compiler: Compiler, linkage: ComponentLinkage, cid: Cid, parts: InterpreterParts, units: CompilationUnits
 ) -> Runner:
     """Return the guest interpreter, compiling any native code that is not cached."""
@@ -327,7 +330,7 @@ async def _write_runner_files(files: Mapping[str, bytes], path: Path) -> Compila
     """Build the guest interpreter from these sources and write its files, unless the files exist."""
     if read_interpreter_files(path) is not None:
         with contextlib.suppress(OSError, ValueError, LookupError, LocalError):  # a corrupt file
-            return await asyncio.to_thread(lambda: split_into_units(path.read_bytes()))
+            return await asyncio.to_thread(lambda: split_into_compilation_units(path.read_bytes()))
     return await asyncio.to_thread(write_interpreter_files, path, await _build(files))
 
 
@@ -344,15 +347,19 @@ async def _build_lock(kept: Path | None) -> AsyncIterator[None]:
 
 
 @contextlib.asynccontextmanager
-async def cached_units(cid: Cid) -> AsyncIterator[CompilationUnits | None]:
+async def cached_compilation_units(cid: Cid) -> AsyncIterator[CompilationUnits | None]:
     """Yield a cached interpreter's compilation units, or None if it is not cached.
 
     The build lock is held until the `with` block ends.
     """
-    folders = PACKAGED, cache_root() / "runners", cache_root() / "linked"
+    folders = PACKAGED_INTERPRETER_DIRECTORY, cache_root() / "runners", cache_root() / "linked"
     async with _build_lock(cache_root() / "runners" / f"{cid}-workers"):
         found = next((path for folder in folders if (path := folder / f"{cid}.wasm").is_file()), None)
-        yield None if found is None else await asyncio.to_thread(lambda: split_into_units(found.read_bytes()))
+        yield (
+            None
+            if found is None
+            else await asyncio.to_thread(lambda: split_into_compilation_units(found.read_bytes()))
+        )
 
 
 # --- the source ---

@@ -22,13 +22,13 @@ from wetware.wasm.component.index_spaces import UnknownDefinitionError
 from wetware.wasm.component.linkage import check_component
 from wetware.wasm.component.reader import read_component
 from wetware.wasm.engine import InvalidModuleError
-from wetware.wasm.linking.units import split_into_units
+from wetware.wasm.linking.units import split_into_compilation_units
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.types import MemoryType
 from wetware.wasm.memory_image import MemoryImage
 from wetware.wasm.python.interpreter_addresses import find_interpreter_addresses
 from wetware.wasm.python.interpreter_files import InterpreterParts
-from wetware.wasm.python.runner import Runner, compiled
+from wetware.wasm.python.runner import Runner, load_or_compile
 
 if TYPE_CHECKING:
     from wetware.wasm.component.linkage import ComponentLinkage
@@ -54,18 +54,20 @@ async def make_runner(
         InvalidInterpreterError: A file is invalid, or from an incompatible version.
         LimitError: Compiling it exceeds the caller's limits.
     """
-    name, units, parts = await asyncio.to_thread(_read, component, image)
+    name, units, parts = await asyncio.to_thread(_parse_interpreter, component, image)
     try:
-        return await compiled(compiler, linkage, name, parts, units)
+        return await load_or_compile(compiler, linkage, name, parts, units)
     except InvalidModuleError as error:
         raise InvalidInterpreterError(f"the session's interpreter cannot be compiled: {error}") from None
 
 
-def _read(component: OwnedFile, image: OwnedFile) -> tuple[Cid, CompilationUnits, InterpreterParts]:
+def _parse_interpreter(
+    component: OwnedFile, image: OwnedFile
+) -> tuple[Cid, CompilationUnits, InterpreterParts]:
     """Return the interpreter's name, the units to compile, and its parts."""
     source = os.pread(component.descriptor, os.fstat(component.descriptor).st_size, 0)
     try:
-        info, units = read_component(source), split_into_units(source)
+        info, units = read_component(source), split_into_compilation_units(source)
         if problems := check_component(info, runs="go-on", threads=True):
             raise problems[0]
         with mmap.mmap(image.descriptor, 0, access=mmap.ACCESS_READ) as content:

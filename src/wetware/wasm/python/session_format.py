@@ -35,16 +35,16 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
 __all__ = [
-    "COMPONENT",
-    "DESCRIPTION",
-    "FILES",
-    "IMAGE",
-    "PAGES",
-    "PROGRAM",
-    "Description",
+    "COMPONENT_PATH",
+    "DESCRIPTION_PATH",
+    "FILE_CONTENTS_PATH",
+    "IMAGE_PATH",
+    "PAGES_PATH_PREFIX",
+    "PROGRAM_PATH",
     "InvalidSessionError",
     "PlacedPages",
-    "content_of",
+    "SessionDescription",
+    "concatenate_file_contents",
     "decode",
     "encode",
     "pages_file_path",
@@ -52,14 +52,14 @@ __all__ = [
 
 VERSION: Final = 1
 PROTOCOL_VERSION: Final = 3
-DESCRIPTION: Final = "session.json"
-PROGRAM: Final = "program"
-COMPONENT: Final = "interpreter.wasm"
-IMAGE: Final = "interpreter.image"
-FILES: Final = "files"
-PAGES: Final = "pages/"
+DESCRIPTION_PATH: Final = "session.json"
+PROGRAM_PATH: Final = "program"
+COMPONENT_PATH: Final = "interpreter.wasm"
+IMAGE_PATH: Final = "interpreter.image"
+FILE_CONTENTS_PATH: Final = "files"
+PAGES_PATH_PREFIX: Final = "pages/"
 
-PAGE: Final = 4096
+PAGE_BYTES: Final = 4096
 MAX_MEMORY_BYTES: Final = 1 << 32
 _WASM_PAGE_BYTES: Final = 1 << 16
 MAX_DESCRIPTION_BYTES: Final = 32 << 20
@@ -68,7 +68,7 @@ MAX_CONTENT_BYTES: Final = 2 * MAX_FILE_BYTES
 MAX_PAGE_RANGES: Final = 1 << 18
 MAX_SAVED_FILES: Final = 100_000
 """The maximum number of files in a session."""
-_MAX_NUMBER: Final = 1 << 62
+_MAX_INTEGER_FIELD_VALUE: Final = 1 << 62
 _MAX_MODE: Final = 0o177777
 
 PlacedPages = tuple[int, int, int, int]
@@ -80,7 +80,7 @@ class InvalidSessionError(LocalError):
 
 
 @dataclass(frozen=True, slots=True)
-class Description:
+class SessionDescription:
     """The description of a saved session.
 
     Attributes:
@@ -107,10 +107,10 @@ class Description:
 
 def pages_file_path(number: int) -> str:
     """Return the path, within a saved session's blob, of a file that holds memory pages."""
-    return f"{PAGES}{number}"
+    return f"{PAGES_PATH_PREFIX}{number}"
 
 
-def encode(description: Description) -> bytes:
+def encode(description: SessionDescription) -> bytes:
     """Encode a description as `session.json`."""
     modes = {each.path: each.mode for each in description.files if each.mode is not None}
     return json.dumps(
@@ -132,7 +132,7 @@ def encode(description: Description) -> bytes:
     ).encode()
 
 
-def content_of(files: Iterable[SavedFile]) -> bytes:
+def concatenate_file_contents(files: Iterable[SavedFile]) -> bytes:
     """Return the concatenated content of the regular files."""
     return b"".join(each.content for each in files if isinstance(each.content, bytes))
 
@@ -142,7 +142,7 @@ def _encode_file(saved: SavedFile) -> list[object]:
     return [saved.path, saved.inode, saved.modified, content]
 
 
-def decode(content: bytes, files: bytes, base: int, sizes: Mapping[str, int]) -> Description:
+def decode(content: bytes, files: bytes, base: int, sizes: Mapping[str, int]) -> SessionDescription:
     """Decode and validate a session's description, including the content of its files.
 
     Args:
@@ -165,7 +165,7 @@ def decode(content: bytes, files: bytes, base: int, sizes: Mapping[str, int]) ->
         memory = _checked_number(found["memory"], MAX_MEMORY_BYTES)
         if memory < base or memory % _WASM_PAGE_BYTES:
             raise ValueError("the memory size is invalid")
-        return Description(
+        return SessionDescription(
             name=_checked_text(found["name"]),
             memory=memory,
             pages=_decode_pages(found["pages"], memory, sizes),
@@ -179,7 +179,7 @@ def decode(content: bytes, files: bytes, base: int, sizes: Mapping[str, int]) ->
         raise InvalidSessionError(f"this is not a saved session, or it is corrupt ({error})") from None
 
 
-def _checked_number(found: Any, maximum: int = _MAX_NUMBER) -> int:
+def _checked_number(found: Any, maximum: int = _MAX_INTEGER_FIELD_VALUE) -> int:
     if type(found) is not int or not 0 <= found <= maximum:
         raise ValueError("a number is invalid or out of range")
     return found
@@ -201,8 +201,8 @@ def _decode_pages(found: Any, memory: int, sizes: Mapping[str, int]) -> list[Pla
         if (
             begin < end
             or not count
-            or (begin + count) * PAGE > memory
-            or (first + count) * PAGE > sizes[pages_file_path(file)]
+            or (begin + count) * PAGE_BYTES > memory
+            or (first + count) * PAGE_BYTES > sizes[pages_file_path(file)]
         ):
             raise ValueError("a range of memory pages is empty, out of order or out of range")
         end = begin + count

@@ -19,7 +19,10 @@ _TP_CLEAR_TYPE: Final = b"\x60\1\x7f\1\x7f"
 
 
 def correct_type_slots(module: CoreModule) -> None:
-    """Point `tp_clear` of `operator.methodcaller` to a wrapper that returns 0, unless CPython is correct."""
+    """Correct the `tp_clear` slot of `operator.methodcaller`, if its function wrongly returns nothing.
+
+    The slot is pointed to a wrapper that calls the function and returns 0.
+    """
     types = module.interface.types
     clear = module.function_indices().get("methodcaller_clear")
     if clear is None or types[module.type_of(clear)] != _RETURNS_NOTHING_TYPE:

@@ -168,8 +168,8 @@ def correct_sqlite_functions(module: CoreModule) -> None:
     """Wrap SQLite's busy handler and its date parser. Raises `BrokenError`."""
     indices = module.function_indices()
     try:
-        module.wrap(indices["sqliteDefaultBusyCallback"], _BUSY_HANDLER_WAT, indices)
-        module.wrap(indices["isDate"], _PARSE_DATE_WAT, indices)
+        module.wrap_function(indices["sqliteDefaultBusyCallback"], _BUSY_HANDLER_WAT, indices)
+        module.wrap_function(indices["isDate"], _PARSE_DATE_WAT, indices)
     except KeyError as error:
         raise BrokenError(f"componentize-py has built a Python without the function {error}") from None
 

@@ -59,7 +59,7 @@ _NATIVE_SUFFIX: Final = re.compile(r"\.(so|pyd|dylib|dll|a|o)(\.\d+)*$")
 _OMITTED_METADATA_FILES: Final = frozenset(
     {"RECORD", "RECORD.jws", "RECORD.p7s", "INSTALLER", "REQUESTED", "direct_url.json"}
 )
-_LIBRARY_SCHEMES: Final = ("purelib", "platlib")
+_SITE_PACKAGES_INSTALL_SCHEMES: Final = ("purelib", "platlib")
 NATIVE_CODE_EXPLANATION: Final = (
     "programs run in a WebAssembly sandbox, which loads no code of this machine: take another version or "
     "package that is pure Python, or a wheel for WASI"
@@ -191,7 +191,7 @@ def _name_in_bundle(name: str) -> str | None:
     top, _, rest = name.partition("/")
     if top.endswith(".data"):
         scheme, _, inner = rest.partition("/")
-        return inner if scheme in _LIBRARY_SCHEMES and inner else None
+        return inner if scheme in _SITE_PACKAGES_INSTALL_SCHEMES and inner else None
     if top.endswith(".dist-info") and rest in _OMITTED_METADATA_FILES:
         return None
     return None if "__pycache__/" in name or name.endswith(".pyc") else name
@@ -204,11 +204,11 @@ def merge(program: Mapping[str, bytes], wheels: Iterable[Wheel]) -> dict[str, by
         BundleError: Two files with the same name differ, or a module of the program shadows a package.
     """
     files = dict(program)
-    own = {module for name in program if (module := _module(name)) not in {None, "__main__"}}
+    own = {module for name in program if (module := _top_level_module_name(name)) not in {None, "__main__"}}
     owner: dict[str, Wheel] = {}
     for wheel in sorted(wheels, key=lambda each: normalize_package_name(each.name)):
         for name, content in wheel.files.items():
-            hidden = _module(name)
+            hidden = _top_level_module_name(name)
             if hidden in own:
                 raise BundleError(
                     f"the program's own {hidden} hides the module of that name in {wheel}: rename it"
@@ -221,7 +221,7 @@ def merge(program: Mapping[str, bytes], wheels: Iterable[Wheel]) -> dict[str, by
     return files
 
 
-def _module(name: str) -> str | None:
+def _top_level_module_name(name: str) -> str | None:
     """Return the top-level module or package that a file defines, or None."""
     top, slash, rest = name.partition("/")
     if not slash:

@@ -118,7 +118,7 @@ class Reader:
             waiting.wake()
         return has_space
 
-    def end(self) -> None:
+    def feed_eof(self) -> None:
         with self._lock:
             self._ended = True
             waiting, self._waiting = self._waiting, None
@@ -247,7 +247,7 @@ class Writer:
         """Whether the guest has stopped writing."""
         return self._ended
 
-    def offer(self, claim: Callable[[], None]) -> None:
+    def notify_on_first_write(self, claim: Callable[[], None]) -> None:
         """Call `claim` when the guest first writes. If bytes are already buffered, schedule it now."""
         with self._lock:
             written = bool(self._buffer)
@@ -256,7 +256,7 @@ class Writer:
         if written:
             self._loop.call_soon(claim)
 
-    def release(self) -> None:
+    def resume_delivery(self) -> None:
         """Start delivering the guest's bytes to the host, including any that are already buffered."""
         with self._lock:
             self._paused = False
@@ -264,12 +264,12 @@ class Writer:
         if notify:
             self._loop.call_soon(self._deliver_buffered_bytes)
 
-    def hold(self) -> None:
-        """Pause delivery until `release`."""
+    def pause_delivery(self) -> None:
+        """Pause delivery until `resume_delivery`."""
         with self._lock:
             self._paused = True
 
-    def refuse(self) -> None:
+    def reject_further_writes(self) -> None:
         """Accept no more bytes: buffered ones are dropped, and writes fail."""
         with self._lock:
             self._refusing = True
@@ -356,16 +356,16 @@ class Channel:
 
     # --- from the guest ---
     @property
-    def claimed(self) -> bool:
+    def has_receiver(self) -> bool:
         """Whether the channel has a receiver on the host."""
         return self.writer.on_data is not None
 
-    def offer(self, claim: Callable[[], None]) -> None:
+    def notify_on_first_write(self, claim: Callable[[], None]) -> None:
         """Arrange for `claim` to be called on the event loop if the guest writes before a receiver is set.
 
         The callback may call `receive`.
         """
-        self.writer.offer(claim)
+        self.writer.notify_on_first_write(claim)
 
     def receive(self, on_data: Callable[[bytes], object], on_end: Callable[[], object]) -> None:
         """Start receiving the guest's bytes, including those already buffered.
@@ -382,16 +382,16 @@ class Channel:
         if writer.on_data is not None:
             raise LocalError("this channel already has a receiver")
         writer.on_data, writer.on_end = on_data, on_end
-        writer.release()
+        writer.resume_delivery()
 
     def pause(self) -> None:
         """Stop calling `on_data` until `resume`. The guest blocks once the buffer is full."""
-        self.writer.hold()
+        self.writer.pause_delivery()
 
     def resume(self) -> None:
         """Resume delivery after `pause`."""
         if not self._closed:
-            self.writer.release()
+            self.writer.resume_delivery()
 
     # --- to the guest ---
     def feed(self, content: bytes | bytearray | memoryview) -> bool:
@@ -408,7 +408,7 @@ class Channel:
         return self.reader.put(content)
 
     @property
-    def unread(self) -> int:
+    def unread_byte_count(self) -> int:
         """The number of bytes buffered for the guest."""
         return self.reader.size
 
@@ -425,7 +425,7 @@ class Channel:
     # --- closing ---
     def end(self) -> None:
         """Send EOF, which the guest reads after the buffered bytes."""
-        self.reader.end()
+        self.reader.feed_eof()
 
     def close(self) -> None:
         """Close both directions: the guest reads the buffered bytes and EOF, and its writes fail.
@@ -435,9 +435,9 @@ class Channel:
         if self._closed:
             return
         self._closed = True
-        self.reader.end()
-        self.writer.hold()
-        self.writer.refuse()
+        self.reader.feed_eof()
+        self.writer.pause_delivery()
+        self.writer.reject_further_writes()
 
 
 def _call_on_loop(loop: asyncio.AbstractEventLoop, callback: Callable[[], None]) -> None:

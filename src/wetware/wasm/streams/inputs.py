@@ -27,7 +27,7 @@ from wetware.wasm.wasi.abi import FILETYPE_CHARACTER_DEVICE, FILETYPE_UNKNOWN
 if TYPE_CHECKING:
     from wetware.wasm.streams.waker import Waker
 
-__all__ = ["CLOSED", "BytesInput", "InheritedInput", "Input", "InputWriter", "PipeInput"]
+__all__ = ["CLOSED_INPUT", "BytesInput", "InheritedInput", "Input", "InputWriter", "PipeInput"]
 
 
 class Input(Protocol):
@@ -64,7 +64,7 @@ class _ClosedInput:
         pass
 
 
-CLOSED: Final = _ClosedInput()
+CLOSED_INPUT: Final = _ClosedInput()
 """The default stdin, which is always at EOF."""
 
 
@@ -172,7 +172,7 @@ class PipeInput:
             self._wake_writer()
         return content
 
-    def seal(self) -> None:
+    def feed_eof(self) -> None:
         """See `InputWriter.close`."""
         with self._lock:
             self._sealed = True
@@ -237,11 +237,11 @@ class InputWriter:
 
     def write_eof(self) -> None:
         """Send EOF, which the guest reads after the buffered bytes. Idempotent."""
-        self._pipe.seal()
+        self._pipe.feed_eof()
 
     def close(self) -> None:
         """Send EOF, like `write_eof`."""
-        self._pipe.seal()
+        self._pipe.feed_eof()
 
 
 class InheritedInput:
@@ -266,7 +266,7 @@ class InheritedInput:
         self._pollable = not stat.S_ISREG(mode)
         self.filetype = FILETYPE_CHARACTER_DEVICE if os.isatty(descriptor) else FILETYPE_UNKNOWN
 
-    def _ready(self) -> bool:
+    def _is_readable(self) -> bool:
         if not self._pollable:
             return True
         poller = select.poll()
@@ -274,27 +274,27 @@ class InheritedInput:
         return bool(poller.poll(0))
 
     def read(self, waker: Waker, limit: int) -> bytes | None:
-        if self._ready():
+        if self._is_readable():
             return os.read(self._descriptor, limit)
-        self._watch(waker)
+        self._wake_when_readable(waker)
         return None
 
     def available(self, waker: Waker) -> int | None:
-        if self._ready():
+        if self._is_readable():
             return 1
-        self._watch(waker)
+        self._wake_when_readable(waker)
         return None
 
-    def _watch(self, waker: Waker) -> None:
+    def _wake_when_readable(self, waker: Waker) -> None:
         with self._lock:
             first, self._watching = self._watching is None, waker
         if first:
             self._loop.call_soon_threadsafe(self._watch_for_input)
 
     def _watch_for_input(self) -> None:
-        self._loop.add_reader(self._descriptor, self._readable)
+        self._loop.add_reader(self._descriptor, self._on_readable)
 
-    def _readable(self) -> None:
+    def _on_readable(self) -> None:
         self._loop.remove_reader(self._descriptor)
         with self._lock:
             waker, self._watching = self._watching, None

@@ -29,7 +29,7 @@ from wetware.wasm.wasi.abi import FILETYPE_REGULAR, FILETYPE_UNKNOWN
 if TYPE_CHECKING:
     from wetware.wasm.streams.waker import Waker
 
-__all__ = ["NULL", "BorrowedOutput", "Capture", "FileOutput", "Output", "PipeOutput"]
+__all__ = ["NULL_OUTPUT", "BorrowedOutput", "Capture", "FileOutput", "Output", "PipeOutput"]
 
 
 class Output(Protocol):
@@ -62,7 +62,7 @@ class _NullOutput:
     def write(self, _waker: Waker, content: bytes) -> int | None:
         return len(content)
 
-    def add(self, content: bytes) -> None:
+    def write_all(self, content: bytes) -> None:
         """Accept all bytes without waiting."""
 
     def writable(self, _waker: Waker) -> bool:
@@ -75,7 +75,7 @@ class _NullOutput:
         pass
 
 
-NULL: Final = _NullOutput()
+NULL_OUTPUT: Final = _NullOutput()
 """An output that discards everything."""
 
 
@@ -100,10 +100,10 @@ class Capture:
         self.dropped = 0
 
     def write(self, _waker: Waker, content: bytes) -> int | None:
-        self.add(content)
+        self.write_all(content)
         return len(content)
 
-    def add(self, content: bytes) -> None:
+    def write_all(self, content: bytes) -> None:
         """Accept all bytes without waiting."""
         with self._lock:
             self._buffer += content
@@ -289,8 +289,8 @@ class FileOutput:
     """A regular file that receives a process's output. The file is created or truncated.
 
     Setting it up takes two steps, so that a refused spawn changes no file. Call `open` first, and call
-    `begin` once the spawn can no longer be refused. If the output is closed before `begin`, a newly created
-    file is removed again.
+    `truncate` once the spawn can no longer be refused. If the output is closed before `truncate`, a newly
+    created file is removed again.
     """
 
     filetype = FILETYPE_REGULAR
@@ -318,7 +318,7 @@ class FileOutput:
             self.close()
             raise LocalError(f"{self._path} is not a regular file, so it cannot receive a process's output")
 
-    def begin(self) -> None:
+    def truncate(self) -> None:
         """Truncate the file. Raises `LocalError` if that fails."""
         try:
             os.ftruncate(self._descriptor, 0)
@@ -336,7 +336,7 @@ class FileOutput:
     def write(self, _waker: Waker, content: bytes) -> int | None:
         return os.write(self._descriptor, content)
 
-    def add(self, content: bytes) -> None:
+    def write_all(self, content: bytes) -> None:
         """Write all bytes. Raises `OSError`."""
         while content:
             content = content[os.write(self._descriptor, content) :]

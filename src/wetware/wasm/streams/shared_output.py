@@ -1,4 +1,4 @@
-"""Outputs that many processes inherit, without their lines being interleaved.
+"""Output streams that many processes share. Lines from different processes are never mixed together.
 
 Invariants, in addition to those of `outputs`:
 
@@ -64,8 +64,8 @@ class SharedOutput:
         self.failed: OSError | None = None
         self.filetype = FILETYPE_CHARACTER_DEVICE if os.isatty(descriptor) else FILETYPE_UNKNOWN
 
-    def accepts(self, waker: Waker) -> bool:
-        """Return whether the queue has space. If it has none, the fiber is woken when space becomes free.
+    def has_space(self, waker: Waker) -> bool:
+        """Return whether the queue has space. If it is full, `waker` is woken once there is space.
 
         Raises `OSError` once the output is broken.
         """
@@ -103,7 +103,7 @@ class SharedOutput:
                     self._drained.clear()
                     self._loop.call_soon_threadsafe(self._loop.add_writer, self._descriptor, self._drain)
 
-    def forget(self, owner: object, waiting: Waker | None) -> None:
+    def forget_process(self, owner: object, waiting: Waker | None) -> None:
         """Forget a process that has ended. If it left a line unfinished, the next writer starts a new one."""
         with self._lock:
             if self._open_line is owner:
@@ -199,7 +199,7 @@ class LineOutput:
             held += content
         return len(content)
 
-    def add(self, content: bytes) -> None:
+    def write_all(self, content: bytes) -> None:
         """Accept all bytes, even if the queue is full."""
         end = content.rfind(b"\n") + 1
         with contextlib.suppress(OSError):  # see `suspend`
@@ -209,7 +209,7 @@ class LineOutput:
         self._partial_line += content[end:]
 
     def writable(self, waker: Waker) -> bool:
-        accepts = self._shared.accepts(waker)
+        accepts = self._shared.has_space(waker)
         self._waiting = None if accepts else waker
         return accepts
 
@@ -228,5 +228,5 @@ class LineOutput:
 
     def close(self) -> None:
         self.suspend()
-        self._shared.forget(self._owner, self._waiting)
+        self._shared.forget_process(self._owner, self._waiting)
         self._waiting = None

@@ -38,7 +38,7 @@ EROFS: Final = 69
 ESPIPE: Final = 70
 EXDEV: Final = 75
 ENOTCAPABLE: Final = 76
-DIRECTORY_NOT_READ: Final = 79  # not in WASI: asks the router to read the directory again
+ERRNO_LISTING_MISSING: Final = 79  # not in WASI: asks the router to read the directory again
 
 # filetype
 FILETYPE_UNKNOWN: Final = 0
@@ -130,13 +130,13 @@ SIGNATURES: Final = {
 }
 
 # descriptors: the standard streams, then the channel to the host, if any, and the connection accepted there
-CHANNEL: Final = 3
-REQUESTS: Final = -1
+CHANNEL_DESCRIPTOR: Final = 3
+REQUEST_STREAM_KEY: Final = -1
 """The key of a web application's request stream. The guest has no descriptor for it."""
 ACCEPTED_CONNECTION: Final = 1 << 20
 
 # The functions that wasmtime implements natively. None of them blocks, or reaches outside the store.
-NATIVE_FUNCTIONS: Final = frozenset(
+FUNCTIONS_PROVIDED_BY_WASMTIME: Final = frozenset(
     {
         "args_get",
         "args_sizes_get",

@@ -31,15 +31,22 @@ from typing import Final
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import MAX_LISTING_BYTES
 
-__all__ = ["FILE_FUNCTIONS", "REFUSED_DESCRIPTORS", "ROUTED", "modules"]
+__all__ = [
+    "FILE_FUNCTIONS",
+    "REFUSED_DESCRIPTOR_COUNT_EXPORT",
+    "ROUTED_FUNCTIONS",
+    "trampoline_and_router_wat",
+]
 
-REFUSED_DESCRIPTORS: Final = b"ww:refused-descriptors"
+REFUSED_DESCRIPTOR_COUNT_EXPORT: Final = b"ww:refused-descriptors"
 
-ROUTED: Final = frozenset(name for name in abi.SIGNATURES if name.startswith(("fd_", "sock_"))) | {
+ROUTED_FUNCTIONS: Final = frozenset(name for name in abi.SIGNATURES if name.startswith(("fd_", "sock_"))) | {
     "path_open"
 }
 """The functions that go through the router in a process with directories."""
-FILE_FUNCTIONS: Final = ROUTED | frozenset(name for name in abi.SIGNATURES if name.startswith("path_"))
+FILE_FUNCTIONS: Final = ROUTED_FUNCTIONS | frozenset(
+    name for name in abi.SIGNATURES if name.startswith("path_")
+)
 """The functions that wasmtime handles for a process with directories, via the router or directly."""
 
 # Directories have no flags, so a guest that sets flags on descriptor 3 is about to accept there, as Go does.
@@ -52,7 +59,7 @@ _STREAM_MASK_BITS: Final = 64
 _TYPE_BY_LETTER: Final = {"i": "i32", "l": "i64"}
 
 
-def modules(
+def trampoline_and_router_wat(
     imported: frozenset[str], streams: int, directories: int, limit: int, *, late: bool
 ) -> tuple[str, str]:
     """Return the WAT text of the trampoline and router modules, which dispatch WASI calls by descriptor.
@@ -78,7 +85,7 @@ def modules(
         f"(global $ours (mut i64) (i64.const {(1 << streams) - 1}))",
         f"(global $late (mut i32) (i32.const {int(late)}))",
         _STREAM_MASK_WAT,
-        f'(global $refused (export "{REFUSED_DESCRIPTORS.decode()}") (mut i32) (i32.const 0))',
+        f'(global $refused (export "{REFUSED_DESCRIPTOR_COUNT_EXPORT.decode()}") (mut i32) (i32.const 0))',
     ]
     for index, name in enumerate(names):
         kinds = " ".join(_TYPE_BY_LETTER[p] for p in abi.SIGNATURES[name])
@@ -91,7 +98,7 @@ def modules(
         router.append(f'(import "{abi.MODULE_NAME}" "{name}" (func $wasi_{name} {signature}))')
         if name != "path_open":
             router.append(f'(import "ww" "{name}" (func $ours_{name} {signature}))')
-        bodies.append(f"(func ${name} {signature} {_body(name, arguments, limit)})")
+        bodies.append(f"(func ${name} {signature} {_routing_function_body_wat(name, arguments, limit)})")
         if name == "fd_renumber" and "fd_close" not in imported:
             router.append(
                 f'(import "{abi.MODULE_NAME}" "fd_close" (func $wasi_fd_close (param i32) (result i32)))'
@@ -122,11 +129,11 @@ _STREAM_MASK_WAT: Final = f"""
       (global.set $ours (i64.and (global.get $ours)
         (i64.rotl (i64.const -2) (i64.extend_i32_u (local.get $fd))))))
     (func $is_late (param $fd i32) (result i32)
-      (i32.and (global.get $late) (i32.eq (local.get $fd) (i32.const {abi.CHANNEL}))))
+      (i32.and (global.get $late) (i32.eq (local.get $fd) (i32.const {abi.CHANNEL_DESCRIPTOR}))))
     (func $one_fewer (global.set $open (i32.sub (global.get $open) (i32.const 1))))"""
 
 
-def _body(name: str, arguments: str, limit: int) -> str:
+def _routing_function_body_wat(name: str, arguments: str, limit: int) -> str:
     theirs = f"(call $wasi_{name} {arguments})"
     ours = f"(call $ours_{name} {arguments})"
     if name == "path_open":
@@ -151,7 +158,9 @@ def _body(name: str, arguments: str, limit: int) -> str:
         is_ours = f"(i32.and {is_ours} (i32.eqz (call $is_late (local.get 0))))"
     talk = ""
     if name in _CHANNEL_FUNCTIONS:
-        talk = f"(if (call $is_late (local.get 0)) (then (call $set_ours (i32.const {abi.CHANNEL}))))"
+        talk = (
+            f"(if (call $is_late (local.get 0)) (then (call $set_ours (i32.const {abi.CHANNEL_DESCRIPTOR}))))"
+        )
     return f"{talk} (if (result i32) {is_ours} (then {ours}) (else {theirs}))"
 
 
@@ -162,11 +171,11 @@ def _readdir_wat(ours: str, theirs: str, arguments: str) -> str:
     """
     return f"""(local $errno i32)
         (local.set $errno {ours})
-        (if (i32.ne (local.get $errno) (i32.const {abi.DIRECTORY_NOT_READ}))
+        (if (i32.ne (local.get $errno) (i32.const {abi.ERRNO_LISTING_MISSING}))
           (then (return (local.get $errno))))
         (local.set $errno (call $list (local.get 0) (local.get 3)))
         (if (i32.eqz (local.get $errno)) (then (local.set $errno (call $listed {arguments}))))
-        (if (i32.eq (local.get $errno) (i32.const {abi.DIRECTORY_NOT_READ}))
+        (if (i32.eq (local.get $errno) (i32.const {abi.ERRNO_LISTING_MISSING}))
           (then (return {theirs})))
         (local.get $errno)"""
 
@@ -185,7 +194,7 @@ _LISTING_WAT: Final = f"""
       (loop $again
         (if (i32.lt_u (memory.size) (local.get $pages))
           (then (drop (memory.grow (i32.sub (local.get $pages) (memory.size))))))
-        (if (i32.lt_u (memory.size) (i32.const 2)) (then (return (i32.const {abi.DIRECTORY_NOT_READ}))))
+        (if (i32.lt_u (memory.size) (i32.const 2)) (then (return (i32.const {abi.ERRNO_LISTING_MISSING}))))
         (local.set $room (i32.mul (i32.sub (memory.size) (i32.const 1)) (i32.const 65536)))
         (local.set $errno (call $readdir (local.get $fd) (i32.const {LISTING_ADDRESS}) (local.get $room)
           (local.get $cookie) (i32.const 0)))

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
     from wetware.wasm.streams.outputs import Output
 
-__all__ = ["EndOfProcess", "copy_entries_to_guest", "errno_of", "host_functions", "put"]
+__all__ = ["EndOfProcess", "copy_entries_to_guest", "errno_of", "host_functions", "write_within_output_limit"]
 
 MAX_VECTORS: Final = 1024
 MAX_TRANSFER_BYTES: Final = 256 * 1024
@@ -75,7 +75,7 @@ def _read_io_vectors(caller: Caller, pointer: int, count: int) -> list[tuple[int
     return list(struct.iter_unpack("<II", raw))
 
 
-def put(caller: Caller, output: Output, content: bytes) -> int | None:
+def write_within_output_limit(caller: Caller, output: Output, content: bytes) -> int | None:
     """Write to an output like `Output.write`, enforcing the process's output limit.
 
     Raises `EndOfProcess` if the limit is exceeded.
@@ -116,7 +116,7 @@ def fd_write(caller: Caller, fd: int, vectors: int, count: int, written: int) ->
                 break
         content = b"".join(parts)
     try:
-        taken = put(caller, output, content)
+        taken = write_within_output_limit(caller, output, content)
     except OSError as error:
         return errno_of(error)
     if taken is None:
@@ -222,7 +222,7 @@ def fd_filestat_get(caller: Caller, fd: int, pointer: int) -> int | None:
 
 
 def fd_prestat_get(caller: Caller, fd: int, pointer: int) -> int | None:
-    if fd != abi.CHANNEL or not _is_open(caller, fd) or not caller.has_files:
+    if fd != abi.CHANNEL_DESCRIPTOR or not _is_open(caller, fd) or not caller.has_files:
         return abi.EBADF
     # EBADF would end the guest's search for granted directories, which have higher numbers. C and Go see from
     # the type that the channel is not a directory, but Zig ignores the type and asks for a name.
@@ -231,7 +231,7 @@ def fd_prestat_get(caller: Caller, fd: int, pointer: int) -> int | None:
 
 
 def fd_prestat_dir_name(caller: Caller, fd: int, pointer: int, length: int) -> int | None:
-    if fd != abi.CHANNEL or not _is_open(caller, fd) or not caller.has_files:
+    if fd != abi.CHANNEL_DESCRIPTOR or not _is_open(caller, fd) or not caller.has_files:
         return abi.EBADF
     if length < len(CHANNEL_NAME):
         return abi.ENAMETOOLONG
@@ -240,25 +240,30 @@ def fd_prestat_dir_name(caller: Caller, fd: int, pointer: int, length: int) -> i
 
 
 def fd_readdir(caller: Caller, fd: int, pointer: int, length: int, cookie: int, used: int) -> int | None:
-    """Copy the next entries to the guest, or return `DIRECTORY_NOT_READ` to have the router read them."""
-    if _is_open(caller, fd) and (fd != abi.CHANNEL or caller.streams > abi.CHANNEL):
+    """Copy the next entries to the guest.
+
+    Without a cached listing, return `ERRNO_LISTING_MISSING` to have the router read them.
+    """
+    if _is_open(caller, fd) and (fd != abi.CHANNEL_DESCRIPTOR or caller.streams > abi.CHANNEL_DESCRIPTOR):
         return abi.ENOTSUP
     if caller.keep is None:  # no router, and so no directories
         return abi.EBADF
     return (
-        copy_entries_to_guest(caller, fd, pointer, length, cookie, used) if cookie else abi.DIRECTORY_NOT_READ
+        copy_entries_to_guest(caller, fd, pointer, length, cookie, used)
+        if cookie
+        else abi.ERRNO_LISTING_MISSING
     )
 
 
 def copy_entries_to_guest(
     caller: Caller, fd: int, pointer: int, length: int, cookie: int, used: int
 ) -> int | None:
-    """Copy entries from a cached listing to the guest, or return `DIRECTORY_NOT_READ` if there is none."""
+    """Copy entries from a cached listing to the guest. Return `ERRNO_LISTING_MISSING` if there is none."""
     if pointer + length > caller.size:
         return abi.EFAULT
     chunk = caller.keep.listings.read_chunk(fd, cookie, length)
     if chunk is None:
-        return abi.DIRECTORY_NOT_READ
+        return abi.ERRNO_LISTING_MISSING
     write_memory(caller, pointer, chunk)
     write_memory(caller, used, len(chunk).to_bytes(4, "little"))
     return abi.SUCCESS
@@ -381,5 +386,5 @@ def host_functions(*, inline: bool = False) -> dict[str, HostFunction]:
             inline=inline,
         )
         for name, parameters in abi.SIGNATURES.items()
-        if name not in abi.NATIVE_FUNCTIONS
+        if name not in abi.FUNCTIONS_PROVIDED_BY_WASMTIME
     }

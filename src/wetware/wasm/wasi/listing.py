@@ -98,7 +98,7 @@ class Listings:
             del self._open[descriptor]
         return chunk
 
-    def keep(self, descriptor: int, listing: Listing) -> None:
+    def cache_listing(self, descriptor: int, listing: Listing) -> None:
         self._open.pop(descriptor, None)
         self._open[descriptor] = listing
         while len(self._open) > 1 and sum(kept.size for kept in self._open.values()) > MAX_CACHED_BYTES:

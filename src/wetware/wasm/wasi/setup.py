@@ -11,7 +11,7 @@ from wetware.base.records import record
 from wetware.errors import LocalError
 from wetware.wasm import capi
 
-__all__ = ["Directory", "WasiSetup", "granted"]
+__all__ = ["Directory", "WasiSetup", "normalize_granted_directories"]
 
 
 @record(frozen=True, slots=True)
@@ -41,7 +41,9 @@ class Directory:
         object.__setattr__(self, "writable", writable)
 
 
-def granted(dirs: Sequence[Directory] | Mapping[str, Any] | None) -> Sequence[Directory]:
+def normalize_granted_directories(
+    dirs: Sequence[Directory] | Mapping[str, Any] | None,
+) -> Sequence[Directory]:
     """Normalize a spawn's `dirs`, which is a sequence or a mapping keyed by guest path.
 
     Raises:
@@ -90,7 +92,7 @@ class WasiSetup:
         """Replace the first two arguments by the process's pid and its parent's pid."""
         self._argv[:2] = [str(pid).encode(), str(ppid).encode()]
 
-    def has_only_argument(self, name: str) -> bool:
+    def has_only_program_name(self, name: str) -> bool:
         """Return whether `name` is the only argument, and there is no environment and no directory."""
         return self._argv == [name.encode()] and not self._env and not self.directories
 
@@ -132,7 +134,7 @@ class WasiSetup:
                 raise LocalError(
                     f"{directory.host} cannot be opened; it was moved or became inaccessible after the grant"
                 )
-        capi.check(capi.context_set_wasi(context, config))
+        capi.raise_if_error(capi.context_set_wasi(context, config))
 
 
 def _check_wasi_text(value: str, what: str) -> bytes:

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
     from wetware.wasm.caller import Caller
 
-__all__ = ["ENVIRONMENT", "EXIT", "STDERR", "STDIN", "STDOUT", "TERMINALS"]
+__all__ = ["ENVIRONMENT", "EXIT_FUNCTIONS", "STDERR", "STDIN", "STDOUT", "TERMINAL_FUNCTIONS"]
 
 
 def _environment(caller: Caller) -> list[tuple[str, str]]:
@@ -47,7 +47,7 @@ def _stdin(caller: Caller) -> InputStream:
     return InputStream(caller.inputs.get(0))
 
 
-def _output(descriptor: int) -> Callable[[Caller], OutputStream]:
+def _output_stream_getter(descriptor: int) -> Callable[[Caller], OutputStream]:
     return lambda caller: OutputStream(caller.outputs.get(descriptor))
 
 
@@ -76,14 +76,18 @@ ENVIRONMENT: Final = {
     "get-arguments": ComponentFunction(_arguments, list_of(text)),
     "initial-cwd": ComponentFunction(_initial_directory, option(text)),
 }
-EXIT: Final = {
+EXIT_FUNCTIONS: Final = {
     "exit": ComponentFunction(_exit),
     "exit-with-code": ComponentFunction(_exit_with_code),
 }
 STDIN: Final = {"get-stdin": ComponentFunction(_stdin, owned_resource_encoder(INPUT_STREAM))}
-STDOUT: Final = {"get-stdout": ComponentFunction(_output(1), owned_resource_encoder(OUTPUT_STREAM))}
-STDERR: Final = {"get-stderr": ComponentFunction(_output(2), owned_resource_encoder(OUTPUT_STREAM))}
-TERMINALS: Final = {
+STDOUT: Final = {
+    "get-stdout": ComponentFunction(_output_stream_getter(1), owned_resource_encoder(OUTPUT_STREAM))
+}
+STDERR: Final = {
+    "get-stderr": ComponentFunction(_output_stream_getter(2), owned_resource_encoder(OUTPUT_STREAM))
+}
+TERMINAL_FUNCTIONS: Final = {
     "get-terminal-stdin": ComponentFunction(_terminal_input, option(owned_resource_encoder(TERMINAL_INPUT))),
     "get-terminal-stdout": ComponentFunction(
         _terminal_output(1), option(owned_resource_encoder(TERMINAL_OUTPUT))

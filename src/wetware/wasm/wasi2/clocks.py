@@ -8,7 +8,7 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.component.hostcall import ComponentFunction, QuickFunction
+from wetware.wasm.component.hostcall import ComponentFunction, NoArgumentFunction
 from wetware.wasm.component.values import owned_resource_encoder, record, u32, u64
 from wetware.wasm.wasi2.io import Deadline
 from wetware.wasm.wasi2.resources import POLLABLE
@@ -16,7 +16,7 @@ from wetware.wasm.wasi2.resources import POLLABLE
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
 
-__all__ = ["MONOTONIC", "WALL"]
+__all__ = ["MONOTONIC_CLOCK_FUNCTIONS", "WALL_CLOCK_FUNCTIONS"]
 
 NANOSECONDS_PER_SECOND: Final = 1_000_000_000
 FAR_FUTURE_NS: Final = 1 << 62
@@ -50,13 +50,13 @@ def _wall_resolution(_caller: Caller) -> tuple[int, int]:
 
 _datetime_shape = record(seconds=u64, nanoseconds=u32)
 
-MONOTONIC: Final[dict[str, ComponentFunction | QuickFunction]] = {
-    "now": QuickFunction(_now, u64),
-    "resolution": QuickFunction(_resolution, u64),
+MONOTONIC_CLOCK_FUNCTIONS: Final[dict[str, ComponentFunction | NoArgumentFunction]] = {
+    "now": NoArgumentFunction(_now, u64),
+    "resolution": NoArgumentFunction(_resolution, u64),
     "subscribe-instant": ComponentFunction(_subscribe_instant, owned_resource_encoder(POLLABLE)),
     "subscribe-duration": ComponentFunction(_subscribe_duration, owned_resource_encoder(POLLABLE)),
 }
-WALL: Final = {
+WALL_CLOCK_FUNCTIONS: Final = {
     "now": ComponentFunction(_wall_clock_now, _datetime_shape),
     "resolution": ComponentFunction(_wall_resolution, _datetime_shape),
 }

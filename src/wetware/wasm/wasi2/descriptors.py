@@ -85,23 +85,29 @@ class Descriptor:
     def input_stream(self, offset: int) -> InputStream:
         """Return a stream that reads the file, starting at an offset."""
         files = self.files
-        if isinstance(files, FileTree) and (opened := files.opened(self.number)).node.kind == FILETYPE_FIFO:
-            return PipeInput(self.hold(), files.pipes, opened)
+        if (
+            isinstance(files, FileTree)
+            and (opened := files.get_open_file(self.number)).node.kind == FILETYPE_FIFO
+        ):
+            return PipeInput(self.add_reference(), files.pipes, opened)
         if opened.node.is_folder if isinstance(files, FileTree) else self.number in files.folders:
             raise FileError(abi.EISDIR)
         if "read" not in self.flags and "write" in self.flags:
             raise FileError(abi.EBADF)
-        return InputStream(_FileInput(self.hold(), self._cursor_at(offset)), owned=True)
+        return InputStream(_FileInput(self.add_reference(), self._cursor_at(offset)), owned=True)
 
     def output_stream(self, offset: int | None) -> OutputStream:
         """Return a stream that writes starting at an offset, or that appends if the offset is None."""
         files = self.files
-        if isinstance(files, FileTree) and (opened := files.opened(self.number)).node.kind == FILETYPE_FIFO:
-            return PipeOutput(self.hold(), files.pipes, opened)
+        if (
+            isinstance(files, FileTree)
+            and (opened := files.get_open_file(self.number)).node.kind == FILETYPE_FIFO
+        ):
+            return PipeOutput(self.add_reference(), files.pipes, opened)
         if "write" not in self.flags:
             raise FileError(abi.EBADF)
         cursor = None if offset is None else self._cursor_at(offset)
-        return OutputStream(_FileOutput(self.hold(), cursor), owned=True)
+        return OutputStream(_FileOutput(self.add_reference(), cursor), owned=True)
 
     def _cursor_at(self, offset: int) -> Cursor:
         cursor = self.cursor or Cursor()
@@ -111,11 +117,11 @@ class Descriptor:
     def duplicate(self) -> Descriptor:
         """Return another descriptor for the same open file, for `os.dup` in older saved sessions."""
         files = self.files
-        if isinstance(files, FileTree) and files.opened(self.number).node.kind == FILETYPE_FIFO:
-            return self.hold()  # so that both have the same `blocking`
-        return _DuplicatedDescriptor(self.hold())
+        if isinstance(files, FileTree) and files.get_open_file(self.number).node.kind == FILETYPE_FIFO:
+            return self.add_reference()  # so that both have the same `blocking`
+        return _DuplicatedDescriptor(self.add_reference())
 
-    def hold(self) -> Descriptor:
+    def add_reference(self) -> Descriptor:
         """Add a reference to the descriptor, for example from a stream."""
         self._users += 1
         return self
@@ -155,17 +161,17 @@ class _FileInput:
         self._cursor = cursor
 
     def read(self, _waker: Waker, limit: int) -> bytes | None:
-        content = self._read_using_function(self._descriptor.files.read, limit)
+        content = self._read_and_record_error(self._descriptor.files.read, limit)
         self._cursor.offset += len(content)
         return content
 
     def read_text(self, limit: int) -> bytes:
         """Like `read`, but return the bytes encoded as text."""
-        text = self._read_using_function(self._descriptor.files.read_text, limit)
+        text = self._read_and_record_error(self._descriptor.files.read_text, limit)
         self._cursor.offset += decoded_byte_count(text)
         return text
 
-    def _read_using_function(self, read: Callable[[int, int, int], bytes], limit: int) -> bytes:
+    def _read_and_record_error(self, read: Callable[[int, int, int], bytes], limit: int) -> bytes:
         try:
             return read(self._descriptor.number, limit, self._cursor.offset)
         except FileError as error:

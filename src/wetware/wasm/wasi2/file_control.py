@@ -30,10 +30,10 @@ from wetware.wasm.wasi2.local_time import local_time
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
 
-__all__ = ["COMMAND_PREFIX", "MODE_TAG", "is_command", "open_special", "run"]
+__all__ = ["COMMAND_PREFIX", "PERMISSION_BITS_TAG", "is_command", "open_descriptor_by_command", "run_command"]
 
 COMMAND_PREFIX: Final = "\x01" * 256
-MODE_TAG: Final = 0x6D6F6465
+PERMISSION_BITS_TAG: Final = 0x6D6F6465
 """Marks the upper half of a `metadata-hash-value` as permission bits. Other hosts put a hash there."""
 
 _HEX_NUMBER_PATTERN: Final = re.compile("[0-9a-f]{1,16}")
@@ -50,36 +50,40 @@ def is_command(caller: Caller, path: str) -> bool:
     return COMMAND_PREFIX in path and caller.handles.tree is not None
 
 
-def _number(text: str, maximum: int) -> int:
+def _parse_hex_number(text: str, maximum: int) -> int:
     if not _HEX_NUMBER_PATTERN.fullmatch(text) or int(text, 16) > maximum:
         raise FileError(abi.EINVAL)
     return int(text, 16)
 
 
-def run(caller: Caller, at: Descriptor, request: str) -> str:
+def run_command(caller: Caller, at: Descriptor, request: str) -> str:
     """Run a command, and return its reply. Raises `FileError`."""
     before, _, command = request.partition(COMMAND_PREFIX)
     path = before.removesuffix("/") or None
     files, number = at.files, at.number
     match command.split(" ", 4):
         case ["chmod", mode]:
-            files.set_mode(number, _number(mode, 0o7777), path)
+            files.set_mode(number, _parse_hex_number(mode, 0o7777), path)
         case ["created", mode]:
-            files.set_creation_mode(number, _number(mode, 0o7777), path)
+            files.set_creation_mode(number, _parse_hex_number(mode, 0o7777), path)
         case ["umask", mask]:
             for store in filter(None, (caller.handles.tree, caller.handles.files)):
-                store.umask = _number(mask, 0o777)
+                store.umask = _parse_hex_number(mask, 0o777)
         case ["flock", kind]:
-            files.lock_file(number, _number(kind, UNLOCKED))
+            files.lock_file(number, _parse_hex_number(kind, UNLOCKED))
         case ["lock" | "test" as name, kind, start, length]:
-            wanted = _number(kind, UNLOCKED), _number(start, _MAX_OFFSET), _number(length, _MAX_OFFSET)
+            wanted = (
+                _parse_hex_number(kind, UNLOCKED),
+                _parse_hex_number(start, _MAX_OFFSET),
+                _parse_hex_number(length, _MAX_OFFSET),
+            )
             if name == "test":
                 return str(files.conflicting_lock(number, *wanted))
             if wanted[0] != UNLOCKED and _REQUIRED_ACCESS_BY_LOCK[wanted[0]] not in at.flags:
                 raise FileError(abi.EBADF)
             files.lock_range(number, *wanted)
         case ["blocking", value]:
-            at.blocking = bool(_number(value, 1))
+            at.blocking = bool(_parse_hex_number(value, 1))
         case ["access"]:
             return " ".join(sorted(at.flags & {"read", "write"})) or "none"
         case ["number"]:
@@ -87,7 +91,7 @@ def run(caller: Caller, at: Descriptor, request: str) -> str:
         case ["describe"]:
             return _encode_reopen_state(at)
         case ["zone", moment, *zone]:
-            seconds = int.from_bytes(_number(moment, (1 << 64) - 1).to_bytes(8), signed=True)
+            seconds = int.from_bytes(_parse_hex_number(moment, (1 << 64) - 1).to_bytes(8), signed=True)
             return "{} {:d} {}".format(*local_time(" ".join(zone), seconds))
         case _:
             raise FileError(abi.EINVAL)
@@ -101,12 +105,12 @@ def _encode_reopen_state(at: Descriptor) -> str:
     """
     if not isinstance(at.files, FileTree) or at.is_root:
         return "null"
-    opened = at.files.opened(at.number)
+    opened = at.files.get_open_file(at.number)
     state = at.files.path_of(at.number), opened.reads, opened.writes, opened.lock, at.blocking
     return json.dumps(state, ensure_ascii=False)
 
 
-def open_special(caller: Caller, at: Descriptor, request: str) -> Descriptor:
+def open_descriptor_by_command(caller: Caller, at: Descriptor, request: str) -> Descriptor:
     """Run a file control command that creates a descriptor, such as a pipe's. Raises `FileError`."""
     tree: FileTree = caller.handles.tree
     match request.removeprefix(COMMAND_PREFIX):

@@ -20,17 +20,17 @@ if TYPE_CHECKING:
 
 __all__ = [
     "DEVICES",
-    "PROGRAM_SPACE",
+    "PROGRAM_FILES_SPACE",
     "TIME_ZONES",
     "Node",
     "OpenFile",
     "SavedFile",
-    "Space",
+    "StorageSpace",
     "folder_of",
     "time_zones",
 ]
 
-_IN_MEMORY_DEVICE_NUMBER: Final = 1 << 40
+_DEVICE_NUMBER_OF_IN_MEMORY_FILES: Final = 1 << 40
 """The device number of all in-memory files. No real disk has this number."""
 PROGRAM_MTIME_NS: Final = 315_532_800 * 1_000_000_000
 """The modification time of all files that come with a program: 1980-01-01, as in zip archives."""
@@ -61,7 +61,7 @@ class SavedFile(NamedTuple):
     mode: int | None = None
 
 
-class Space:
+class StorageSpace:
     """A part of a file tree with its own write permission and size limit, like a mounted file system.
 
     Args:
@@ -97,7 +97,7 @@ class Node:
         *("users", "version"),
     )
 
-    def __init__(self, space: Space, inode: int, kind: int, content: Any, moment: int) -> None:
+    def __init__(self, space: StorageSpace, inode: int, kind: int, content: Any, moment: int) -> None:
         self.space = space
         self.inode = inode
         self.kind = kind
@@ -115,9 +115,13 @@ class Node:
 
     @property
     def size(self) -> int:
-        return len(self.unpacked()) if self.kind in (abi.FILETYPE_REGULAR, abi.FILETYPE_SYMBOLIC_LINK) else 0
+        return (
+            len(self.decoded_content())
+            if self.kind in (abi.FILETYPE_REGULAR, abi.FILETYPE_SYMBOLIC_LINK)
+            else 0
+        )
 
-    def unpacked(self) -> Any:
+    def decoded_content(self) -> Any:
         """Return the node's content. A file from a program's bundle stays encoded until its first access."""
         if self.packed is not None:
             self.content = self.packed.decode().encode("latin-1")
@@ -127,10 +131,18 @@ class Node:
     def stat(self) -> Stat:
         times = self.accessed, self.modified, self.changed
         return Stat(
-            (_IN_MEMORY_DEVICE_NUMBER, self.inode, self.kind, self.names, self.size, *times, self.mode)
+            (
+                _DEVICE_NUMBER_OF_IN_MEMORY_FILES,
+                self.inode,
+                self.kind,
+                self.names,
+                self.size,
+                *times,
+                self.mode,
+            )
         )
 
-    def saved(self, path: str) -> SavedFile:
+    def to_saved_file(self, path: str) -> SavedFile:
         """Return the node's entry in a snapshot."""
         is_link = self.kind == abi.FILETYPE_SYMBOLIC_LINK
         content = None if self.is_folder else self.content if is_link else bytes(self.content)
@@ -175,17 +187,19 @@ class OpenFile:
 def folder_of(files: Iterable[tuple[str, bytes]]) -> Node:
     """Build a folder from a program's files, given as (path, packed content)."""
     inode = 1 << 32
-    top = Node(PROGRAM_SPACE, inode, abi.FILETYPE_DIRECTORY, {}, PROGRAM_MTIME_NS)
+    top = Node(PROGRAM_FILES_SPACE, inode, abi.FILETYPE_DIRECTORY, {}, PROGRAM_MTIME_NS)
     for path, packed in files:
         above = top
         *folders, name = path.split("/")
         for each in folders:
             inode += 1
             above = above.content.setdefault(
-                each, Node(PROGRAM_SPACE, inode, abi.FILETYPE_DIRECTORY, {}, PROGRAM_MTIME_NS)
+                each, Node(PROGRAM_FILES_SPACE, inode, abi.FILETYPE_DIRECTORY, {}, PROGRAM_MTIME_NS)
             )
         inode += 1
-        above.content[name] = node = Node(PROGRAM_SPACE, inode, abi.FILETYPE_REGULAR, b"", PROGRAM_MTIME_NS)
+        above.content[name] = node = Node(
+            PROGRAM_FILES_SPACE, inode, abi.FILETYPE_REGULAR, b"", PROGRAM_MTIME_NS
+        )
         node.packed = packed
     return top
 
@@ -195,15 +209,21 @@ def _build_dev_folder() -> Node:
     read: dict[str, Callable[[int], bytes]] = {"null": lambda _: b"", "zero": bytes, "urandom": os.urandom}
     devices = {
         name: Node(
-            SYSTEM_SPACE,
-            _IN_MEMORY_DEVICE_NUMBER + number,
+            SYSTEM_FILES_SPACE,
+            _DEVICE_NUMBER_OF_IN_MEMORY_FILES + number,
             abi.FILETYPE_CHARACTER_DEVICE,
             content,
             PROGRAM_MTIME_NS,
         )
         for number, (name, content) in enumerate(read.items(), 1)
     }
-    return Node(SYSTEM_SPACE, _IN_MEMORY_DEVICE_NUMBER, abi.FILETYPE_DIRECTORY, devices, PROGRAM_MTIME_NS)
+    return Node(
+        SYSTEM_FILES_SPACE,
+        _DEVICE_NUMBER_OF_IN_MEMORY_FILES,
+        abi.FILETYPE_DIRECTORY,
+        devices,
+        PROGRAM_MTIME_NS,
+    )
 
 
 class _TimeZones(dict[str, Node]):
@@ -238,7 +258,7 @@ def _load_time_zones() -> Node:
     package = find_spec("tzdata")
     places = package.submodule_search_locations if package is not None else None
     roots = [*zoneinfo.TZPATH, *(f"{place}/zoneinfo" for place in places or ())]
-    top = Node(SYSTEM_SPACE, _ZONES_INODE, abi.FILETYPE_DIRECTORY, {}, PROGRAM_MTIME_NS)
+    top = Node(SYSTEM_FILES_SPACE, _ZONES_INODE, abi.FILETYPE_DIRECTORY, {}, PROGRAM_MTIME_NS)
     root = next((Path(root) for root in roots if Path(root, "Europe").is_dir()), None)
     if root is not None:
         with contextlib.suppress(OSError):
@@ -253,21 +273,21 @@ def _read_folder(path: Path, into: Node) -> None:
         inode = into.inode + len(into.content) + 1
         if entry.is_dir():
             into.content[entry.name] = node = Node(
-                SYSTEM_SPACE, inode << 10, abi.FILETYPE_DIRECTORY, {}, PROGRAM_MTIME_NS
+                SYSTEM_FILES_SPACE, inode << 10, abi.FILETYPE_DIRECTORY, {}, PROGRAM_MTIME_NS
             )
             _read_folder(entry, node)
         else:
             into.content[entry.name] = Node(
-                SYSTEM_SPACE, inode, abi.FILETYPE_REGULAR, entry.read_bytes(), PROGRAM_MTIME_NS
+                SYSTEM_FILES_SPACE, inode, abi.FILETYPE_REGULAR, entry.read_bytes(), PROGRAM_MTIME_NS
             )
 
 
 _ZONES_INODE: Final = 1 << 41
 _DUPLICATE_ZONE_FOLDERS: Final = frozenset({"posix", "right", "__pycache__"})
 """Folders in which systems duplicate the time zones."""
-PROGRAM_SPACE: Final = Space(writable=False)
+PROGRAM_FILES_SPACE: Final = StorageSpace(writable=False)
 """The space of the files that come with programs."""
-SYSTEM_SPACE: Final = Space(writable=False)
+SYSTEM_FILES_SPACE: Final = StorageSpace(writable=False)
 """The space of devices and time zones."""
 DEVICES: Final = _build_dev_folder()
 TIME_ZONES: Final = _TimeZones()
@@ -275,4 +295,4 @@ TIME_ZONES: Final = _TimeZones()
 
 def time_zones() -> Node:
     """Return a node for the folder `/usr/share/zoneinfo`."""
-    return Node(SYSTEM_SPACE, _ZONES_INODE, abi.FILETYPE_DIRECTORY, TIME_ZONES, PROGRAM_MTIME_NS)
+    return Node(SYSTEM_FILES_SPACE, _ZONES_INODE, abi.FILETYPE_DIRECTORY, TIME_ZONES, PROGRAM_MTIME_NS)

@@ -24,10 +24,19 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import InternalError
 from wetware.wasm import capi
-from wetware.wasm.component.bytes_as_text import decoder_wat, encoder_wat
 from wetware.wasm.engine import Engine, wat_to_wasm
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import MAX_LISTING_BYTES
+from wetware.wasm.wasi2.file_store_wrappers import (
+    ARGUMENT_LAYOUTS,
+    DATA_ADDRESS,
+    IO_VECTOR_ADDRESS,
+    PATH_ADDRESS,
+    RESULT_ADDRESS,
+    SECOND_PATH_ADDRESS,
+    TEXT_ADDRESS,
+    build_wasi_wrapper_module,
+)
 from wetware.wasm.wasi2.file_types import (
     DEFAULT_UMASK,
     ENOLCK,
@@ -39,7 +48,7 @@ from wetware.wasm.wasi2.file_types import (
     Stat,
 )
 from wetware.wasm.wasi2.host_files import HostFiles
-from wetware.wasm.wasi2.quick_stat import QuickStat
+from wetware.wasm.wasi2.kernel_stat import KernelStatLookup
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -56,81 +65,12 @@ _SQLITE_LOCK_BYTES: Final = 1 << 30, 512
 """The start and length of the range that SQLite locks."""
 _CREATE_FLAG: Final = 1
 _FIRST_DIRECTORY_FD: Final = 3  # the descriptor of the first granted directory
-_OUT: Final = 0  # results, up to 64 bytes
-_PATH: Final = 4096
-_PATH2: Final = _PATH + MAX_PATH_BYTES
-_VECTOR: Final = _PATH2 + MAX_PATH_BYTES
-_DATA: Final = 65536
-_TEXT: Final = _DATA + (1 << 20)
-"""The address of content that is passed as text (`bytes_as_text.py`)."""
-_MEMORY_PAGES: Final = 1 + MAX_LISTING_BYTES // 65536
 
 _STAT_LAYOUT: Final = struct.Struct("<QQBxxxxxxxQQQQQ")
 _STAT_REUSE_NS: Final = 1_000_000
-"""How long `identity` may reuse the metadata from the previous call."""
+"""How long `stat_for_identity` may reuse the metadata from the previous call."""
 _ERRNO_LAYOUT: Final = struct.Struct("<I")
 _NO_DEADLINE: Final = 1 << 62
-
-_WASI_FUNCTIONS: Final = (
-    *(
-        "fd_close",
-        "fd_datasync",
-        "fd_fdstat_set_flags",
-        "fd_filestat_get",
-        "fd_filestat_set_size",
-        "fd_filestat_set_times",
-        "fd_pread",
-    ),
-    *("fd_pwrite", "fd_readdir", "fd_sync", "path_create_directory", "path_filestat_get"),
-    *("path_filestat_set_times", "path_link", "path_open", "path_readlink", "path_remove_directory"),
-    *("path_rename", "path_symlink", "path_unlink_file"),
-)
-_TYPE_BY_LETTER: Final = {"i": "i32", "l": "i64"}
-_ARGUMENT_LAYOUTS: Final = {
-    name: struct.Struct("<" + "".join("I12x" if kind == "i" else "Q8x" for kind in kinds))
-    for name, kinds in {
-        **{name: abi.SIGNATURES[name] for name in _WASI_FUNCTIONS},
-        "read_text": "iil",
-        "write_text": "iil",
-    }.items()
-}
-"""The layout of each function's parameters, as an array of `wasmtime_val_raw_t`."""
-
-
-def _wrappers() -> bytes:
-    imports, functions = [], []
-    for name in _WASI_FUNCTIONS:
-        kinds = [_TYPE_BY_LETTER[kind] for kind in abi.SIGNATURES[name]]
-        signature = f"(param {' '.join(kinds)}) (result i32)"
-        arguments = " ".join(f"(local.get {index})" for index in range(len(kinds)))
-        imports.append(f'(import "{abi.MODULE_NAME}" "{name}" (func ${name} {signature}))')
-        functions.append(f'(func (export "{name}") {signature} (call ${name} {arguments}))')
-    imports.append(f'(memory $all (export "memory") {_MEMORY_PAGES})')
-    return f"(module {' '.join(imports)} {' '.join(functions)} {_TEXT_FUNCTIONS})".encode()
-
-
-_TEXT_FUNCTIONS: Final = f"""
-    {encoder_wat("as_text", "$all", "$all")} {decoder_wat("as_bytes", "$all", "$all")}
-    (func $vector (param $length i32)
-      (i32.store (i32.const {_VECTOR}) (i32.const {_DATA}))
-      (i32.store (i32.const {_VECTOR + 4}) (local.get $length)))
-    (func (export "read_text") (param $fd i32) (param $length i32) (param $offset i64) (result i32)
-      (local $errno i32)
-      (call $vector (local.get $length))
-      (local.set $errno
-        (call $fd_pread (local.get $fd) (i32.const {_VECTOR}) (i32.const 1) (local.get $offset)
-          (i32.const {_OUT})))
-      (if (i32.eqz (local.get $errno)) (then
-        (i32.store (i32.const {_OUT + 4})
-          (call $as_text (i32.const {_TEXT}) (i32.const {_DATA}) (i32.load (i32.const {_OUT}))))))
-      (local.get $errno))
-    (func (export "write_text") (param $fd i32) (param $length i32) (param $offset i64) (result i32)
-      (local $size i32)
-      (local.set $size (call $as_bytes_size (i32.const {_TEXT}) (local.get $length)))
-      (call $as_bytes (i32.const {_DATA}) (i32.const {_TEXT}) (local.get $length) (local.get $size))
-      (call $vector (local.get $size))
-      (call $fd_pwrite (local.get $fd) (i32.const {_VECTOR}) (i32.const 1) (local.get $offset)
-        (i32.const {_OUT})))"""
 
 
 class FileStores:
@@ -138,11 +78,11 @@ class FileStores:
 
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
-        self._module = engine.compile(wat_to_wasm(_wrappers()))
+        self._module = engine.compile(wat_to_wasm(build_wasi_wrapper_module()))
         linker = capi.linker_new(engine.address)
-        capi.check(capi.linker_define_wasi(linker))
+        capi.raise_if_error(capi.linker_define_wasi(linker))
         out = ctypes.c_size_t()
-        capi.check(capi.linker_instantiate_pre(linker, self._module.address, ctypes.addressof(out)))
+        capi.raise_if_error(capi.linker_instantiate_pre(linker, self._module.address, ctypes.addressof(out)))
         self._pre = out.value
         capi.linker_delete(linker)
 
@@ -167,7 +107,7 @@ class FileStores:
                 self._pre, context, ctypes.addressof(instance), ctypes.addressof(trap)
             )
             caller.for_host = False
-            capi.check(error)
+            capi.raise_if_error(error)
             if trap.value:
                 raise InternalError(f"wasmtime: {capi.take_trap(trap.value)[1]}")
             return FileStore(store, context, instance, caller.limits.descriptors, setup.directories)
@@ -196,10 +136,10 @@ class FileStore:
         "_functions",
         "_host",
         "_inodes_verified",
+        "_kernel_stat",
         "_last_stat",
         "_locks",
         "_paths",
-        "_quick",
         "_store",
         "_trap",
         "_uses_lock_directories",
@@ -221,7 +161,9 @@ class FileStore:
         self._store = store
         self._context = context
         self._free = limit - _FIRST_DIRECTORY_FD - len(directories)
-        self._quick: QuickStat | None = QuickStat([directory.host for directory in directories])
+        self._kernel_stat: KernelStatLookup | None = KernelStatLookup(
+            [directory.host for directory in directories]
+        )
         self._inodes_verified = False
         self._paths: dict[int, tuple[int, str]] = {}  # of open files: directory and path
         self._locks: dict[tuple[int, str], int] = {}  # SQLite's lock directories, and their databases
@@ -236,12 +178,14 @@ class FileStore:
         self._at = ctypes.addressof(self._values)
         self._trap = ctypes.c_size_t()
         self._last_stat: tuple[int, tuple[int, int | None, str | None], Stat] | None = None
-        self._exports = {name: self._export(instance, name) for name in _ARGUMENT_LAYOUTS}
+        self._exports = {name: self._look_up_export(instance, name) for name in ARGUMENT_LAYOUTS}
         self._functions = {name: ctypes.addressof(export) + 8 for name, export in self._exports.items()}
-        memory = self._export(instance, "memory")
+        memory = self._look_up_export(instance, "memory")
         self._base = capi.memory_data(context, ctypes.addressof(memory) + 8)
 
-    def _export(self, instance: ctypes.Array[ctypes.c_char], name: str) -> ctypes.Array[ctypes.c_char]:
+    def _look_up_export(
+        self, instance: ctypes.Array[ctypes.c_char], name: str
+    ) -> ctypes.Array[ctypes.c_char]:
         extern = ctypes.create_string_buffer(capi.EXTERN_SIZE)
         encoded = name.encode()
         capi.instance_export_get(
@@ -252,27 +196,27 @@ class FileStore:
     def _call(self, name: str, *arguments: int) -> None:
         self._last_stat = None
         values = self._values
-        _ARGUMENT_LAYOUTS[name].pack_into(values, 0, *arguments)
+        ARGUMENT_LAYOUTS[name].pack_into(values, 0, *arguments)
         trap = self._trap
         error = capi.func_call_unchecked(
             self._context, self._functions[name], self._at, len(arguments), ctypes.addressof(trap)
         )
-        capi.check(error)
+        capi.raise_if_error(error)
         if trap.value:
             raise InternalError(f"wasmtime: {capi.take_trap(trap.value)[1]}")
         (errno,) = _ERRNO_LAYOUT.unpack_from(values)
         if errno:
             raise FileError(errno)
 
-    def _put_path(self, path: str, at: int = _PATH) -> tuple[int, int]:
+    def _copy_path_in(self, path: str, at: int = PATH_ADDRESS) -> tuple[int, int]:
         encoded = path.encode(errors="replace")
         if len(encoded) > MAX_PATH_BYTES:
             raise FileError(37)
         ctypes.memmove(self._base + at, encoded, len(encoded))
         return at, len(encoded)
 
-    def _number_result(self, size: int = 4) -> int:
-        return int.from_bytes(ctypes.string_at(self._base + _OUT, size), "little")
+    def _read_integer_result(self, size: int = 4) -> int:
+        return int.from_bytes(ctypes.string_at(self._base + RESULT_ADDRESS, size), "little")
 
     # --- descriptors ---
     def open(self, directory: int, lookup: int, path: str, flags: int, *, read: bool, write: bool) -> int:
@@ -290,9 +234,19 @@ class FileStore:
             if kind not in allowed:
                 raise FileError(abi.EACCES)
         rights = (abi.RIGHT_FD_READ if read else 0) | (abi.RIGHT_FD_WRITE if write else 0)
-        self._call("path_open", directory, lookup, *self._put_path(path), flags, rights, rights, 0, _OUT)
+        self._call(
+            "path_open",
+            directory,
+            lookup,
+            *self._copy_path_in(path),
+            flags,
+            rights,
+            rights,
+            0,
+            RESULT_ADDRESS,
+        )
         self._free -= 1
-        number = self._number_result()
+        number = self._read_integer_result()
         self._paths[number] = directory, path
         self._host.open(number, directory, path, write=write)
         if kind == abi.FILETYPE_DIRECTORY:
@@ -313,19 +267,23 @@ class FileStore:
             self._call("fd_close", descriptor)
 
     def stat(self, descriptor: int) -> Stat:
-        self._call("fd_filestat_get", descriptor, _OUT)
+        self._call("fd_filestat_get", descriptor, RESULT_ADDRESS)
         return self._read_stat_result(descriptor, 0, None)
 
     def stat_at(self, directory: int, lookup: int, path: str) -> Stat:
-        if directory in self.roots and (quick := self._quick):
-            fields = quick.find(directory - _FIRST_DIRECTORY_FD, path, follow=bool(lookup))
+        if directory in self.roots and (kernel_stat := self._kernel_stat):
+            fields = kernel_stat.stat_at(directory - _FIRST_DIRECTORY_FD, path, follow=bool(lookup))
             if fields is not None:
-                if self._inodes_verified or self._inode_matches_engine(fields, directory, lookup, path):
-                    return self._cache_stat(Stat(fields), directory, lookup if quick.followed else None, path)
-                self._quick = None
+                if self._inodes_verified or self._inode_matches_wasmtime(fields, directory, lookup, path):
+                    return self._cache_stat(
+                        Stat(fields), directory, lookup if kernel_stat.followed else None, path
+                    )
+                self._kernel_stat = None
         return self._stat_via_engine(directory, lookup, path)
 
-    def _inode_matches_engine(self, fields: tuple[Any, ...], directory: int, lookup: int, path: str) -> bool:
+    def _inode_matches_wasmtime(
+        self, fields: tuple[Any, ...], directory: int, lookup: int, path: str
+    ) -> bool:
         """Return whether the fast `stat` path reports the same inode number as the engine.
 
         The comparison is made only once.
@@ -334,23 +292,26 @@ class FileStore:
         return self._inodes_verified
 
     def _stat_via_engine(self, directory: int, lookup: int, path: str) -> Stat:
-        self._call("path_filestat_get", directory, lookup, *self._put_path(path), _OUT)
+        self._call("path_filestat_get", directory, lookup, *self._copy_path_in(path), RESULT_ADDRESS)
         return self._read_stat_result(directory, lookup, path)
 
     def _read_stat_result(self, descriptor: int, lookup: int, path: str | None) -> Stat:
-        fields = _STAT_LAYOUT.unpack(ctypes.string_at(self._base + _OUT, 64))
+        fields = _STAT_LAYOUT.unpack(ctypes.string_at(self._base + RESULT_ADDRESS, 64))
         if path is None:
-            mode = self._host.verify(descriptor, fields[1])
+            mode = self._host.verify_same_file(descriptor, fields[1])
         else:
             mode = self._host.mode_at(descriptor, path, fields[1], follow=bool(lookup))
         return self._cache_stat(Stat((*fields, mode)), descriptor, lookup, path)
 
     def _cache_stat(self, found: Stat, descriptor: int, lookup: int | None, path: str | None) -> Stat:
-        """Cache a file's metadata for `identity`. `lookup` is None unless a symbolic link was followed."""
+        """Cache a file's metadata for `stat_for_identity`.
+
+        `lookup` is None unless a symbolic link was followed.
+        """
         self._last_stat = time.monotonic_ns(), (descriptor, lookup, path), found
         return found
 
-    def identity(self, descriptor: int, lookup: int = 0, path: str | None = None) -> Stat:
+    def stat_for_identity(self, descriptor: int, lookup: int = 0, path: str | None = None) -> Stat:
         """Return a file's metadata, for a caller that needs only the device and inode.
 
         libc's `stat` asks for the device and inode right after the other fields. The metadata from that
@@ -365,33 +326,39 @@ class FileStore:
         return self.stat(descriptor) if path is None else self.stat_at(descriptor, lookup, path)
 
     # --- content ---
-    def _vector(self, length: int) -> tuple[int, int]:
-        ctypes.memmove(self._base + _VECTOR, struct.pack("<II", _DATA, length), 8)
-        return _VECTOR, 1
+    def _write_io_vector(self, length: int) -> tuple[int, int]:
+        ctypes.memmove(self._base + IO_VECTOR_ADDRESS, struct.pack("<II", DATA_ADDRESS, length), 8)
+        return IO_VECTOR_ADDRESS, 1
 
     def read(self, descriptor: int, length: int, offset: int) -> bytes:
         """Read at most `length` bytes at an offset. Return b"" at EOF."""
-        self._call("fd_pread", descriptor, *self._vector(min(length, MAX_TRANSFER_BYTES)), offset, _OUT)
-        return ctypes.string_at(self._base + _DATA, self._number_result())
+        self._call(
+            "fd_pread",
+            descriptor,
+            *self._write_io_vector(min(length, MAX_TRANSFER_BYTES)),
+            offset,
+            RESULT_ADDRESS,
+        )
+        return ctypes.string_at(self._base + DATA_ADDRESS, self._read_integer_result())
 
     def write(self, descriptor: int, content: bytes, offset: int) -> int:
         """Write at an offset, and return the number of bytes written."""
         length = min(len(content), MAX_TRANSFER_BYTES)
-        ctypes.memmove(self._base + _DATA, content, length)
-        self._call("fd_pwrite", descriptor, *self._vector(length), offset, _OUT)
-        return self._number_result()
+        ctypes.memmove(self._base + DATA_ADDRESS, content, length)
+        self._call("fd_pwrite", descriptor, *self._write_io_vector(length), offset, RESULT_ADDRESS)
+        return self._read_integer_result()
 
     def read_text(self, descriptor: int, length: int, offset: int) -> bytes:
         """Like `read`, but return the bytes encoded as text."""
         self._call("read_text", descriptor, min(length, MAX_TRANSFER_BYTES), offset)
-        length = int.from_bytes(ctypes.string_at(self._base + _OUT + 4, 4), "little")
-        return ctypes.string_at(self._base + _TEXT, length)
+        length = int.from_bytes(ctypes.string_at(self._base + RESULT_ADDRESS + 4, 4), "little")
+        return ctypes.string_at(self._base + TEXT_ADDRESS, length)
 
     def write_text(self, descriptor: int, text: bytes, offset: int) -> int:
         """Like `write`, for bytes encoded as text. `text` may be at most `2 * MAX_TRANSFER_BYTES` long."""
-        ctypes.memmove(self._base + _TEXT, text, len(text))
+        ctypes.memmove(self._base + TEXT_ADDRESS, text, len(text))
         self._call("write_text", descriptor, len(text), offset)
-        return self._number_result()
+        return self._read_integer_result()
 
     def append(self, descriptor: int, content: bytes, *, as_text: bool) -> int:
         """Like `write` or `write_text`, but at the file's end, even with concurrent writers."""
@@ -440,7 +407,7 @@ class FileStore:
             self._host_file(file, abi.ENOTSUP).set_mode(file, mode)
 
     def set_creation_mode(self, descriptor: int, mode: int, path: str | None = None) -> None:
-        """Set the mode of a file that `open` has just created or, given a path, of a new directory."""
+        """Set the mode of a file that `open` has just created. With `path`, set that of a new directory."""
         if path is None and descriptor not in self._created:
             return
         # As on Linux, creating a file succeeds on a file system without permission bits.
@@ -471,27 +438,27 @@ class FileStore:
 
         Also return whether the entries reach the end of the directory.
         """
-        self._call("fd_readdir", descriptor, _DATA, MAX_LISTING_BYTES, cookie, _OUT)
-        raw = ctypes.string_at(self._base + _DATA, self._number_result())
+        self._call("fd_readdir", descriptor, DATA_ADDRESS, MAX_LISTING_BYTES, cookie, RESULT_ADDRESS)
+        raw = ctypes.string_at(self._base + DATA_ADDRESS, self._read_integer_result())
         return raw, len(raw) < MAX_LISTING_BYTES
 
     def set_times_at(
         self, directory: int, lookup: int, path: str, accessed: int, modified: int, flags: int
     ) -> None:
         self._call(
-            "path_filestat_set_times", directory, lookup, *self._put_path(path), accessed, modified, flags
+            "path_filestat_set_times", directory, lookup, *self._copy_path_in(path), accessed, modified, flags
         )
 
-    def change(self, name: str, directory: int, path: str) -> None:
+    def create_or_remove(self, name: str, directory: int, path: str) -> None:
         """Call `path_create_directory`, `path_remove_directory` or `path_unlink_file`."""
-        self._call(name, directory, *self._put_path(path))
+        self._call(name, directory, *self._copy_path_in(path))
         if (database := self._locks.pop((directory, path), None)) is not None:
             self._lock_database(database, UNLOCKED)
         if name != "path_create_directory":
             return
         if (database := self._database_of_lock(directory, path)) is not None:
             if not self._lock_database(database, WRITE_LOCK):
-                self._call("path_remove_directory", directory, *self._put_path(path))
+                self._call("path_remove_directory", directory, *self._copy_path_in(path))
                 raise FileError(abi.EEXIST)
             self._locks[directory, path] = database
         elif self.umask != DEFAULT_UMASK:
@@ -523,26 +490,53 @@ class FileStore:
         return True
 
     def read_link(self, directory: int, path: str) -> str:
-        self._call("path_readlink", directory, *self._put_path(path), _DATA, MAX_PATH_BYTES, _OUT)
-        return ctypes.string_at(self._base + _DATA, self._number_result()).decode(errors="replace")
+        self._call(
+            "path_readlink",
+            directory,
+            *self._copy_path_in(path),
+            DATA_ADDRESS,
+            MAX_PATH_BYTES,
+            RESULT_ADDRESS,
+        )
+        return ctypes.string_at(self._base + DATA_ADDRESS, self._read_integer_result()).decode(
+            errors="replace"
+        )
 
     def link(self, directory: int, lookup: int, path: str, other: int, new: str) -> None:
-        self._call("path_link", directory, lookup, *self._put_path(path), other, *self._put_path(new, _PATH2))
+        self._call(
+            "path_link",
+            directory,
+            lookup,
+            *self._copy_path_in(path),
+            other,
+            *self._copy_path_in(new, SECOND_PATH_ADDRESS),
+        )
 
     def rename(self, directory: int, path: str, other: int, new: str) -> None:
-        self._call("path_rename", directory, *self._put_path(path), other, *self._put_path(new, _PATH2))
+        self._call(
+            "path_rename",
+            directory,
+            *self._copy_path_in(path),
+            other,
+            *self._copy_path_in(new, SECOND_PATH_ADDRESS),
+        )
 
     def symlink(self, target: str, directory: int, path: str) -> None:
-        self._call("path_symlink", *self._put_path(target), directory, *self._put_path(path, _PATH2))
+        self._call(
+            "path_symlink",
+            *self._copy_path_in(target),
+            directory,
+            *self._copy_path_in(path, SECOND_PATH_ADDRESS),
+        )
 
     def release(self) -> None:
         """Delete the store, because the process has ended."""
         while self._locks:  # or a process that ends in a transaction would leave its database locked
             with contextlib.suppress(FileError):
-                self.change("path_remove_directory", *self._locks.popitem()[0])
+                self.create_or_remove("path_remove_directory", *self._locks.popitem()[0])
         self._host.release()
-        if self._quick is not None:
-            self._quick.close()
+        if self._kernel_stat is not None:
+            self._kernel_stat.close()
         if self._store:
             capi.store_delete(self._store)
             self._store = 0

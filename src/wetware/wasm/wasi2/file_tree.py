@@ -2,8 +2,8 @@
 
 Invariants:
 
-1. Each part of the tree belongs to a `Space`, which has a write permission and a size limit. Read-only parts
-   are shared between processes.
+1. Each part of the tree belongs to a `StorageSpace`, which has a write permission and a size limit. Read-only
+   parts are shared between processes.
 2. Everything that a process writes counts as its memory: the content, and `ENTRY_BYTES` per name. A write
    beyond the limit fails as on a full disk.
 3. Other spaces are mounted, so files cannot be renamed or linked across them. A mount point can be opened but
@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.wasm.component.bytes_as_text import bytes_of, text_of
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import DIRENT_HEADER
-from wetware.wasm.wasi2.file_nodes import Node, OpenFile, SavedFile, Space
+from wetware.wasm.wasi2.file_nodes import Node, OpenFile, SavedFile, StorageSpace
 from wetware.wasm.wasi2.file_types import (
     DEFAULT_UMASK,
     FILETYPE_FIFO,
@@ -59,7 +59,7 @@ class FileTree:
     """The in-memory file tree of one process.
 
     Args:
-        space: The `Space` (size limit and write permission) of the root folder.
+        space: The `StorageSpace` (size limit and write permission) of the root folder.
         reserve: Charges bytes to the process's memory, or releases them if negative. Returns False if
             refused.
 
@@ -75,7 +75,7 @@ class FileTree:
         *("pipes", "places", "roots", "umask"),
     )
 
-    def __init__(self, space: Space, reserve: Callable[[int], bool]) -> None:
+    def __init__(self, space: StorageSpace, reserve: Callable[[int], bool]) -> None:
         self.roots = range(_ROOT_FD, _ROOT_FD + 1)
         self.places = [("/", space.writable)]
         self.umask = DEFAULT_UMASK
@@ -89,13 +89,13 @@ class FileTree:
         self._open = {_ROOT_FD: OpenFile(self._top, [])}
 
     # --- the whole tree
-    def new_folder(self, space: Space) -> Node:
-        """Create an empty folder that belongs to the given `Space`, to be passed to `mount`."""
+    def new_folder(self, space: StorageSpace) -> Node:
+        """Create an empty folder that belongs to the given `StorageSpace`, to be passed to `mount`."""
         self._inodes += 1
         return Node(space, self._inodes, abi.FILETYPE_DIRECTORY, {}, time.time_ns())
 
     def mount(self, path: str, node: Node) -> None:
-        """Mount a node at a path, creating missing parent folders in the node's `Space`."""
+        """Mount a node at a path, creating missing parent folders in the node's `StorageSpace`."""
         *folders, name = posixpath.normpath(f"/{path}").strip("/").split("/")
         above = self._top
         for each in folders:
@@ -111,12 +111,12 @@ class FileTree:
             self.roots = range(_ROOT_FD, self.open(_ROOT_FD, 0, path, 0, read=True, write=False) + 1)
             self.places.append((f"/{path}", True))
 
-    def put(self, path: str, content: bytes) -> None:
+    def add_initial_file(self, path: str, content: bytes) -> None:
         """Write a file and any missing parents, without marking it as changed. Raises `FileError`."""
         self._put_entry_at_path(path, time.time_ns(), content)
 
-    def changed(self) -> dict[str, bytes]:
-        """Return the files that changed since `put` or the last call, by path. Other mounts are excluded."""
+    def take_changed_files(self) -> dict[str, bytes]:
+        """Return the root mount's files that the process has written since the last call, by path."""
         if not self._changes:
             return {}
         self._changes = 0
@@ -129,17 +129,16 @@ class FileTree:
                     found[path] = bytes(node.content)
         return found
 
-    def saved(self) -> list[SavedFile]:
-        """Return all entries of the tree's writable parts for `restore`, each folder before its children."""
+    def saved_files(self) -> list[SavedFile]:
+        """Return the writable files and folders, parents first, in the form that `restore` takes."""
         found: list[SavedFile] = []
         for number, (place, writable) in zip(self.roots, self.places, strict=True):
             top = f"{place.strip('/')}/".lstrip("/")
             if writable:
-                found += [node.saved(path) for path, node in walk(top, self._open[number].node)]
+                found += [node.to_saved_file(path) for path, node in walk(top, self._open[number].node)]
         nameless = {each.node.inode: each.node for each in self._open.values() if not each.node.names}
-        return found + [
-            node.saved(f"{_UNLINKED_PREFIX}{node.inode}") for node in nameless.values() if not node.is_folder
-        ]
+        files = [node for node in nameless.values() if not node.is_folder]
+        return found + [node.to_saved_file(f"{_UNLINKED_PREFIX}{node.inode}") for node in files]
 
     def restore(self, saved: Sequence[SavedFile]) -> None:
         """Recreate the files from `saved`, without marking them as changed. Raises `FileError`."""
@@ -169,14 +168,14 @@ class FileTree:
             if path in self._reported_versions
         }
 
-    def space_at(self, path: str) -> Space:
-        """Return the `Space` (mounted part of the tree) that contains a path. Raises `FileError`."""
+    def storage_space_containing(self, path: str) -> StorageSpace:
+        """Return the `StorageSpace` (mounted part of the tree) that contains a path. Raises `FileError`."""
         return self._existing_node(_ROOT_FD, path, 1).space
 
     def path_of(self, descriptor: int) -> str:
         """Return the path of an open file, or "" if the file is not in this tree.
 
-        The path has the same form as the paths that the `saved` method returns.
+        The path has the same form as the paths that `saved_files` returns.
         """
         opened = self._open[descriptor]
         path = current_path(opened)
@@ -207,10 +206,11 @@ class FileTree:
         node.modified = modified
 
     # --- space
-    def _charge_storage(self, space: Space, content: int, entries: int = 0) -> None:
+    def _charge_storage(self, space: StorageSpace, content: int, entries: int = 0) -> None:
         """Charge bytes of content and a number of entries to the process. Negative values release them.
 
-        Raises `FileError` if the size limit of the `Space` or the process's memory limit would be exceeded.
+        Raises `FileError` if the size limit of the `StorageSpace` or the process's memory limit would be
+        exceeded.
         """
         if content > 0 and space.size is not None and space.used + content > space.size:
             raise FileError(abi.ENOSPC)
@@ -309,7 +309,7 @@ class FileTree:
                 raise FileError(abi.EINVAL)
             return self._allocate_descriptor(OpenFile(node, [], reads=False, writes=True))
         self._inodes += 1
-        node = Node(Space(), self._inodes, FILETYPE_FIFO, bytearray(), time.time_ns())
+        node = Node(StorageSpace(), self._inodes, FILETYPE_FIFO, bytearray(), time.time_ns())
         node.names = 0
         return self._allocate_descriptor(OpenFile(node, []))
 
@@ -326,7 +326,7 @@ class FileTree:
         self.pipes.count(opened, 1)
         return number
 
-    def opened(self, descriptor: int) -> OpenFile:
+    def get_open_file(self, descriptor: int) -> OpenFile:
         """Return the state of an open file."""
         return self._open[descriptor]
 
@@ -344,12 +344,12 @@ class FileTree:
     def stat_at(self, directory: int, lookup: int, path: str) -> Stat:
         return self._existing_node(directory, path, lookup).stat()
 
-    def identity(self, descriptor: int, lookup: int = 0, path: str | None = None) -> Stat:
+    def stat_for_identity(self, descriptor: int, lookup: int = 0, path: str | None = None) -> Stat:
         """Return a file's metadata, like `stat` or, with a path, `stat_at`."""
         return self.stat(descriptor) if path is None else self.stat_at(descriptor, lookup, path)
 
     # --- content
-    def _file(self, descriptor: int, *, writes: bool = False) -> Node:
+    def _accessible_file_node(self, descriptor: int, *, writes: bool = False) -> Node:
         found = self._open[descriptor]
         if found.node.is_folder:
             raise FileError(abi.EISDIR)
@@ -361,16 +361,16 @@ class FileTree:
 
     def read(self, descriptor: int, length: int, offset: int) -> bytes:
         """Read at most `length` bytes at an offset. Return b"" at EOF."""
-        node = self._file(descriptor)
+        node = self._accessible_file_node(descriptor)
         length = min(length, MAX_TRANSFER_BYTES)
         if node.kind == abi.FILETYPE_CHARACTER_DEVICE:
             content: bytes = node.content(length)
             return content
-        return bytes(memoryview(node.unpacked())[offset : offset + length])
+        return bytes(memoryview(node.decoded_content())[offset : offset + length])
 
     def write(self, descriptor: int, content: bytes, offset: int) -> int:
         """Write all of the content at an offset, and return its length."""
-        node = self._file(descriptor, writes=True)
+        node = self._accessible_file_node(descriptor, writes=True)
         if node.kind == abi.FILETYPE_CHARACTER_DEVICE:
             return len(content)
         kept, end = node.content, offset + len(content)
@@ -397,7 +397,7 @@ class FileTree:
         )
 
     def set_size(self, descriptor: int, size: int) -> None:
-        node = self._file(descriptor, writes=True)
+        node = self._accessible_file_node(descriptor, writes=True)
         if node.kind == abi.FILETYPE_REGULAR:
             self._resize(node, size)
 
@@ -428,7 +428,7 @@ class FileTree:
         node.mode, node.changed = mode, time.time_ns()
 
     def set_creation_mode(self, descriptor: int, mode: int, path: str | None = None) -> None:
-        """Set the mode of a file that `open` has just created or, given a path, of a new directory."""
+        """Set the mode of a file that `open` has just created. With `path`, set that of a new directory."""
         if path is not None or self._open[descriptor].created:
             self.set_mode(descriptor, mode & ~self.umask, path)
 
@@ -450,7 +450,7 @@ class FileTree:
 
     # --- folders
     def entries(self, descriptor: int, _cookie: int) -> tuple[bytes, bool]:
-        """Return a folder's entries (`listing.py`) without mount points, and True: the list is complete."""
+        """Return a folder's entries (`listing.py`), omitting mount points, and an always-true end flag."""
         folder = self._open[descriptor].node
         if not folder.is_folder:
             raise FileError(abi.ENOTDIR)
@@ -461,7 +461,7 @@ class FileTree:
                 out.append(DIRENT_HEADER.pack(number, node.inode, len(encoded), node.kind) + encoded)
         return b"".join(out), True
 
-    def change(self, name: str, directory: int, path: str) -> None:
+    def create_or_remove(self, name: str, directory: int, path: str) -> None:
         """Perform `path_create_directory`, `path_remove_directory` or `path_unlink_file`."""
         above, last, node = self._find_entry(directory, path)
         if name == "path_create_directory":

@@ -58,7 +58,7 @@ if TYPE_CHECKING:
     from wetware.wasm.wasi2.file_store import FileStore
     from wetware.wasm.wasi2.io import InputStream, OutputStream
 
-__all__ = ["PREOPENS", "TYPES", "Descriptor", "identity", "tree_of"]
+__all__ = ["FILESYSTEM_TYPES_FUNCTIONS", "PREOPENS", "Descriptor", "file_identity_hash", "tree_of"]
 
 _TYPE_NUMBERS: Final = {1: 1, 2: 2, 3: 3, 4: 6, 5: 7, 6: 7, 7: 5}
 """The `descriptor-type` enum value for each WASI preview 1 file type."""
@@ -72,7 +72,7 @@ _ERROR_CODES: Final = (
 )
 """The error codes, in the order of the enum `error-code`."""
 _OPEN_FLAGS: Final = {"create": 1, "directory": 2, "exclusive": 4, "truncate": 8}
-_REOPEN_PATH: Final = "./."
+_PATH_THAT_REOPENS_FILE: Final = "./."
 """The special path, relative to an open file, that reopens it. `os.dup` in older saved sessions uses it."""
 _NANOSECONDS_PER_SECOND: Final = 1_000_000_000
 _ATIM, _ATIM_NOW, _MTIM, _MTIM_NOW = 1, 2, 4, 8
@@ -92,7 +92,7 @@ def _retry_in_memory_tree(
     return attempt(caller, *behind)
 
 
-def _function(
+def _function_with_error_code(
     attempt: Callable[..., Any], ok: Shape | None = None, takes: Parameters | None = None
 ) -> ComponentFunction:
     @functools.wraps(attempt)
@@ -111,7 +111,7 @@ def _function(
 def _function_returning_u64s(
     attempt: Callable[..., tuple[int, ...]], count: int, *parameters_: str
 ) -> ComponentFunction:
-    """Create a host function whose result is returned in its memory layout, as `count` 64-bit words."""
+    """Create a host function that returns `count` 64-bit words, laid out as its result is in memory."""
     rest = (0,) * (count - 2)
 
     @functools.wraps(attempt)
@@ -136,10 +136,10 @@ def _lookup_flag_bits(path_flags: Any) -> int:
 def _open_at(
     caller: Caller, at: Descriptor, path_flags: Any, path: str, open_flags: Any, wanted: Any
 ) -> Descriptor:
-    if path == _REOPEN_PATH and _get_type(caller, at) != "directory":
+    if path == _PATH_THAT_REOPENS_FILE and _get_type(caller, at) != "directory":
         return at.duplicate()
     if file_control.is_command(caller, path):
-        return file_control.open_special(caller, at, path)
+        return file_control.open_descriptor_by_command(caller, at, path)
     oflags = sum(_OPEN_FLAGS[name] for name in open_flags or ())
     wanted = frozenset(wanted or ())
     number = at.files.open(
@@ -230,7 +230,7 @@ def _set_times_at(
 
 
 def _read_directory(_caller: Caller, descriptor: Descriptor) -> Entries:
-    return Entries(descriptor.hold())
+    return Entries(descriptor.add_reference())
 
 
 def _next_entry(_caller: Caller, entries: Entries) -> tuple[str, str] | None:
@@ -252,7 +252,7 @@ def _stat_fields(found: Stat) -> tuple[Any, ...]:
     return TYPE_NAMES.get(found.filetype, "unknown"), found.links, found.size, *times
 
 
-def identity(found: Stat) -> tuple[int, int]:
+def file_identity_hash(found: Stat) -> tuple[int, int]:
     """Return a hash that identifies a file.
 
     All hard links to a file have the same hash, and different files have different hashes.
@@ -273,49 +273,55 @@ def _stat_as_u64_values(found: Stat) -> tuple[int, ...]:
     return kind, found.links, found.size, 1, *accessed, 1, *modified, 1, *changed
 
 
-def _quick_stat(_caller: Caller, descriptor: Descriptor) -> tuple[int, ...]:
+def _stat_returning_u64s(_caller: Caller, descriptor: Descriptor) -> tuple[int, ...]:
     return _stat_as_u64_values(descriptor.files.stat(descriptor.number))
 
 
-def _quick_stat_at(_caller: Caller, at: Descriptor, path_flags: int, path: str) -> tuple[int, ...]:
+def _stat_at_returning_u64s(_caller: Caller, at: Descriptor, path_flags: int, path: str) -> tuple[int, ...]:
     return _stat_as_u64_values(at.files.stat_at(at.number, path_flags & 1, path))
 
 
 def _metadata_hash_value(caller: Caller, found: Stat) -> tuple[int, int]:
-    """Return a `metadata-hash-value`.
+    """Return the two halves of the WASI record `metadata-hash-value`, which identifies a file.
 
     For Python guests, the upper half contains the file's permission bits, because libc ignores that half.
     """
-    lower, upper = identity(found)
+    lower, upper = file_identity_hash(found)
     if found.mode is not None and caller.handles.tree is not None:
-        upper = file_control.MODE_TAG << 32 | found.mode
+        upper = file_control.PERMISSION_BITS_TAG << 32 | found.mode
         if found.filetype == FILETYPE_FIFO:  # libc does not translate WASI's type "fifo" to `S_IFIFO`
             upper |= stat.S_IFIFO
     return lower, upper
 
 
-def _quick_hash_at(caller: Caller, at: Descriptor, path_flags: int, path: str) -> tuple[int, int]:
-    return _metadata_hash_value(caller, at.files.identity(at.number, path_flags & 1, path))
+def _metadata_hash_at_returning_u64s(
+    caller: Caller, at: Descriptor, path_flags: int, path: str
+) -> tuple[int, int]:
+    return _metadata_hash_value(caller, at.files.stat_for_identity(at.number, path_flags & 1, path))
 
 
 def _metadata_hash(caller: Caller, descriptor: Descriptor) -> tuple[int, int]:
-    return _metadata_hash_value(caller, descriptor.files.identity(descriptor.number))
+    return _metadata_hash_value(caller, descriptor.files.stat_for_identity(descriptor.number))
 
 
 def _metadata_hash_at(caller: Caller, at: Descriptor, path_flags: Any, path: str) -> tuple[int, int]:
-    return _metadata_hash_value(caller, at.files.identity(at.number, _lookup_flag_bits(path_flags), path))
+    return _metadata_hash_value(
+        caller, at.files.stat_for_identity(at.number, _lookup_flag_bits(path_flags), path)
+    )
 
 
 def _is_same_file(_caller: Caller, descriptor: Descriptor, other: Descriptor) -> bool:
     try:
-        return identity(descriptor.files.stat(descriptor.number)) == identity(other.files.stat(other.number))
+        return file_identity_hash(descriptor.files.stat(descriptor.number)) == file_identity_hash(
+            other.files.stat(other.number)
+        )
     except FileError:
         return False
 
 
 def _path_operation_handler(name: str) -> Callable[..., None]:
     def attempt(_caller: Caller, at: Descriptor, path: str) -> None:
-        at.files.change(name, at.number, path)
+        at.files.create_or_remove(name, at.number, path)
 
     return attempt
 
@@ -340,7 +346,7 @@ def _unlink_file_at(_caller: Caller, at: Descriptor, path: str) -> None:
     if path.endswith("/"):  # as in `_check_link_name`
         is_folder = at.files.stat_at(at.number, 0, path.rstrip("/")).filetype == abi.FILETYPE_DIRECTORY
         raise FileError(abi.EISDIR if is_folder else abi.ENOTDIR)
-    at.files.change("path_unlink_file", at.number, path)
+    at.files.create_or_remove("path_unlink_file", at.number, path)
 
 
 def _link_at(
@@ -359,7 +365,7 @@ def _rename_at(_caller: Caller, at: Descriptor, path: str, other: Descriptor, ne
 
 def _read_link_at(caller: Caller, at: Descriptor, path: str) -> str:
     if file_control.is_command(caller, path):
-        return file_control.run(caller, at, path)
+        return file_control.run_command(caller, at, path)
     return at.files.read_link(at.number, path)
 
 
@@ -372,7 +378,7 @@ def _error_code(_caller: Caller, error: OSError) -> str | None:
     return error.code if isinstance(error, FileError) else None
 
 
-def _directories(caller: Caller) -> list[tuple[Descriptor, str]]:
+def _preopened_directories(caller: Caller) -> list[tuple[Descriptor, str]]:
     files: FileStore | None = caller.handles.files
     tree = tree_of(caller)
     found = []
@@ -409,54 +415,62 @@ _hash_record = record(lower=u64, upper=u64)
 
 PREOPENS: Final = {
     "get-directories": ComponentFunction(
-        _directories, list_of(tuple_of(owned_resource_encoder(DESCRIPTOR), text))
+        _preopened_directories, list_of(tuple_of(owned_resource_encoder(DESCRIPTOR), text))
     )
 }
-_FAST_FUNCTIONS: Final = {  # the forms that rewritten components call (`component/quick_calls.py`)
-    "ww-read": _function(_read_text, tuple_of(encoded_text, boolean), parameters("resource", "u64", "u64")),
-    "ww-write": _function(_write_text, u64, parameters("resource", "text", "u64")),
-    "ww-stat": _function_returning_u64s(_quick_stat, 13),
-    "ww-stat-at": _function_returning_u64s(_quick_stat_at, 13, "u32", "string"),
+_FAST_FUNCTIONS: Final = {  # the forms that rewritten components call (`component/fast_calls.py`)
+    "ww-read": _function_with_error_code(
+        _read_text, tuple_of(encoded_text, boolean), parameters("resource", "u64", "u64")
+    ),
+    "ww-write": _function_with_error_code(_write_text, u64, parameters("resource", "text", "u64")),
+    "ww-stat": _function_returning_u64s(_stat_returning_u64s, 13),
+    "ww-stat-at": _function_returning_u64s(_stat_at_returning_u64s, 13, "u32", "string"),
     "ww-metadata-hash": _function_returning_u64s(_metadata_hash, 3),
-    "ww-metadata-hash-at": _function_returning_u64s(_quick_hash_at, 3, "u32", "string"),
+    "ww-metadata-hash-at": _function_returning_u64s(_metadata_hash_at_returning_u64s, 3, "u32", "string"),
 }
-TYPES: Final = {
+FILESYSTEM_TYPES_FUNCTIONS: Final = {
     **_FAST_FUNCTIONS,
     "filesystem-error-code": ComponentFunction(_error_code, option(enumeration)),
-    "[method]descriptor.read-via-stream": _function(_read_via_stream, owned_resource_encoder(INPUT_STREAM)),
-    "[method]descriptor.write-via-stream": _function(
+    "[method]descriptor.read-via-stream": _function_with_error_code(
+        _read_via_stream, owned_resource_encoder(INPUT_STREAM)
+    ),
+    "[method]descriptor.write-via-stream": _function_with_error_code(
         _write_via_stream, owned_resource_encoder(OUTPUT_STREAM)
     ),
-    "[method]descriptor.append-via-stream": _function(
+    "[method]descriptor.append-via-stream": _function_with_error_code(
         _append_via_stream, owned_resource_encoder(OUTPUT_STREAM)
     ),
-    "[method]descriptor.advise": _function(_advise),
-    "[method]descriptor.sync-data": _function(_sync_data),
-    "[method]descriptor.get-flags": _function(_get_flags, flags),
-    "[method]descriptor.get-type": _function(_get_type, enumeration),
-    "[method]descriptor.set-size": _function(_set_size),
-    "[method]descriptor.set-times": _function(_set_times),
-    "[method]descriptor.read": _function(_read, tuple_of(byte_list, boolean)),
-    "[method]descriptor.write": _function(_write, u64),
-    "[method]descriptor.read-directory": _function(
+    "[method]descriptor.advise": _function_with_error_code(_advise),
+    "[method]descriptor.sync-data": _function_with_error_code(_sync_data),
+    "[method]descriptor.get-flags": _function_with_error_code(_get_flags, flags),
+    "[method]descriptor.get-type": _function_with_error_code(_get_type, enumeration),
+    "[method]descriptor.set-size": _function_with_error_code(_set_size),
+    "[method]descriptor.set-times": _function_with_error_code(_set_times),
+    "[method]descriptor.read": _function_with_error_code(_read, tuple_of(byte_list, boolean)),
+    "[method]descriptor.write": _function_with_error_code(_write, u64),
+    "[method]descriptor.read-directory": _function_with_error_code(
         _read_directory, owned_resource_encoder(DIRECTORY_ENTRY_STREAM)
     ),
-    "[method]descriptor.sync": _function(_sync),
-    "[method]descriptor.create-directory-at": _function(_path_operation_handler("path_create_directory")),
-    "[method]descriptor.stat": _function(_stat, _stat_record),
-    "[method]descriptor.stat-at": _function(_stat_at, _stat_record),
-    "[method]descriptor.set-times-at": _function(_set_times_at),
-    "[method]descriptor.link-at": _function(_link_at),
-    "[method]descriptor.open-at": _function(_open_at, owned_resource_encoder(DESCRIPTOR)),
-    "[method]descriptor.readlink-at": _function(_read_link_at, text),
-    "[method]descriptor.remove-directory-at": _function(_path_operation_handler("path_remove_directory")),
-    "[method]descriptor.rename-at": _function(_rename_at),
-    "[method]descriptor.symlink-at": _function(_symlink_at),
-    "[method]descriptor.unlink-file-at": _function(_unlink_file_at),
+    "[method]descriptor.sync": _function_with_error_code(_sync),
+    "[method]descriptor.create-directory-at": _function_with_error_code(
+        _path_operation_handler("path_create_directory")
+    ),
+    "[method]descriptor.stat": _function_with_error_code(_stat, _stat_record),
+    "[method]descriptor.stat-at": _function_with_error_code(_stat_at, _stat_record),
+    "[method]descriptor.set-times-at": _function_with_error_code(_set_times_at),
+    "[method]descriptor.link-at": _function_with_error_code(_link_at),
+    "[method]descriptor.open-at": _function_with_error_code(_open_at, owned_resource_encoder(DESCRIPTOR)),
+    "[method]descriptor.readlink-at": _function_with_error_code(_read_link_at, text),
+    "[method]descriptor.remove-directory-at": _function_with_error_code(
+        _path_operation_handler("path_remove_directory")
+    ),
+    "[method]descriptor.rename-at": _function_with_error_code(_rename_at),
+    "[method]descriptor.symlink-at": _function_with_error_code(_symlink_at),
+    "[method]descriptor.unlink-file-at": _function_with_error_code(_unlink_file_at),
     "[method]descriptor.is-same-object": ComponentFunction(_is_same_file, boolean),
-    "[method]descriptor.metadata-hash": _function(_metadata_hash, _hash_record),
-    "[method]descriptor.metadata-hash-at": _function(_metadata_hash_at, _hash_record),
-    "[method]directory-entry-stream.read-directory-entry": _function(
+    "[method]descriptor.metadata-hash": _function_with_error_code(_metadata_hash, _hash_record),
+    "[method]descriptor.metadata-hash-at": _function_with_error_code(_metadata_hash_at, _hash_record),
+    "[method]directory-entry-stream.read-directory-entry": _function_with_error_code(
         _next_entry, option(record(type=enumeration, name=text))
     ),
 }

@@ -13,40 +13,47 @@ import time
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.process.reasons import Exited
-from wetware.wasm.component.hostcall import BLOCKED, ComponentFunction, QuickFunction
+from wetware.wasm.component.hostcall import BLOCKED, ComponentFunction, NoArgumentFunction
 from wetware.wasm.component.values import option, parameters, s32, text, u32, u64
 from wetware.wasm.streams.channel import Writer
 from wetware.wasm.streams.inputs import BytesInput, PipeInput
 from wetware.wasm.streams.outputs import Capture
-from wetware.wasm.wasi.abi import CHANNEL, EBADF
-from wetware.wasm.wasi.functions import EndOfProcess, errno_of, put
+from wetware.wasm.wasi.abi import CHANNEL_DESCRIPTOR, EBADF
+from wetware.wasm.wasi.functions import EndOfProcess, errno_of, write_within_output_limit
 from wetware.wasm.wasi2.file_tree import FileTree
 from wetware.wasm.wasi2.file_types import FileError
-from wetware.wasm.wasi2.filesystem import Descriptor, identity, tree_of
+from wetware.wasm.wasi2.filesystem import Descriptor, file_identity_hash, tree_of
 from wetware.wasm.wasi2.io import MAX_READ_BYTES, trap
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
 
-__all__ = ["FLAGS", "HOST", "REFUSED", "as_bytes", "must_sleep", "ready_events"]
+__all__ = [
+    "CHARACTER_BY_FLAG_BITS",
+    "HOST_FUNCTIONS",
+    "WRITE_REFUSED",
+    "as_bytes",
+    "ready_events",
+    "schedule_wake_up_unless_expired",
+]
 
 READABLE: Final = 1
 WRITABLE: Final = 2
 STDIN: Final = 4
-REFUSED: Final = 8
-SOCKETS: Final = 16
-REPLIES: Final = 128
+WRITE_REFUSED: Final = 8
+SOCKETS_READY: Final = 16
+CALL_REPLIES_READY: Final = 128
 
-FILES: Final = 1
-FILES_OPEN: Final = 2
-OTHERS: Final = 4
+FILES_ACCESSED_FLAG: Final = 1
+FILES_OPEN_FLAG: Final = 2
+OTHER_RESOURCES_OPEN_FLAG: Final = 4
 
 CLOSED: Final = -1
-FLAGS: Final = [chr(bits) for bits in range(256)]
+CHARACTER_BY_FLAG_BITS: Final = [chr(bits) for bits in range(256)]
 
 
 def _read_channel(caller: Caller, limit: int) -> str | None:
-    source = caller.inputs.get(CHANNEL)
+    source = caller.inputs.get(CHANNEL_DESCRIPTOR)
     if source is None:
         return ""
     content = source.read(caller, min(limit, MAX_READ_BYTES))
@@ -62,7 +69,7 @@ def as_bytes(content: str) -> bytes:
 
 
 def _write_channel(caller: Caller, content: str) -> int:
-    output = caller.outputs.get(CHANNEL)
+    output = caller.outputs.get(CHANNEL_DESCRIPTOR)
     if output is None:
         return CLOSED
     data = as_bytes(content)
@@ -73,7 +80,7 @@ def _write_channel(caller: Caller, content: str) -> int:
 
 
 def _close_channel(caller: Caller) -> None:
-    output = caller.outputs.pop(CHANNEL, None)
+    output = caller.outputs.pop(CHANNEL_DESCRIPTOR, None)
     if output is not None:
         output.close()
 
@@ -81,30 +88,38 @@ def _close_channel(caller: Caller) -> None:
 def ready_events(caller: Caller, interest: int) -> int:
     """Return the events in `interest` that are ready now. The fiber is woken when another becomes ready."""
     ready = 0
-    for bit, descriptor in ((READABLE, CHANNEL), (STDIN, 0)):
+    for bit, descriptor in ((READABLE, CHANNEL_DESCRIPTOR), (STDIN, 0)):
         if interest & bit:
             source = caller.inputs.get(descriptor)
             if source is None or source.available(caller) is not None:
                 ready |= bit
     if interest & WRITABLE:
-        output = caller.outputs.get(CHANNEL)
+        output = caller.outputs.get(CHANNEL_DESCRIPTOR)
         try:
             if output is None or output.writable(caller):
                 ready |= WRITABLE
         except OSError:
             ready |= WRITABLE
-    if interest & REPLIES and caller.calls is not None and caller.calls.first_answered(caller) is not None:
-        ready |= REPLIES
-    if interest & SOCKETS and caller.network is not None and caller.network.take_activity(caller):
-        ready |= SOCKETS
-    if interest & SOCKETS and (tree := caller.handles.tree) is not None and tree.pipes.take_activity(caller):
-        ready |= SOCKETS
-    if ready & SOCKETS and caller.threads is not None:
+    if (
+        interest & CALL_REPLIES_READY
+        and caller.calls is not None
+        and caller.calls.oldest_answered_call(caller) is not None
+    ):
+        ready |= CALL_REPLIES_READY
+    if interest & SOCKETS_READY and caller.network is not None and caller.network.poll_activity(caller):
+        ready |= SOCKETS_READY
+    if (
+        interest & SOCKETS_READY
+        and (tree := caller.handles.tree) is not None
+        and tree.pipes.poll_activity(caller)
+    ):
+        ready |= SOCKETS_READY
+    if ready & SOCKETS_READY and caller.threads is not None:
         caller.threads.notify()  # the activity is reported once, but may be for another event loop
     return ready
 
 
-def must_sleep(caller: Caller, timeout: int | None) -> bool:
+def schedule_wake_up_unless_expired(caller: Caller, timeout: int | None) -> bool:
     """Return whether the fiber must sleep. If so, it will be woken when the timeout expires."""
     if timeout == 0:
         return False
@@ -124,20 +139,20 @@ def must_sleep(caller: Caller, timeout: int | None) -> bool:
 
 def _wait_for_events(caller: Caller, interest: int, timeout: int | None) -> Any:
     ready = ready_events(caller, interest)
-    return BLOCKED if not ready and must_sleep(caller, timeout) else ready
+    return BLOCKED if not ready and schedule_wake_up_unless_expired(caller, timeout) else ready
 
 
 def _send_and_receive(caller: Caller, content: str, interest: int, timeout: int) -> Any:
     if content:
-        output = caller.outputs.get(CHANNEL)
+        output = caller.outputs.get(CHANNEL_DESCRIPTOR)
         if not (isinstance(output, Writer) and output.write_all_or_nothing(caller, as_bytes(content))):
-            return FLAGS[REFUSED]
+            return CHARACTER_BY_FLAG_BITS[WRITE_REFUSED]
         caller.run_loop_callbacks()
     return _finish_send_and_receive(caller, content, interest, timeout)
 
 
 def _finish_send_and_receive(caller: Caller, _content: str, interest: int, timeout: int) -> Any:
-    source = caller.inputs.get(CHANNEL) if interest & READABLE else None
+    source = caller.inputs.get(CHANNEL_DESCRIPTOR) if interest & READABLE else None
     if source is None:
         ready = ready_events(caller, interest)
         content = None
@@ -147,9 +162,13 @@ def _finish_send_and_receive(caller: Caller, _content: str, interest: int, timeo
         ready = ready_events(caller, rest) if rest else 0
         if content is not None:
             ready |= READABLE
-    if not ready and must_sleep(caller, None if timeout < 0 else timeout):
+    if not ready and schedule_wake_up_unless_expired(caller, None if timeout < 0 else timeout):
         return BLOCKED
-    return FLAGS[ready] + content.decode("latin-1") if content else FLAGS[ready]
+    return (
+        CHARACTER_BY_FLAG_BITS[ready] + content.decode("latin-1")
+        if content
+        else CHARACTER_BY_FLAG_BITS[ready]
+    )
 
 
 def _write_output(caller: Caller, descriptor: int, content: str) -> Any:
@@ -161,7 +180,7 @@ def _write_output(caller: Caller, descriptor: int, content: str) -> Any:
         if gathered is not None and gathered.lost is not None:
             error, gathered.lost = gathered.lost, None
             raise error
-        taken = put(caller, output, data) if data else 0
+        taken = write_within_output_limit(caller, output, data) if data else 0
     except OSError as error:
         return -errno_of(error)
     if taken is None:
@@ -169,7 +188,7 @@ def _write_output(caller: Caller, descriptor: int, content: str) -> Any:
     if gathered is None:
         caller.count_short_write()
     else:
-        gathered.allow(descriptor, output)
+        gathered.allow_buffering(descriptor, output)
     return taken
 
 
@@ -180,13 +199,13 @@ def _finish_snippet(caller: Caller, reply: bytes, marker: bytes) -> int:
         not (isinstance(output, Capture) and isinstance(errors, Capture))
         or size > MAX_READ_BYTES
         or (limit is not None and caller.output_used + size > limit)
-        or _file_usage_flags(caller) & (FILES | FILES_OPEN)
+        or _file_usage_flags(caller) & (FILES_ACCESSED_FLAG | FILES_OPEN_FLAG)
         or not (output.writable(caller) and errors.writable(caller))
     ):
         return 0
     caller.output_used += size
-    output.add(reply)
-    errors.add(marker)
+    output.write_all(reply)
+    errors.write_all(marker)
     return 1
 
 
@@ -226,13 +245,13 @@ def _module_bytecode(caller: Caller, path: str) -> Any:
 
 def _file_usage_flags(caller: Caller) -> int:
     handles = caller.handles
-    if not handles.ever_held_resource:
+    if not handles.has_ever_held_a_resource:
         return 0
     kinds = {each.is_root if isinstance(each, Descriptor) else None for each in handles}
     return (
-        (FILES if True in kinds else 0)
-        | (FILES_OPEN if False in kinds else 0)
-        | (OTHERS if None in kinds else 0)
+        (FILES_ACCESSED_FLAG if True in kinds else 0)
+        | (FILES_OPEN_FLAG if False in kinds else 0)
+        | (OTHER_RESOURCES_OPEN_FLAG if None in kinds else 0)
     )
 
 
@@ -240,14 +259,14 @@ def _put_file(caller: Caller, path: str, content: str) -> None:
     tree = tree_of(caller)
     if tree is not None:
         try:
-            tree.put(path, content.encode("latin-1"))
+            tree.add_initial_file(path, content.encode("latin-1"))
         except FileError as error:
             raise trap(f"{path} cannot be written: {error.code}") from None
 
 
 def _changed_files(caller: Caller) -> str:
     tree = caller.handles.tree
-    changed = {} if tree is None else tree.changed()
+    changed = {} if tree is None else tree.take_changed_files()
     caller.handles.changed_content = b"".join(changed.values())
     return json.dumps([[path, len(content)] for path, content in changed.items()])
 
@@ -257,7 +276,7 @@ def _print_changed_files(caller: Caller, start: int) -> Any:
     if output is None:
         return -EBADF
     try:
-        taken = put(caller, output, caller.handles.changed_content[start:])
+        taken = write_within_output_limit(caller, output, caller.handles.changed_content[start:])
     except OSError as error:
         return -errno_of(error)
     return BLOCKED if taken is None else taken
@@ -269,7 +288,7 @@ def _prepare_snapshot(caller: Caller) -> str:
     found = []
     for each in caller.handles:
         if isinstance(each, Descriptor) and isinstance(each.files, FileTree) and not each.is_root:
-            inode, path = identity(each.files.stat(each.number))[0], each.files.path_of(each.number)
+            inode, path = file_identity_hash(each.files.stat(each.number))[0], each.files.path_of(each.number)
             found.append([inode, path, "read" in each.flags, "write" in each.flags])
     return json.dumps(found)
 
@@ -289,7 +308,7 @@ def _disk_space(caller: Caller, path: str) -> str:
         return json.dumps([usage.total, usage.free])
     tree = tree_of(caller)
     try:
-        space = None if tree is None else tree.space_at(path)
+        space = None if tree is None else tree.storage_space_containing(path)
     except FileError:
         space = None
     if space is None:
@@ -304,15 +323,15 @@ def _thread_cpu_ns(caller: Caller) -> int:
     return caller.cpu_now_ns() if caller.threads is None else caller.threads.thread_cpu_ns()
 
 
-def _disown(_caller: Caller) -> None:
-    """Do nothing: a wrapper in the guest's libc handles this call, unless the wrappers are not linked in."""
+def _forget_inherited_handles(_caller: Caller) -> None:
+    """Do nothing. A libc wrapper inside the guest handles this call; it gets here only if there is none."""
 
 
 def _forget_directories(_caller: Caller) -> None:
-    """Do nothing: the guest's libc handles this call, unless the call was not redirected there."""
+    """Do nothing. The guest's libc handles this call; it gets here only if it was not redirected to libc."""
 
 
-HOST: Final[dict[str, ComponentFunction | QuickFunction]] = {
+HOST_FUNCTIONS: Final[dict[str, ComponentFunction | NoArgumentFunction]] = {
     "leave": ComponentFunction(_exit_process),
     "reads": ComponentFunction(_read_channel, option(text)),
     "writes": ComponentFunction(_write_channel, s32),
@@ -322,7 +341,7 @@ HOST: Final[dict[str, ComponentFunction | QuickFunction]] = {
         *(_send_and_receive, text),
         again=_finish_send_and_receive,
         takes=parameters("string", "u32", "s64"),
-        cut=lambda *_: FLAGS[0],
+        cut=lambda *_: CHARACTER_BY_FLAG_BITS[0],
     ),
     "prints": ComponentFunction(_write_output, s32, takes=parameters("u32", "string"), inline=True),
     "finish-snippet": ComponentFunction(_finish_snippet, u32, takes=parameters("text", "text"), inline=True),
@@ -330,14 +349,14 @@ HOST: Final[dict[str, ComponentFunction | QuickFunction]] = {
     "request": ComponentFunction(_read_framed_request, text, takes=parameters(), inline=True),
     "interrupts": ComponentFunction(_enable_interrupts),
     "code": ComponentFunction(_module_bytecode, text),
-    "files": QuickFunction(_file_usage_flags, u32),
+    "files": NoArgumentFunction(_file_usage_flags, u32),
     "put-file": ComponentFunction(_put_file, takes=parameters("string", "string")),
     "changed-files": ComponentFunction(_changed_files, text, takes=parameters()),
     "print-files": ComponentFunction(_print_changed_files, s32, takes=parameters("u32")),
     "forget-directories": ComponentFunction(_forget_directories),
     "prepare-rest": ComponentFunction(_prepare_snapshot, text, takes=parameters()),
-    "disown": ComponentFunction(_disown),
+    "disown": ComponentFunction(_forget_inherited_handles),
     "disk-space": ComponentFunction(_disk_space, text, takes=parameters("string")),
-    "process-cpu": QuickFunction(lambda caller: caller.cpu_now_ns(), u64),
-    "thread-cpu": QuickFunction(_thread_cpu_ns, u64),
+    "process-cpu": NoArgumentFunction(lambda caller: caller.cpu_now_ns(), u64),
+    "thread-cpu": NoArgumentFunction(_thread_cpu_ns, u64),
 }

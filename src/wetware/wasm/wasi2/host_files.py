@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.file_types import ENOLCK, READ_LOCK, UNLOCKED, WRITE_LOCK, FileError
-from wetware.wasm.wasi2.quick_stat import VISIBLE_MODE_BITS, file_number, open_beneath
+from wetware.wasm.wasi2.kernel_stat import VISIBLE_MODE_BITS, open_beneath, wasmtime_inode_number
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -58,7 +58,7 @@ class _HostFileDescriptor:
 
     Attributes:
         descriptor: The node's descriptor.
-        number: The file's `file_number`.
+        number: The file's `wasmtime_inode_number`.
         grant: The granted directory in which the file was opened.
         writes: Whether it is open for writing.
         flocked: Whether it may hold a lock on the whole file.
@@ -85,7 +85,7 @@ def _as_file_error() -> Iterator[None]:
 
 
 def _file_number_of(found: os.stat_result) -> int:
-    return file_number(found.st_dev, found.st_ino)
+    return wasmtime_inode_number(found.st_dev, found.st_ino)
 
 
 def _set_range_lock(file: _HostFileDescriptor, kind: int, start: int, length: int) -> None:
@@ -111,7 +111,7 @@ class HostFiles:
         # locks through one connection's descriptor, and unlocks through another's.
         self._range_holders: dict[int, _HostFileDescriptor] = {}
 
-    def _find(self, descriptor: int) -> _HostFileDescriptor | None:
+    def _find_host_descriptor(self, descriptor: int) -> _HostFileDescriptor | None:
         if descriptor in self._roots and descriptor not in self._files:
             grant = self._roots[descriptor]
             with contextlib.suppress(OSError):
@@ -126,7 +126,7 @@ class HostFiles:
 
         If opening fails, permission bits and locks are unavailable for that file.
         """
-        base = self._find(directory)
+        base = self._find_host_descriptor(directory)
         if base is None:
             return
         for access in (os.O_RDWR, os.O_WRONLY) if write else (os.O_RDONLY,):
@@ -159,12 +159,12 @@ class HostFiles:
         for descriptor in list(self._files):
             self.close(descriptor)
 
-    def verify(self, descriptor: int, number: int) -> int | None:
+    def verify_same_file(self, descriptor: int, number: int) -> int | None:
         """Check that the host and the engine have opened the same file, and return its permission bits.
 
-        `number` is the engine's `file_number` for the file. Return None if the files differ.
+        `number` is the engine's `wasmtime_inode_number` for the file. Return None if the files differ.
         """
-        file = self._find(descriptor)
+        file = self._find_host_descriptor(descriptor)
         if file is None or file.number != number:
             return None
         self._verified.add(descriptor)
@@ -174,16 +174,17 @@ class HostFiles:
             return None
 
     def is_verified(self, descriptor: int) -> bool:
-        """Return whether `verify` has succeeded. Changing a file's mode or locks requires that."""
+        """Return whether `verify_same_file` has succeeded. Changing a file's mode or locks requires that."""
         return descriptor in self._verified
 
     # --- modes
     def mode_at(self, directory: int, path: str, number: int, *, follow: bool) -> int | None:
         """Return the permission bits of the file at a path.
 
-        Return None if it is not the expected file, that is, if its `file_number` differs from `number`.
+        Return None if it is not the expected file, that is, if its `wasmtime_inode_number` differs from
+        `number`.
         """
-        base = self._find(directory)
+        base = self._find_host_descriptor(directory)
         if base is None:
             return None
         try:
@@ -201,7 +202,7 @@ class HostFiles:
         if not file.grant.writable or mode & (stat.S_ISUID | stat.S_ISGID):
             raise FileError(abi.EPERM)
         # No error, because `shutil.copytree` sets the mode of its destination.
-        if any(root and root.number == file.number for root in map(self._find, self._roots)):
+        if any(root and root.number == file.number for root in map(self._find_host_descriptor, self._roots)):
             return
         with _as_file_error():
             before = os.fstat(file.descriptor).st_mode

@@ -37,7 +37,7 @@ from wetware.wasm.component.values import (
     u64,
     variant,
 )
-from wetware.wasm.wasi.functions import EndOfProcess, put
+from wetware.wasm.wasi.functions import EndOfProcess, write_within_output_limit
 from wetware.wasm.wasi2.resources import ERROR, POLLABLE
 
 if TYPE_CHECKING:
@@ -47,7 +47,16 @@ if TYPE_CHECKING:
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output
 
-__all__ = ["ERRORS", "POLL", "STREAMS", "Deadline", "InputStream", "OutputStream", "Pollable", "trap"]
+__all__ = [
+    "ERROR_FUNCTIONS",
+    "POLL_FUNCTIONS",
+    "STREAM_FUNCTIONS",
+    "Deadline",
+    "InputStream",
+    "OutputStream",
+    "Pollable",
+    "trap",
+]
 
 MAX_READ_BYTES: Final = 256 * 1024
 """The maximum number of bytes per read. The guest reads again for the rest."""
@@ -144,7 +153,7 @@ def _on_poll_interrupted(pollables: list[Pollable]) -> list[int]:
     return [next((index for index, each in enumerate(pollables) if type(each) is Deadline), 0)]
 
 
-POLL: Final = {
+POLL_FUNCTIONS: Final = {
     "[method]pollable.ready": ComponentFunction(_ready, boolean),
     "[method]pollable.block": ComponentFunction(_block, cut=_on_block_interrupted),
     "poll": ComponentFunction(_poll, list_of(u32), cut=_on_poll_interrupted),
@@ -156,7 +165,7 @@ def _debug_string(_caller: Caller, error: OSError) -> str:
     return error.strerror or "input/output error"
 
 
-ERRORS: Final = {"[method]error.to-debug-string": ComponentFunction(_debug_string, text)}
+ERROR_FUNCTIONS: Final = {"[method]error.to-debug-string": ComponentFunction(_debug_string, text)}
 
 _stream_error = variant(last_operation_failed=owned_resource_encoder(ERROR), closed=None)
 _CLOSED_RESULT: Final = (False, ("closed", None))
@@ -246,10 +255,10 @@ class OutputStream:
         """Close the stream if it belongs to a socket, because a write was interrupted. stdout stays open."""
         self._failed = self._failed or self._owned
 
-    def add(self, caller: Caller, content: bytes) -> None:
-        """Accept all of `content`.
+    def write_all(self, caller: Caller, content: bytes) -> None:
+        """Write all of `content`, buffering the bytes that the output cannot take yet.
 
-        Raises `OSError`, or `EndOfProcess` if `content` is larger than `permitted` allowed.
+        Raises `OSError`, or `EndOfProcess` if `content` is larger than `writable_byte_count` allowed.
         """
         if len(self._pending) + len(content) > WRITE_PERMIT_BYTES:
             raise trap("the program wrote more bytes than check-write permitted")
@@ -287,7 +296,7 @@ class OutputStream:
                 if self._owned:
                     taken = self._output.write(caller, self._pending)
                 else:
-                    taken = put(caller, self._output, self._pending)
+                    taken = write_within_output_limit(caller, self._output, self._pending)
                 if taken is None:
                     return False
                 self._pending = self._pending[taken:]
@@ -298,14 +307,17 @@ class OutputStream:
         return True
 
     def ready(self, caller: Caller) -> bool:
-        """Return whether a write would not block. If it would, the fiber will be woken."""
+        """Return whether a write can proceed without blocking. If not, the fiber is woken once it can."""
         try:
-            return self.permitted(caller) > 0
+            return self.writable_byte_count(caller) > 0
         except OSError:
             return True  # ready, since the next call will report the error
 
-    def permitted(self, caller: Caller) -> int:
-        """Return how many bytes may be written now. If 0, the fiber will be woken. Raises `OSError`."""
+    def writable_byte_count(self, caller: Caller) -> int:
+        """Return how many bytes may be written now. Raises `OSError`.
+
+        If the result is 0, the fiber is woken once there is space.
+        """
         if not self.flush(caller) or self._output is None:
             return 0
         try:
@@ -364,14 +376,14 @@ def _blocking_skip(caller: Caller, stream: InputStream, length: int) -> Any:
 
 def _check_write(caller: Caller, stream: OutputStream) -> Any:
     try:
-        return True, stream.permitted(caller)
+        return True, stream.writable_byte_count(caller)
     except OSError as error:
         return _failure_result(error)
 
 
 def _write(caller: Caller, stream: OutputStream, content: bytes) -> Any:
     try:
-        stream.add(caller, content)
+        stream.write_all(caller, content)
     except OSError as error:
         return _failure_result(error)
     return True, None
@@ -452,7 +464,7 @@ _done_or_error = result(None, _stream_error)
 
 _read_parameters = parameters("resource", "u64")
 _write_parameters = parameters("resource", "text")
-_FAST_FUNCTIONS: Final = {  # the variants that rewritten components call (`component/quick_calls.py`)
+_FAST_FUNCTIONS: Final = {  # the variants that rewritten components call (`component/fast_calls.py`)
     "ww-read": ComponentFunction(_read_text, _text_or_error, takes=_read_parameters, inline=True),
     "ww-blocking-read": ComponentFunction(
         _blocking_read_text, _text_or_error, takes=_read_parameters, inline=True
@@ -463,7 +475,7 @@ _FAST_FUNCTIONS: Final = {  # the variants that rewritten components call (`comp
     ),
 }
 
-STREAMS: Final = {
+STREAM_FUNCTIONS: Final = {
     **_FAST_FUNCTIONS,
     "[method]input-stream.read": ComponentFunction(_read, _bytes_or_error),
     "[method]input-stream.blocking-read": ComponentFunction(_blocking_read, _bytes_or_error),

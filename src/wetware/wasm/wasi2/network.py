@@ -23,7 +23,7 @@ class ConnectionAttempt(Protocol):
     problem: str
 
     def ready(self, waker: Waker) -> bool:
-        """Return whether the attempt has finished. If not, the process will be woken."""
+        """Return whether the attempt has finished. If not, the process is woken when it finishes."""
 
     def close(self) -> None:
         """Close the connection, because the process has closed its socket or ended. Thread-safe."""
@@ -41,8 +41,8 @@ class Network(Protocol):
     def connect(self, address: str, port: int) -> ConnectionAttempt:
         """Start connecting to an address, which may come from `lookup`."""
 
-    def take_activity(self, waker: Waker) -> bool:
-        """Return whether any socket has had activity since the last call.
+    def poll_activity(self, waker: Waker) -> bool:
+        """Return whether any socket has had activity since the last call of this method.
 
         If not, the process will be woken.
         """

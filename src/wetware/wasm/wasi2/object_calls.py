@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.wasm.component.hostcall import BLOCKED, ComponentFunction
 from wetware.wasm.component.values import parameters, text
-from wetware.wasm.wasi2.guest import must_sleep, ready_events
+from wetware.wasm.wasi2.guest import ready_events, schedule_wake_up_unless_expired
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
@@ -36,16 +36,16 @@ def _await_reply(
     # Other events come first, or a loop of quick calls would never notice an interrupt.
     if not timeout or (interest and ready_events(caller, interest)):
         return _NO_REPLY
-    reply = caller.calls.take(caller, number)
+    reply = caller.calls.take_reply(caller, number)
     if reply is not None:
         return reply
-    return BLOCKED if must_sleep(caller, None if timeout < 0 else timeout) else _NO_REPLY
+    return BLOCKED if schedule_wake_up_unless_expired(caller, None if timeout < 0 else timeout) else _NO_REPLY
 
 
 def _next_reply(caller: Caller) -> str:
-    if caller.calls is None or (number := caller.calls.first_answered(caller)) is None:
+    if caller.calls is None or (number := caller.calls.oldest_answered_call(caller)) is None:
         return _NO_REPLY
-    return f"{number} {caller.calls.take(caller, number)}"
+    return f"{number} {caller.calls.take_reply(caller, number)}"
 
 
 def _cancel(caller: Caller, number: int) -> None:

@@ -70,8 +70,11 @@ class Pipes:
         if waker is not None:
             waker.wake()
 
-    def take_activity(self, waker: Waker) -> bool:
-        """Return whether any pipe has changed since the last call. If not, the process will be woken."""
+    def poll_activity(self, waker: Waker) -> bool:
+        """Return whether any pipe has changed since the last call.
+
+        If none has, the process is woken when one changes.
+        """
         had_activity, self._has_activity = self._has_activity, False
         if self._ends and not had_activity:
             self.wait(waker)
@@ -94,7 +97,10 @@ class _PipeEndStream:
         return error
 
     def is_ready(self, waker: Waker, *, transfers: bool) -> bool:
-        """Return whether a call would not block. If it would, the process will be woken."""
+        """Return whether a read or write can proceed now.
+
+        If not, the process is woken when a pipe changes.
+        """
         if transfers or not self.pipes.is_connected(self.opened):
             return True
         self.pipes.wait(waker)
@@ -176,14 +182,14 @@ class PipeOutput(OutputStream):
         if not end.pipes.is_connected(end.opened):
             raise end.error(abi.EPIPE)
 
-    def permitted(self, caller: Caller) -> int:
+    def writable_byte_count(self, caller: Caller) -> int:
         self._check_open()
         if self.ready(caller):
             return self._free_bytes
         self._end.check_may_block()
         return 0
 
-    def add(self, _caller: Caller, content: bytes) -> None:
+    def write_all(self, _caller: Caller, content: bytes) -> None:
         self._check_open()
         end, node = self._end, self._end.opened.node
         # Another thread may have written since this one's check-write, so allow for a second permit.

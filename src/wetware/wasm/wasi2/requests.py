@@ -10,14 +10,20 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.wasm.component.hostcall import BLOCKED, ComponentFunction
 from wetware.wasm.component.values import parameters, text
 from wetware.wasm.streams.channel import Writer
-from wetware.wasm.wasi.abi import REQUESTS
-from wetware.wasm.wasi2.guest import FLAGS, REFUSED, as_bytes, must_sleep, ready_events
+from wetware.wasm.wasi.abi import REQUEST_STREAM_KEY
+from wetware.wasm.wasi2.guest import (
+    CHARACTER_BY_FLAG_BITS,
+    WRITE_REFUSED,
+    as_bytes,
+    ready_events,
+    schedule_wake_up_unless_expired,
+)
 from wetware.wasm.wasi2.io import MAX_READ_BYTES, trap
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
 
-__all__ = ["SERVE"]
+__all__ = ["SERVE_FUNCTION"]
 
 READABLE: Final = 32
 WRITABLE: Final = 64
@@ -27,14 +33,14 @@ MAX_WRITE_BYTES: Final = 1 << 20
 
 def _exchange_request_data(caller: Caller, content: str, interest: int, timeout: int) -> Any:
     if content:
-        output = caller.outputs.get(REQUESTS)
+        output = caller.outputs.get(REQUEST_STREAM_KEY)
         if not isinstance(output, Writer):
             raise trap("this process was not started as a web application")
         if len(content) > MAX_WRITE_BYTES:
             raise trap(f"the application wrote more than {MAX_WRITE_BYTES} bytes in one call")
         try:
             if output.write_beyond_capacity(caller, as_bytes(content)) is None:
-                return FLAGS[REFUSED]
+                return CHARACTER_BY_FLAG_BITS[WRITE_REFUSED]
         except OSError:  # the node has stopped serving, and will end this process
             pass
         caller.run_loop_callbacks()
@@ -42,7 +48,7 @@ def _exchange_request_data(caller: Caller, content: str, interest: int, timeout:
 
 
 def _finish_request_exchange(caller: Caller, _content: str, interest: int, timeout: int) -> Any:
-    source = caller.inputs.get(REQUESTS)
+    source = caller.inputs.get(REQUEST_STREAM_KEY)
     if source is None:
         raise trap("this process was not started as a web application")
     content = source.read(caller, MAX_READ_BYTES) if interest & READABLE else None
@@ -50,16 +56,20 @@ def _finish_request_exchange(caller: Caller, _content: str, interest: int, timeo
     if content is not None:
         ready |= READABLE
     if interest & WRITABLE:
-        output = caller.outputs[REQUESTS]
+        output = caller.outputs[REQUEST_STREAM_KEY]
         try:
             ready |= WRITABLE if output.writable(caller) else 0
         except OSError:
             ready |= WRITABLE
-    if not ready and must_sleep(caller, None if timeout < 0 else timeout):
+    if not ready and schedule_wake_up_unless_expired(caller, None if timeout < 0 else timeout):
         return BLOCKED
-    return FLAGS[ready] + content.decode("latin-1") if content else FLAGS[ready]
+    return (
+        CHARACTER_BY_FLAG_BITS[ready] + content.decode("latin-1")
+        if content
+        else CHARACTER_BY_FLAG_BITS[ready]
+    )
 
 
-SERVE: Final = ComponentFunction(
+SERVE_FUNCTION: Final = ComponentFunction(
     _exchange_request_data, text, again=_finish_request_exchange, takes=parameters("string", "u32", "s64")
 )

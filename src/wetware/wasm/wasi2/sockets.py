@@ -50,11 +50,11 @@ if TYPE_CHECKING:
     from wetware.wasm.streams.waker import Waker
 
 __all__ = [
-    "CREATE_TCP",
-    "CREATE_UDP",
     "INSTANCE_NETWORK",
-    "LOOKUP",
-    "TCP",
+    "NAME_LOOKUP_FUNCTIONS",
+    "TCP_CREATE_SOCKET_FUNCTIONS",
+    "TCP_FUNCTIONS",
+    "UDP_CREATE_SOCKET_FUNCTIONS",
     "ConnectionAttempt",
     "Network",
 ]
@@ -139,7 +139,7 @@ class _Output:
 
 
 # --- the network, and names
-def _network(caller: Caller) -> Any:
+def _get_instance_network(caller: Caller) -> Any:
     return caller.network or object()
 
 
@@ -335,14 +335,16 @@ _socket_address = variant(
 )
 _address_or_error = result(_socket_address, enumeration)
 
-INSTANCE_NETWORK: Final = {"instance-network": ComponentFunction(_network, owned_resource_encoder(NETWORK))}
-CREATE_TCP: Final = {
+INSTANCE_NETWORK: Final = {
+    "instance-network": ComponentFunction(_get_instance_network, owned_resource_encoder(NETWORK))
+}
+TCP_CREATE_SOCKET_FUNCTIONS: Final = {
     "create-tcp-socket": ComponentFunction(
         _create_socket, result(owned_resource_encoder(TCP_SOCKET), enumeration)
     )
 }
-CREATE_UDP: Final = {"create-udp-socket": ComponentFunction(_deny_access, _done)}
-LOOKUP: Final = {
+UDP_CREATE_SOCKET_FUNCTIONS: Final = {"create-udp-socket": ComponentFunction(_deny_access, _done)}
+NAME_LOOKUP_FUNCTIONS: Final = {
     "resolve-addresses": ComponentFunction(
         _resolve, result(owned_resource_encoder(RESOLVE_ADDRESS_STREAM), enumeration)
     ),
@@ -353,7 +355,7 @@ LOOKUP: Final = {
         _subscribe, owned_resource_encoder(POLLABLE)
     ),
 }
-TCP: Final = {
+TCP_FUNCTIONS: Final = {
     f"[method]tcp-socket.{name}": function
     for name, function in {
         "start-bind": ComponentFunction(_begin_bind, _done),

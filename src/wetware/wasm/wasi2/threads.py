@@ -8,7 +8,7 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.wasm.component.hostcall import BLOCKED, ComponentFunction, QuickFunction
+from wetware.wasm.component.hostcall import BLOCKED, ComponentFunction, NoArgumentFunction
 from wetware.wasm.component.values import boolean, parameters, u32
 from wetware.wasm.wasi2.clocks import FAR_FUTURE_NS
 
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
     from wetware.wasm.threads import Thread
 
-__all__ = ["THREADS"]
+__all__ = ["THREAD_FUNCTIONS"]
 
 MAX_NAMES_LENGTH: Final = 120
 """The maximum length of the guest's description of its threads, in characters."""
@@ -26,11 +26,11 @@ INTERRUPT_RETRY_NS: Final = 5_000_000
 
 def _spawn(caller: Caller, identifier: int, table_elements: int, *addresses: Any) -> Any:
     caller.yield_now = True  # a worker watches its guest from the next slice on (`isolation/guest_watch.py`)
-    return BLOCKED if caller.use_threads().spawn(identifier, table_elements, addresses) else False
+    return BLOCKED if caller.get_or_create_threads().spawn(identifier, table_elements, addresses) else False
 
 
 def _finish_spawn(caller: Caller, *_arguments: int) -> Any:
-    thread = caller.use_threads().current
+    thread = caller.get_or_create_threads().current
     assert thread.child is not None
     if thread.child.started is None:
         return BLOCKED
@@ -39,7 +39,7 @@ def _finish_spawn(caller: Caller, *_arguments: int) -> Any:
 
 
 def _park(caller: Caller, address: int, deadline: int, is_wall_clock: bool) -> Any:
-    threads = caller.use_threads()
+    threads = caller.get_or_create_threads()
     if deadline >= 0:
         offset = time.monotonic_ns() - time.time_ns() if is_wall_clock else caller.clock_base
         caller.waiting_for = [(0, 0, min(deadline + offset, FAR_FUTURE_NS))]
@@ -51,14 +51,14 @@ def _park(caller: Caller, address: int, deadline: int, is_wall_clock: bool) -> A
 
 
 def _finish_park(caller: Caller, *_arguments: int) -> Any:
-    threads = caller.use_threads()
+    threads = caller.get_or_create_threads()
     thread = threads.current
     if thread.parked_at is None:
         return True
     timed_out = _set_park_deadline(caller, thread)
     # CPython runs its signal handlers after a spurious wakeup.
     if timed_out or caller.interrupt_if_requested():
-        threads.stop_parking(thread)
+        threads.remove_from_wait_queue(thread)
         return not timed_out
     return BLOCKED
 
@@ -76,11 +76,11 @@ def _unpark(caller: Caller, address: int, count: int) -> None:
 
 def _yield_to_other_threads(caller: Caller) -> None:
     if caller.threads is not None:
-        caller.threads.yield_turn()
+        caller.threads.yield_to_other_threads()
 
 
 def _drop_handle(caller: Caller, number: int) -> None:
-    caller.handles.drop_numbered(number)
+    caller.handles.drop_plain_handle(number)
 
 
 def _wake_loop(caller: Caller, identifier: int) -> None:
@@ -102,7 +102,7 @@ def _set_thread_names(caller: Caller, names: str) -> None:
         caller.threads.names = "".join(filter(str.isprintable, names[:MAX_NAMES_LENGTH]))
 
 
-THREADS: Final[dict[str, ComponentFunction | QuickFunction]] = {
+THREAD_FUNCTIONS: Final[dict[str, ComponentFunction | NoArgumentFunction]] = {
     "spawn": ComponentFunction(_spawn, boolean, again=_finish_spawn, takes=parameters(*["u32"] * 5)),
     "park": ComponentFunction(_park, boolean, again=_finish_park, takes=parameters("u32", "s64", "bool")),
     "unpark": ComponentFunction(_unpark, takes=parameters("u32", "u32"), inline=True),
@@ -110,6 +110,6 @@ THREADS: Final[dict[str, ComponentFunction | QuickFunction]] = {
     "drop-handle": ComponentFunction(_drop_handle, takes=parameters("u32"), inline=True),
     "wake-loop": ComponentFunction(_wake_loop, takes=parameters("u32"), inline=True),
     "run-alone": ComponentFunction(_set_exclusive_thread, takes=parameters("bool"), inline=True),
-    "count": QuickFunction(_thread_count, u32),
+    "count": NoArgumentFunction(_thread_count, u32),
     "describe": ComponentFunction(_set_thread_names, takes=parameters("string"), inline=True),
 }

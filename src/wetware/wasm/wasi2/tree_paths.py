@@ -77,7 +77,7 @@ def check_move(node: Node, above: list[Node], replaced: Node | None, there: list
 
 
 def walk(place: str, folder: Node) -> Iterator[tuple[str, Node]]:
-    """Yield the files and folders below a folder, with their paths, staying within one `Space` (mount)."""
+    """Yield the files and folders below a folder, with their paths, within one `StorageSpace` (mount)."""
     for name, node in folder.content.items():
         if node.space is folder.space:
             yield place + name, node
@@ -93,13 +93,13 @@ def current_path(opened: OpenFile) -> str | None:
     for folder in reversed(opened.above):
         name = next((name for name, node in folder.content.items() if node is below), None)
         if name is None:  # it or one of its parents was moved to another folder
-            return _search(opened)
+            return _search_for_path(opened)
         names.append(name)
         below = folder
     return "/".join(reversed(names))
 
 
-def _search(opened: OpenFile) -> str | None:
+def _search_for_path(opened: OpenFile) -> str | None:
     top = opened.above[0]
     mounts = [(f"{name}/", node) for name, node in top.content.items() if node.space is not top.space]
     for place, folder in (("", top), *mounts):

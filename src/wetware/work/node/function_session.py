@@ -21,8 +21,8 @@ SLEEP_MARKER: Final = re.compile(rb"\0place ([^\n]*)\n")  # written by `guest/fu
 class Session(Interpreter):
     """The Python interpreter session in which a durable function runs."""
 
-    async def _begin(self) -> None:
-        await super()._begin()
+    async def _start_process(self) -> None:
+        await super()._start_process()
         self._is_starting = False  # a turn's CPU time need not exclude the start, which saves a snippet
         if self._start is not None:
             self._count = 1  # snippet 1 defined the function, and tracebacks find its source by that number
@@ -39,7 +39,7 @@ class Session(Interpreter):
 
         Raises the errors of `save`.
         """
-        return await sessions.offer(await self._capture_state(), account, previous)
+        return await sessions.store_provisionally(await self._capture_state(), account, previous)
 
     def sleep_location(self) -> str:
         """Return the source location of the function's latest long `time.sleep` call, or "" if none."""

@@ -37,7 +37,7 @@ class CField:
     """A field of a structure."""
 
 
-def _refuse(*_arguments: Any, **_options: Any) -> Any:
+def _raise_unsupported(*_arguments: Any, **_options: Any) -> Any:
     raise UnsupportedOperation(_UNSUPPORTED_MESSAGE)
 
 
@@ -57,9 +57,9 @@ class _Data(metaclass=_Type):
     _length_: ClassVar[int]
 
     def __init__(self, *_arguments: Any, **_options: Any) -> None:
-        _refuse()
+        _raise_unsupported()
 
-    from_buffer = from_buffer_copy = from_address = from_param = in_dll = staticmethod(_refuse)
+    from_buffer = from_buffer_copy = from_address = from_param = in_dll = staticmethod(_raise_unsupported)
 
 
 class Array(_Data):
@@ -85,7 +85,7 @@ class CFuncPtr(_Data):
         pass
 
     def __call__(self, *_arguments: Any, **_options: Any) -> Any:
-        return _refuse()
+        return _raise_unsupported()
 
 
 class _SimpleCData(_Data):
@@ -101,7 +101,7 @@ class _SimpleCData(_Data):
     def __init__(self, value: Any = None) -> None:
         code = self._type_
         if code in _POINTER_TYPE_CODES and value is not None and code != "O":
-            _refuse()
+            _raise_unsupported()
         if value is None:
             value = {"c": b"\0", "u": "\0", "?": False, "v": False}.get(
                 code, None if code in _POINTER_TYPE_CODES else 0
@@ -147,7 +147,7 @@ def sizeof(kind: Any) -> int:
         return _SIZE_BY_TYPE_CODE.get(kind._type_) or struct.calcsize(kind._type_)
     if issubclass(kind, _Pointer | CFuncPtr):
         return struct.calcsize("P")
-    return int(_refuse())
+    return int(_raise_unsupported())
 
 
 alignment = sizeof
@@ -165,4 +165,4 @@ def get_errno() -> int:
     return 0
 
 
-byref = addressof = resize = set_errno = buffer_info = dlsym = dlclose = _refuse
+byref = addressof = resize = set_errno = buffer_info = dlsym = dlclose = _raise_unsupported

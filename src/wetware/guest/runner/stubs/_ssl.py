@@ -101,7 +101,7 @@ for _error in (
     _error.__module__ = "ssl"  # as CPython names them, also in tracebacks
 
 
-def _refuse(*_arguments: Any, **_options: Any) -> Any:
+def _raise_unsupported(*_arguments: Any, **_options: Any) -> Any:
     raise SSLError(_UNSUPPORTED_MESSAGE)
 
 
@@ -273,14 +273,14 @@ class _SSLContext:
 
     set_ciphers = set_default_verify_paths = load_verify_locations = load_dh_params = _ignore
     set_ecdh_curve = _set_alpn_protocols = set_psk_client_callback = set_psk_server_callback = _ignore
-    load_cert_chain = _refuse
+    load_cert_chain = _raise_unsupported
 
     def _wrap_socket(
         self, sock: Any, server_side: bool, server_hostname: str | None = None, *, owner: Any, session: Any
     ) -> _PlaintextSSLSocket:
         del session  # sessions cannot be resumed
         if server_side:
-            _refuse()
+            _raise_unsupported()
         held = weakref.ref(sock)  # weak, because the socket refers to the result
 
         def take(size: int) -> bytes:
@@ -309,7 +309,7 @@ class _SSLContext:
     ) -> _PlaintextSSLSocket:
         del session
         if server_side:
-            _refuse()
+            _raise_unsupported()
 
         def take(size: int) -> bytes:
             if not incoming.pending and not incoming.eof:

@@ -53,7 +53,7 @@ def lockf(fd: Any, cmd: int, length: int = 0, start: int = 0, whence: int = 0, /
 
 def _access_mode(descriptor: int) -> int:
     try:
-        access = _file_control().command(descriptor, "access")
+        access = _file_control().run_command(descriptor, "access")
     except OSError:  # a standard stream or a socket
         return os.O_RDWR
     return {"write": os.O_WRONLY, "read write": os.O_RDWR}.get(access, os.O_RDONLY)
@@ -65,7 +65,7 @@ def _append_flag(descriptor: int) -> int:
     is_file = stat.S_ISREG(
         os.fstat(descriptor).st_mode
     )  # pipes are opened in append mode (`os_functions.pipe`)
-    return os.O_APPEND if is_file and host.appends(descriptor) else 0
+    return os.O_APPEND if is_file and host.is_in_append_mode(descriptor) else 0
 
 
 def fcntl(fd: Any, cmd: int, arg: Any = 0, /) -> int:

@@ -19,8 +19,10 @@ class error(Exception):  # noqa: N801, N818 - its name in Python
     """The exception that the `termios` module raises."""
 
 
-def _refuse(*_arguments: Any) -> Any:
+def _raise_no_terminal(*_arguments: Any) -> Any:
     raise error(errno.ENOTTY, "a guest has no terminal: standard input is read line by line")
 
 
-tcgetattr = tcsetattr = tcsendbreak = tcdrain = tcflush = tcflow = tcgetwinsize = tcsetwinsize = _refuse
+tcgetattr = tcsetattr = tcsendbreak = tcdrain = tcflush = tcflow = tcgetwinsize = tcsetwinsize = (
+    _raise_no_terminal
+)

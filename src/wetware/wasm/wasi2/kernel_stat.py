@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
     from pathlib import Path
 
-__all__ = ["VISIBLE_MODE_BITS", "QuickStat", "file_number", "open_beneath"]
+__all__ = ["VISIBLE_MODE_BITS", "KernelStatLookup", "open_beneath", "wasmtime_inode_number"]
 
 VISIBLE_MODE_BITS: Final = 0o1777
 """The permission bits that guests see. `shutil.copy` would try to copy setuid and setgid bits, and fail."""
@@ -40,7 +40,7 @@ _SUPPORTED_ARCHITECTURES: Final = {"x86_64", "aarch64"}
 _O_PATH: Final = getattr(os, "O_PATH", 0)
 _RESOLVE_BENEATH: Final = 0x08
 _RESOLVE_NO_MAGICLINKS: Final = 0x02
-_OPEN_HOW: Final = struct.Struct("=QQQ")
+_OPEN_HOW_LAYOUT: Final = struct.Struct("=QQQ")
 
 _FILETYPE_BY_MODE: Final = {
     stat.S_IFDIR: abi.FILETYPE_DIRECTORY,
@@ -51,7 +51,7 @@ _UINT64_MASK: Final = (1 << 64) - 1
 _syscall: Final[Callable[..., int]] = ctypes.CDLL(None, use_errno=True).syscall
 
 
-class QuickStat:
+class KernelStatLookup:
     """Looks up file metadata in the granted directories of one process.
 
     Args:
@@ -68,12 +68,12 @@ class QuickStat:
         flags = _O_PATH | os.O_CLOEXEC
         # Without RESOLVE_BENEATH, `..` and symbolic links would lead out of the granted directory.
         resolve = _RESOLVE_BENEATH | _RESOLVE_NO_MAGICLINKS
-        self._follow = _OPEN_HOW.pack(flags, 0, resolve)
-        self._link = _OPEN_HOW.pack(flags | os.O_NOFOLLOW, 0, resolve)
+        self._follow = _OPEN_HOW_LAYOUT.pack(flags, 0, resolve)
+        self._link = _OPEN_HOW_LAYOUT.pack(flags | os.O_NOFOLLOW, 0, resolve)
         self._descriptors: list[int] = []
         self.followed = False
 
-    def _open(self) -> None:
+    def _open_directories(self) -> None:
         directories, self._directories = self._directories, ()
         try:
             for directory in directories:
@@ -81,7 +81,7 @@ class QuickStat:
         except OSError:  # the engine reports the error
             self.close()
 
-    def find(self, directory: int, path: str, *, follow: bool) -> tuple[Any, ...] | None:
+    def stat_at(self, directory: int, path: str, *, follow: bool) -> tuple[Any, ...] | None:
         """Return a file's metadata in the field order of `Stat`, or None if the engine must be asked.
 
         Args:
@@ -90,7 +90,7 @@ class QuickStat:
             follow: Whether to follow a symbolic link at the end of the path.
         """
         if self._directories:
-            self._open()
+            self._open_directories()
         if directory >= len(self._descriptors) or "\0" in path:
             return None
         encoded = path.encode(errors="replace")
@@ -104,7 +104,7 @@ class QuickStat:
         if kind is None:
             return None
         return (
-            *(1, file_number(found.st_dev, found.st_ino), kind, found.st_nlink, found.st_size),
+            *(1, wasmtime_inode_number(found.st_dev, found.st_ino), kind, found.st_nlink, found.st_size),
             *(found.st_atime_ns, found.st_mtime_ns, found.st_ctime_ns, found.st_mode & VISIBLE_MODE_BITS),
         )
 
@@ -128,11 +128,11 @@ def open_beneath(directory: int, path: str, flags: int) -> int:
     """Open an existing file below an open directory. Raises `OSError`.
 
     A kernel without `openat2` does not confine the path. So pass only paths that the engine has just opened,
-    and compare the `file_number` with the engine's before using the descriptor.
+    and compare the `wasmtime_inode_number` with the engine's before using the descriptor.
     """
     encoded = path.encode(errors="replace")
     if platform.machine() in _SUPPORTED_ARCHITECTURES:
-        how = _OPEN_HOW.pack(flags | os.O_CLOEXEC, 0, _RESOLVE_BENEATH | _RESOLVE_NO_MAGICLINKS)
+        how = _OPEN_HOW_LAYOUT.pack(flags | os.O_CLOEXEC, 0, _RESOLVE_BENEATH | _RESOLVE_NO_MAGICLINKS)
         opened: int = _syscall(_OPENAT2, directory, encoded, how, len(how))
         if opened >= 0:
             return opened
@@ -142,7 +142,7 @@ def open_beneath(directory: int, path: str, flags: int) -> int:
 
 
 @lru_cache(maxsize=4096)
-def file_number(device: int, inode: int) -> int:
+def wasmtime_inode_number(device: int, inode: int) -> int:
     """Return the inode number that wasmtime reports for a file.
 
     That is the unkeyed SipHash-1-3 of the file's real device and inode numbers.

@@ -9,8 +9,8 @@ the component calls the host:
 
     (core instance $buffer (instantiate $memory))
     (alias export $streams "ww-read" (func $read))
-    (core func $quick (canon lower (func $read) (memory $buffer "m") (realloc $buffer "r")))
-    (core instance $given (export "t" (table $table)) (export "m" (memory $m)) (export "0" (func $quick)) …)
+    (core func $fast (canon lower (func $read) (memory $buffer "m") (realloc $buffer "r")))
+    (core instance $given (export "t" (table $table)) (export "m" (memory $m)) (export "0" (func $fast)) …)
     (core instance (instantiate $functions (with "" (instance $given)) (with "buffer" (instance $buffer))))
 
 Invariants:
@@ -125,7 +125,7 @@ class _FastVariant:
             return False
         taken = [("self", _encode_type_reference(parameters[0][1]))]
         for (_, found), (label, wanted) in zip(parameters[1:], self.takes, strict=True):
-            actual = instance.of(found)
+            actual = instance.resolve_value_type(found)
             if wanted == "bytes":
                 matches = actual == ("list", "u8")
             elif wanted == "flags":
@@ -149,20 +149,20 @@ class _FastVariant:
 
     def _result_type(self, types: _AddedTypeDeclarations, result: ValueType) -> bytes | None:
         instance = types.instance
-        kind, *parts = instance.of(result) or ("nothing",)
+        kind, *parts = instance.resolve_value_type(result) or ("nothing",)
         if kind != "result":
             return None
         if self.gives == "same":
             return _encode_type_reference(result)
         if isinstance(self.gives, int):
-            match instance.of(parts[0]):
+            match instance.resolve_value_type(parts[0]):
                 case ("record", fields) if tuple(name for name, _ in fields) == self.record:
                     pass
                 case _:
                     return None
             return types.define(b"\x6f" + leb(self.gives) + _U64 * self.gives)
         ok, error = parts
-        content = instance.of(ok)
+        content = instance.resolve_value_type(ok)
         if self.gives == "bytes" and content == ("list", "u8"):
             text = _STRING_TYPE_CODE
         elif self.gives == "bytes, end" and _is_bytes_and_eof_pair(instance, content):
@@ -177,7 +177,7 @@ class _FastVariant:
 def _is_bytes_and_eof_pair(instance: InstanceType, content: Any) -> bool:
     match content:
         case ("tuple", [first, second]):
-            return bool(instance.of(first) == ("list", "u8") and second == "bool")
+            return bool(instance.resolve_value_type(first) == ("list", "u8") and second == "bool")
     return False
 
 
@@ -224,7 +224,7 @@ FAST_VARIANTS: Final = {
         "ww-metadata-hash-at", _PATH_PARAMETERS, 3, "i32 i32 i32 i32 i32", record=_HASH_FIELDS
     ),
 }
-"""The quick forms, by interface and original function."""
+"""The fast variants, by interface and original function."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -250,7 +250,7 @@ class _ComponentRewriter:
 
         Return None if none of the functions that the component calls has a fast variant.
         """
-        calls = [call for call in self._calls() if self._declare_fast_variant(call)]
+        calls = [call for call in self._find_calls_to_rewrite() if self._declare_fast_variant(call)]
         if not calls:
             return None
         changed = {}
@@ -265,7 +265,7 @@ class _ComponentRewriter:
         return b"".join([*parts, *self._appended_sections(calls)])
 
     # --- the original component
-    def _calls(self) -> list[_CallToRewrite]:
+    def _find_calls_to_rewrite(self) -> list[_CallToRewrite]:
         spaces, found = self.spaces, []
         for instance in spaces.core_instances:
             given = instance.items.get("")
@@ -275,19 +275,19 @@ class _ComponentRewriter:
             if (
                 bundle.module is not None
                 or _SHIM_TABLE_NAME not in bundle.items
-                or not self._only_fills_table(instance, bundle)
+                or not self._module_only_fills_table(instance, bundle)
             ):
                 continue
             table = bundle.items[_SHIM_TABLE_NAME][1]
             for name, (_, index) in bundle.items.items():
                 function = spaces.core_functions[index] if name != _SHIM_TABLE_NAME else None
                 if isinstance(function, LoweredFunction) and (
-                    call := self._call(table, int(name), function, index)
+                    call := self._plan_call_rewrite(table, int(name), function, index)
                 ):
                     found.append(call)
         return found
 
-    def _only_fills_table(self, instance: CoreInstance, bundle: CoreInstance) -> bool:
+    def _module_only_fills_table(self, instance: CoreInstance, bundle: CoreInstance) -> bool:
         """Return whether an instance's module only puts the functions of an export bundle into a table."""
         place = None if instance.module is None else self.spaces.modules[instance.module]
         if place is None:
@@ -305,7 +305,9 @@ class _ComponentRewriter:
             and inside[elements.content : elements.end] == expected
         )
 
-    def _call(self, table: int, slot: int, lowered: LoweredFunction, index: int) -> _CallToRewrite | None:
+    def _plan_call_rewrite(
+        self, table: int, slot: int, lowered: LoweredFunction, index: int
+    ) -> _CallToRewrite | None:
         function = self.spaces.functions[lowered.function]
         if function is None or lowered.others or lowered.memory is None:
             return None
@@ -351,7 +353,7 @@ class _ComponentRewriter:
         for at in within:
             types = changed[at]
             cursor = Cursor(self.data, at, end)
-            pieces += [self.data[start:at], leb(cursor.unsigned() + len(types.added))]
+            pieces += [self.data[start:at], leb(cursor.read_unsigned() + len(types.added))]
             pieces += [self.data[cursor.pos : types.instance.end], *types.added]
             start = types.instance.end
         return section(TYPE, b"".join([*pieces, self.data[start:end]]))

@@ -17,21 +17,21 @@ from typing import TYPE_CHECKING, Final
 from wetware.wasm import capi
 from wetware.wasm.hostcall import CURRENT_FIBERS, PENDING, HostFunction
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi.functions import fd_write, put
+from wetware.wasm.wasi.functions import fd_write, write_within_output_limit
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-__all__ = ["QuickWrite"]
+__all__ = ["FdWriteWithFastPath"]
 
 _MAX_FAST_WRITE_BYTES: Final = 4096
 _DONE_FLAG: Final = ctypes.create_string_buffer(b"\1")
-_DONE_CONTINUATION: Final = struct.pack("<QQQ", PENDING, ctypes.addressof(_DONE_FLAG), 0)
+_COMPLETED_CALL_CONTINUATION: Final = struct.pack("<QQQ", PENDING, ctypes.addressof(_DONE_FLAG), 0)
 """A continuation that is already done (invariant 4 of `hostcall.py`)."""
 _SUCCESS_RESULT: Final = struct.pack("<B7xi", capi.KIND_I32, abi.SUCCESS)
 
 
-class QuickWrite(HostFunction):
+class FdWriteWithFastPath(HostFunction):
     """WASI preview 1's `fd_write`, with a fast path for short writes.
 
     Args:
@@ -81,7 +81,7 @@ class QuickWrite(HostFunction):
                     # 104: the handle in the extern at `_MEMORY_OFFSET` of `fiber.py`
                     context, memory = caller_context(calling), caller.block + 104
                     base, end = memory_data(context, memory), memory_size(context, memory)
-                if vectors == 1 and 0 < descriptor < abi.CHANNEL and vector + 8 <= end:
+                if vectors == 1 and 0 < descriptor < abi.CHANNEL_DESCRIPTOR and vector + 8 <= end:
                     pointer, length = buffer(string_at(base + vector, 8))
                     output = caller.outputs.get(descriptor)
                     if (
@@ -93,15 +93,15 @@ class QuickWrite(HostFunction):
                         and caller.ending is None
                         and (gathered is None or gathered.lost is None)
                     ):
-                        taken = put(caller, output, string_at(base + pointer, length))
+                        taken = write_within_output_limit(caller, output, string_at(base + pointer, length))
                         if taken is not None:
                             memmove(base + written, taken.to_bytes(4, "little"), 4)
                             memmove(results, _SUCCESS_RESULT, 12)
-                            memmove(continuation, _DONE_CONTINUATION, 24)
+                            memmove(continuation, _COMPLETED_CALL_CONTINUATION, 24)
                             if gathered is None:
                                 caller.count_short_write()
                             else:
-                                gathered.allow(descriptor, output)
+                                gathered.allow_buffering(descriptor, output)
                             return
             except BaseException:  # noqa: BLE001, S110 - the general path hits it again, and can report it
                 pass

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.quick_stat import QuickStat
+from wetware.wasm.wasi2.kernel_stat import KernelStatLookup
 
 pytestmark = pytest.mark.skipif(
     sys.platform != "linux" or platform.machine() not in {"x86_64", "aarch64"}, reason="Linux only"
@@ -28,7 +28,7 @@ def inside(tmp_path):
     os.mkfifo(granted / "fifo")
     with socket.socket(socket.AF_UNIX) as listener:
         listener.bind(str(granted / "socket"))
-    found = QuickStat([granted])
+    found = KernelStatLookup([granted])
     yield found
     found.close()
 
@@ -44,7 +44,7 @@ def inside(tmp_path):
     ],
 )
 def test_fast_stat_returns_the_type_and_size_of_a_path_inside_the_granted_directory(inside, path, kind):
-    found = inside.find(0, path, follow=True)
+    found = inside.stat_at(0, path, follow=True)
     assert found[2] == kind
     assert found[4] == 5 or kind == abi.FILETYPE_DIRECTORY
 
@@ -57,28 +57,28 @@ def test_fast_stat_returns_the_type_and_size_of_a_path_inside_the_granted_direct
     ],
 )
 def test_fast_stat_returns_no_result_for_a_missing_path_or_one_outside_the_granted_directory(inside, path):
-    assert inside.find(0, path, follow=True) is None
+    assert inside.stat_at(0, path, follow=True) is None
 
 
 def test_stat_without_following_symlinks_describes_the_symlink_itself(inside):
     for path in ("link", "out"):
-        assert inside.find(0, path, follow=False)[2] == abi.FILETYPE_SYMBOLIC_LINK
-    assert inside.find(1, "file", follow=True) is None
+        assert inside.stat_at(0, path, follow=False)[2] == abi.FILETYPE_SYMBOLIC_LINK
+    assert inside.stat_at(1, "file", follow=True) is None
 
 
 def test_lookup_records_whether_it_followed_a_symlink(inside):
     for path, follow, followed in (("link", True, True), ("file", True, False), ("link", False, False)):
-        assert inside.find(0, path, follow=follow)
+        assert inside.stat_at(0, path, follow=follow)
         assert inside.followed is followed
 
 
 def test_fast_stat_returns_no_result_if_the_granted_directory_was_deleted(tmp_path):
-    assert QuickStat([tmp_path / "gone"]).find(0, "file", follow=True) is None
+    assert KernelStatLookup([tmp_path / "gone"]).stat_at(0, "file", follow=True) is None
 
 
 def test_close_releases_all_descriptors(tmp_path):
     before = len(list(Path("/proc/self/fd").iterdir()))
-    found = QuickStat([tmp_path])
-    assert found.find(0, ".", follow=True)
+    found = KernelStatLookup([tmp_path])
+    assert found.stat_at(0, ".", follow=True)
     found.close()
     assert len(list(Path("/proc/self/fd").iterdir())) == before

@@ -6,9 +6,9 @@ import pytest
 
 from wetware import Dir
 from wetware.process.reasons import Exited, Trapped
-from wetware.wasm.component import quick_calls
+from wetware.wasm.component import fast_calls
 from wetware.wasm.component.bytes_as_text import bytes_of, decoded_byte_count, text_of
-from wetware.wasm.component.quick_calls import MAX_TRANSFER_BYTES, rewrite_with_fast_calls
+from wetware.wasm.component.fast_calls import MAX_TRANSFER_BYTES, rewrite_with_fast_calls
 from wetware.wasm.component.reader import read_component
 from wetware.wasm.engine import wat_to_wasm
 
@@ -218,6 +218,6 @@ async def test_binary_file_written_by_a_python_program_has_the_exact_bytes_and_m
 def test_host_implements_the_fast_variant_of_every_rewritten_call():
     from wetware.wasm.wasi2.interfaces import INTERFACES
 
-    for (interface, name), form in quick_calls.FAST_VARIANTS.items():
+    for (interface, name), form in fast_calls.FAST_VARIANTS.items():
         assert name in INTERFACES[interface]
         assert form.name in INTERFACES[interface]
