@@ -21,7 +21,7 @@ from wetware.wasm.dirty_pages import PAGE_BYTES, OwnedFile
 from wetware.wasm.isolation.messages import MessageError
 from wetware.wasm.isolation.worker_snapshot import WorkerSnapshot, create_snapshot_file
 from wetware.wasm.python.session_format import InvalidSessionError, SessionDescription, decode, encode
-from wetware.wasm.wasi2.file_tree import FileTree, SavedFile, Space
+from wetware.wasm.wasi2.file_tree import FileTree, SavedFile, StorageSpace
 
 pytestmark = PYTHON_GUESTS
 
@@ -381,7 +381,7 @@ def test_mutated_session_metadata_is_refused_or_refers_only_to_saved_memory_and_
             assert end <= begin
             assert (end := begin + count) * PAGE_BYTES <= found.memory <= 1 << 32
             assert (first + count) * PAGE_BYTES <= sizes[f"pages/{file}"]
-        tree = FileTree(Space(), lambda _more: True)
+        tree = FileTree(StorageSpace(), lambda _more: True)
         tree.restore(found.files)
     assert 0 < passed < 3000
 
