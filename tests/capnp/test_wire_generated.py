@@ -7,6 +7,7 @@ from common_capnp import Color, Point
 from wetware.capnp.client import Client
 from wetware.capnp.errors import DecodeError, EncodeError, InactiveMemberError
 from wetware.capnp.hooks import Hook
+from wetware.capnp.members import non_null_fields
 from wetware.capnp.wire.framing import frame
 from wetware.capnp.wire.listtypes import INT32_LIST, TEXT_LIST
 from wetware.capnp.wire.message import MessageBuilder
@@ -484,3 +485,15 @@ class TestAssignmentFromTheSameMessage:
 
 def plain(values):
     return [plain(v) if hasattr(v, "_t") else v for v in values]
+
+
+def test_non_null_fields_lists_the_set_pointers_outside_unions():
+    person = e.Person.new(id=7, email="", phones=[], employment={"school": "MIT"})
+    assert non_null_fields(person) == non_null_fields(reread(person)) == {"email", "phones"}
+    assert non_null_fields(e.Shape.new(name="a", polygon=[])) == {"name"}
+
+
+def test_non_null_fields_accepts_a_struct_that_is_smaller_or_larger_than_its_schema():
+    small, large = bytes(frame(e.Person.PhoneNumber.new(number="1"))), bytes(frame(e.Person.new(email="a")))
+    assert non_null_fields(e.Person.read(small)) == {"name"}
+    assert non_null_fields(e.Person.PhoneNumber.read(large)) == set()

@@ -18,7 +18,13 @@ from wetware.capnp.client import Client as AnyClient
 from wetware.capnp.construction import make_fill_method
 from wetware.capnp.hooks import Context as CallContext
 from wetware.capnp.interfaces import client_methods, server_methods
-from wetware.capnp.members import LazyClassAttribute, declare, field_aliases, int64_fields
+from wetware.capnp.members import (
+    LazyClassAttribute,
+    declare,
+    field_aliases,
+    int64_fields,
+    pointer_field_names,
+)
 from wetware.capnp.pending import PendingCall
 from wetware.capnp.runtime import (
     AnyPipeline,
@@ -95,6 +101,7 @@ class StructReader(values.StructReader):
     _declared: ClassVar[dict[str, Any]] = {}
     _second_names: Any = LazyClassAttribute(field_aliases)
     _wide: Any = LazyClassAttribute(int64_fields)
+    _pointer_names: Any = LazyClassAttribute(pointer_field_names)
 
     def __init_subclass__(cls, size: tuple[int, int] = (0, 0), id: int | None = None) -> None:  # noqa: A002 - as in schemas
         super().__init_subclass__()

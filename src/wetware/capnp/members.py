@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import re
 import sys
+from itertools import compress
 from struct import calcsize
 from typing import TYPE_CHECKING, Any
 
@@ -38,6 +39,8 @@ __all__ = [
     "declare",
     "discriminant_offset",
     "fields_of",
+    "non_null_fields",
+    "pointer_field_names",
     "resolve_name",
 ]
 
@@ -240,6 +243,24 @@ def int64_fields(cls: Any) -> frozenset[str]:
     """Return the names of a struct's 64-bit integer fields, whose values are written as JSON strings."""
     fields = fields_of(reader_class_of(cls)).items()
     return frozenset(name for name, one in fields if one.annotation()[0] in ("Int64", "UInt64"))
+
+
+def pointer_field_names(cls: Any) -> tuple[str, ...]:
+    """Return the name of each pointer of a struct, or "" for a pointer of a union or a group."""
+    names = [""] * cls._size[1]
+    for name, field in fields_of(reader_class_of(cls)).items():
+        if field.tag is None and field.annotation()[0] not in (*FORMATS, "Bool", "Void", "Group"):
+            names[field.offset] = name
+    return tuple(names)
+
+
+def non_null_fields(struct: Any) -> set[str]:
+    """Return the names of a struct's pointer fields that are not null, except those in unions and groups.
+
+    This takes less time than reading one null field, so it helps to decode structs with many optional fields.
+    """
+    pointers = memoryview(struct._s)[struct._p : struct._e].cast("Q")
+    return set(filter(None, compress(struct._pointer_names, pointers)))
 
 
 class HasFieldProperty(Member):

@@ -19,7 +19,8 @@ __all__ = ["check_protocol_revision", "check_total_limits_supported"]
 
 def check_protocol_revision(node: RemoteNode, spec: RemoteSpawnSpec) -> None:
     """Raise `LocalError` if the request needs protocol revision 1, which the node does not support."""
-    if node.session.local.revision:
+    needs_revision = spec.get("usage") is not None or spec.get("capabilities")
+    if not needs_revision or node.session.local.revision:
         return
     if spec.get("usage") is not None:
         raise LocalError(f"{node.name} is too old to report usage: upgrade it, or omit `usage`")

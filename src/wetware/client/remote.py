@@ -29,7 +29,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Literal, TypeVar, Unpack, cast, overload
 
 from wetware.base.renamed import renamed_keywords
-from wetware.capnp.client import Client
+from wetware.capnp.client import Client, unbatched
 from wetware.capnp.pending import await_or_undo
 from wetware.capnp.rpc.exceptions import MAX_REASON_LENGTH, DisconnectedError, UnimplementedError
 from wetware.client.old_nodes import check_protocol_revision, check_total_limits_supported
@@ -279,7 +279,8 @@ class RemoteNode(RemoteWorkMethods):
     async def _spawn(
         self, program: ProgramGiven, spec: RemoteSpawnSpec, *, soon: bool
     ) -> RemoteProcess | EndedRun:
-        if isinstance(limits := spec.get("limits"), Mapping):  # values may be text, such as "1GiB"
+        limits = spec.get("limits")
+        if limits is not None and isinstance(limits, Mapping):  # values may be text, such as "1GiB"
             spec["limits"] = Limits.of(limits)
         if spec.get("dirs"):
             from wetware.client.sent_directories import with_sent_directories
@@ -304,13 +305,18 @@ class RemoteNode(RemoteWorkMethods):
             request.program.cid = cid.binary
             if source is not None:
                 request.source = source
-        await check_total_limits_supported(self, spec.get("limits"))
+        if limits is not None:
+            await check_total_limits_supported(self, spec["limits"])
         soon = soon and spec.get("usage") is None  # `Usage` needs the process's capability
         request.soon = soon
-        answer = self.executor.spawn(request=request)
-        promised = answer.process
+        # Written at once, so that the node starts the process while this side prepares to wait.
+        answer = unbatched(self.executor).spawn(request=request)
+
+        def kill() -> None:
+            answer.process.kill()
+
         try:
-            begun = await self.ask_patiently(await_or_undo(answer, promised.kill))
+            begun = await self.ask_patiently(await_or_undo(answer, kill))
             if request.isolated and not begun.isolated:
                 raise LocalError(f"{self.name} is too old to isolate programs in operating-system processes")
             if soon and begun.end.info.cid:
@@ -320,15 +326,15 @@ class RemoteNode(RemoteWorkMethods):
                     process_info_from_wire(begun.end.info), bytes(begun.end.stdout), bytes(begun.end.stderr)
                 )
             if begun.has_started:
-                spawned = RemoteProcess(self, promised, Started.read(begun.started, self.peer))
+                spawned = RemoteProcess(self, begun.process, Started.read(begun.started, self.peer))
             else:  # an older node
-                spawned = await self._process(promised)
+                spawned = await self._process(begun.process)
             if (usage := spec.get("usage")) is not None:
                 spawned.count_in(usage)
             if link is not None:
                 await spawned.link(link)
         except BaseException:  # the caller never gets a handle with which to kill it
-            promised.kill()
+            kill()
             raise
         if site is not None:
             spawned.site = RemoteSite(site, self.ask)

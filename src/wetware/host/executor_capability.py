@@ -23,6 +23,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any, Final, cast
 
+from wetware.capnp.members import non_null_fields
 from wetware.capnp.rpc.exceptions import FailedError
 from wetware.capnp.rpc.vat import local
 from wetware.cluster.keys.identity import PeerId
@@ -50,7 +51,7 @@ if TYPE_CHECKING:
     from wetware.host.remote_nodes import RemoteNodes
     from wetware.host.spawn_plan import SpawnPlan
     from wetware.process.owner import Owner
-    from wetware.schema.core_capnp import MonitorHandler, Session, SpawnRequest, Started_Fields
+    from wetware.schema.core_capnp import Session, SpawnRequest, Started_Fields
     from wetware.schema.process_capnp import BytecodeCache
     from wetware.schema.process_capnp import Process as ProcessClient
     from wetware.wasm.isolation.code import WorkerCode
@@ -318,32 +319,35 @@ class ExecutorFacade(Executor_Server):
 
     # --- methods added by wetware ---
     async def spawn(self, *, request: SpawnRequest, context: Any) -> Any:
-        guests = self._guests
-        if request.state:
+        guests, given, link = self._guests, non_null_fields(request), request.link
+        if "state" in given and request.state:
             program = await self._resumed_program(request)
-        elif request.program.which == "cid":
-            program = await self._load(Cid(bytes(request.program.cid)), request.source or None)
+        elif (requested := request.program).which == "cid":
+            source = request.source if "source" in given else None
+            program = await self._load(Cid(bytes(requested.cid)), source or None)
         else:
-            program = await self._load(bytes(request.program.bytecode))
-        if request.link and self.root is None:
+            program = await self._load(bytes(requested.bytecode))
+        if link and self.root is None:
             raise LocalError(
                 "cannot link: the caller is not a process of this node; use `Process.link` after spawning"
             )
         parent: Process | int = self.parent_of(0)
-        if request.parent:
+        if "parent" in given and request.parent:
             under = await local_process_of(request.parent, guests.executor)
             if under is None:
                 raise LocalError(
                     "the requested parent process runs on another node; link to that process instead"
                 )
             parent = under
-        volumes = await local_volumes([(one.path, one.volume) for one in request.dirs])
+        volumes = (
+            await local_volumes([(one.path, one.volume) for one in request.dirs]) if "dirs" in given else ()
+        )
         isolated = await self.worker_code_if_isolated(program, asked=request.isolated)
         plan: SpawnPlan = {
             **cast("SpawnPlan", decode_spawn_arguments(request, guests.inherited_outputs(self.root))),
             "program": program,
             "parent": parent,
-            "link": self.root if request.link else None,
+            "link": self.root if link else None,
             "isolated": isolated,
             "limits": self.effective_limits(request.limits),
         }
@@ -355,9 +359,8 @@ class ExecutorFacade(Executor_Server):
                 "stderr": _remaining_output(process.stderr),
             }
             return {"isolated": isolated is not None, "end": end}
-        handler: MonitorHandler = request.monitor
-        if handler:
-            guests.watch(process, handler)
+        if "monitor" in given and request.monitor:
+            guests.watch(process, request.monitor)
         started: Started_Fields = {
             "pid": process.pid,
             "time": int(process.entry.created * 1000),

@@ -240,7 +240,8 @@ class Guests:
         if isinstance(handed, ExecutorFacade):  # leaving it in the plan would keep its processes alive
             plan["executor"], plan["account"] = "all" if handed.whole else True, handed.account
             plan["tenant"] = handed.tenant
-        self._in_use.check(volume for _, volume in volumes)
+        if volumes:
+            self._in_use.check(volume for _, volume in volumes)
         dirs = plan["dirs"] = [volume.open_directory(path) for path, volume in volumes]
         capabilities = dict(plan.get("capabilities") or {})
         asking = capabilities.pop(APPROVAL_NOTIFIER_NAME, None)

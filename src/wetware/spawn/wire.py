@@ -14,6 +14,7 @@ from dataclasses import fields, is_dataclass
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 
+from wetware.capnp.members import non_null_fields
 from wetware.errors import LocalError
 from wetware.schema.core_capnp import SpawnRequest
 from wetware.spawn.host_objects import as_capability
@@ -84,8 +85,11 @@ def new_spawn_request(
         LocalError: An argument is invalid, or the spawner lacks a capability that it tries to grant.
     """
     given, own = cast("dict[str, Any]", spec), spawner.session
-    stdout, stderr = (_output(given.get(name, output), inherits=inherits) for name in ("stdout", "stderr"))
-    request = SpawnRequest.new(stdout=stdout, stderr=stderr)
+    request = SpawnRequest.new(
+        stdout=_output(given.get("stdout", output), inherits=inherits),
+        stderr=_output(given.get("stderr", output), inherits=inherits),
+        isolated=is_isolated(given.get("isolation", "shared")),
+    )
     # Empty fields stay null, which reads the same and takes no time to write or read.
     if given.get("name"):
         request.name = given["name"]
@@ -105,7 +109,6 @@ def new_spawn_request(
         request.stdin = SpawnRequest.Input.PIPE
     elif stdin != "closed":
         raise LocalError(f"unsupported stdin {stdin!r}; choose 'closed', 'pipe', or give bytes")
-    request.isolated = is_isolated(given.get("isolation", "shared"))
     if executor := given.get("executor"):
         held = spawner.executor
         request.session.exec = held if executor == "all" else held.narrowed().executor
@@ -177,16 +180,17 @@ def decode_spawn_arguments(request: SpawnRequest, inherited: Mapping[str, Any]) 
     Raises:
         LocalError: A detached process requests a pipe, which would have no reader.
     """
+    given = non_null_fields(request)
     arguments: dict[str, Any] = {
-        **(session_arguments(request.session) if request.has_session else _ARGUMENTS_WITHOUT_SESSION),
+        **(session_arguments(request.session) if "session" in given else _ARGUMENTS_WITHOUT_SESSION),
         **{
             name: _detached_copy(value)
             for name in _PASS_THROUGH_ARGUMENTS
             if (value := getattr(request, name))
         },
-        "name": request.name or None,
-        "args": list(request.args),
-        "env": {variable.name: variable.value for variable in request.env},
+        "name": (request.name or None) if "name" in given else None,
+        "args": list(request.args) if "args" in given else [],
+        "env": {variable.name: variable.value for variable in request.env} if "env" in given else {},
         "channel": _CHANNELS_FROM_WIRE.get(request.channel, "auto"),
         "numbered": request.numbered,
     }
