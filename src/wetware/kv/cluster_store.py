@@ -115,7 +115,8 @@ class ClusterStore:
         self._replica_check_task: asyncio.Task[None] | None = None
         self._fencing_task: asyncio.Task[None] | None = None
         self._closing = asyncio.Event()
-        self._route: tuple[Engine, float] | None = None  # the cached engine, and its expiry time
+        # The cached engine, its expiry time, and the clock of that time.
+        self._route: tuple[Engine, float, Callable[[], float]] | None = None
         self._leases: set[int] = set()
         self._waiting: set[asyncio.Timeout] = set()  # the timeouts of calls in progress
 
@@ -256,11 +257,12 @@ class ClusterStore:
     # --- routing
     async def _select_engine(self) -> Engine:
         """Return the engine for a request. The route is cached for `_POLL_INTERVAL_SECONDS`."""
-        now = asyncio.get_running_loop().time()
-        engine = self._cached_engine(now)
+        engine = self._cached_engine()
         if engine is None:
+            clock = asyncio.get_running_loop().time  # kept, because getting the loop makes a system call
+            expiry = clock() + _POLL_INTERVAL_SECONDS
             engine = await self._find_engine()
-            self._route = engine, now + _POLL_INTERVAL_SECONDS
+            self._route = engine, expiry, clock
         return engine
 
     async def engine(self) -> Engine:
@@ -275,11 +277,13 @@ class ClusterStore:
                     return await self._neighbours.member(peer)
         raise BrokenError("no node that has a replica of the store can be reached")
 
-    def _cached_engine(self, now: float) -> Engine | None:
+    def _cached_engine(self) -> Engine | None:
         """Return the cached engine; None if it has expired or is no longer usable."""
-        if self._route is None or now >= self._route[1]:
+        if self._route is None:
             return None
-        engine, own = self._route[0], self.own.engine
+        (engine, expiry, clock), own = self._route, self.own.engine
+        if clock() >= expiry:
+            return None
         if own is not None and engine is own:
             return engine if own.node.failure is None else None
         return engine if self._remote and engine is self._remote[1] else None
@@ -287,8 +291,7 @@ class ClusterStore:
     def _local_engine(self) -> EmbeddedEngine | None:
         """Return this node's engine if it can accept a write immediately; see `StoreService.local_engine`."""
         own = self.own.engine
-        known = self._cached_engine(asyncio.get_running_loop().time())
-        return own if own is not None and known is own and own.has_leader else None
+        return own if own is not None and self._cached_engine() is own and own.has_leader else None
 
     async def _find_engine(self) -> Engine:
         neighbours = self._neighbours

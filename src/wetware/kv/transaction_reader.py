@@ -42,10 +42,12 @@ def read_transaction(message: Any, prefix: str) -> tuple[Transaction, list[bytes
     """
     m: Any = message._m  # noqa: SLF001 - slots of the wire layer, here and below
     depth: int = message._d - 1  # noqa: SLF001
+    segment: Segment = message._s  # noqa: SLF001
     data: int = message._o  # noqa: SLF001
+    first: int = message._p  # noqa: SLF001
+    last: int = message._e  # noqa: SLF001
     expected: dict[str, int] = {}
-    found = _locate_list_field(message, _EXPECTED_VERSIONS_OFFSET)
-    if found is not None:
+    if (found := _locate_list_field(m, segment, first + _EXPECTED_VERSIONS_OFFSET, last, depth)) is not None:
         s, o, count, step, size, pointers, _ = found
         for _ in range(count):
             key = prefix + _text(m, s, o + size, o + size + pointers, depth)
@@ -54,8 +56,7 @@ def read_transaction(message: Any, prefix: str) -> tuple[Transaction, list[bytes
             expected[key] = _U64.unpack_from(s, o)[0] if size >= 8 else 0
             o += step
     puts: dict[str, bytes] = {}
-    found = _locate_list_field(message, _PUTS_OFFSET)
-    if found is not None:
+    if (found := _locate_list_field(m, segment, first + _PUTS_OFFSET, last, depth)) is not None:
         s, o, count, step, size, pointers, _ = found
         for _ in range(count):
             at, end = o + size, o + size + pointers
@@ -65,28 +66,24 @@ def read_transaction(message: Any, prefix: str) -> tuple[Transaction, list[bytes
             puts[key] = _data(m, s, at + 8, end, depth)
             o += step
     deletes: list[str] = []
-    found = _locate_list_field(message, _DELETES_OFFSET)
-    if found is not None:
+    if (found := _locate_list_field(m, segment, first + _DELETES_OFFSET, last, depth)) is not None:
         s, o, count, step, size, pointers, _ = found
         for _ in range(count):
             deletes.append(prefix + _text(m, s, o + size, o + size + pointers, depth))
             o += step
     blobs: list[bytes] = []
-    found = _locate_list_field(message, _BLOBS_OFFSET)
-    if found is not None:
+    if (found := _locate_list_field(m, segment, first + _BLOBS_OFFSET, last, depth)) is not None:
         s, o, count, step, size, pointers, _ = found
         for _ in range(count):
             blobs.append(_data(m, s, o + size, o + size + pointers, depth))
             o += step
-    has_lease = data + 8 <= message._p  # noqa: SLF001
-    lease: int = _U64.unpack_from(message._s, data)[0] if has_lease else 0  # noqa: SLF001
+    lease: int = _U64.unpack_from(segment, data)[0] if data + 8 <= first else 0
     # twice as fast as calling the class
     return tuple.__new__(Transaction, (expected, puts, tuple(deletes), lease)), blobs
 
 
-def _locate_list_field(message: Any, offset: int) -> ListLocation | None:
-    p: int = message._p + offset  # noqa: SLF001
-    return list_at(message._m, message._s, p, message._d) if p < message._e else None  # noqa: SLF001
+def _locate_list_field(m: Any, s: Segment, p: int, end: int, depth: int) -> ListLocation | None:
+    return list_at(m, s, p, depth + 1) if p < end else None
 
 
 def _text(m: Any, s: Segment, p: int, end: int, depth: int) -> str:

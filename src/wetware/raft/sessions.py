@@ -23,7 +23,7 @@ from __future__ import annotations
 import enum
 import struct
 from dataclasses import dataclass, field
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from wetware.base.native import mypyc_attr
 from wetware.errors import LocalError, RemoteError
@@ -39,13 +39,16 @@ __all__ = [
     "open_session",
 ]
 
-_OPEN, _COMMAND, _CLOSE = 1, 2, 3
-_MAX_NONCE_BYTES = 64
-_COMMAND_HEADER = struct.Struct("<BQQQ")
-_CLOSE_HEADER = struct.Struct("<BQ")
-_TABLE_HEADER = struct.Struct("<I")
-_SESSION_HEADER = struct.Struct("<QQI")
-_RESULT_HEADER = struct.Struct("<QBI")
+_OPEN: Final = 1
+_COMMAND: Final = 2
+_CLOSE: Final = 3
+_MAX_NONCE_BYTES: Final = 64
+_COMMAND_HEADER: Final = struct.Struct("<BQQQ")
+_COMMAND_HEADER_BYTES: Final = _COMMAND_HEADER.size
+_CLOSE_HEADER: Final = struct.Struct("<BQ")
+_TABLE_HEADER: Final = struct.Struct("<I")
+_SESSION_HEADER: Final = struct.Struct("<QQI")
+_RESULT_HEADER: Final = struct.Struct("<QBI")
 
 
 class Verdict(enum.Enum):
@@ -129,7 +132,7 @@ class Sessions:
             data: the entry's data, from `open_session`, `ClientSession.encode` or `close_session`.
         """
         kind = data[0] if data else 0
-        if kind == _COMMAND and len(data) >= _COMMAND_HEADER.size:
+        if kind == _COMMAND and len(data) >= _COMMAND_HEADER_BYTES:
             return self._decide_command(data)
         if kind == _OPEN and len(data) <= 1 + _MAX_NONCE_BYTES:
             self._table[index] = _Session()
@@ -161,7 +164,7 @@ class Sessions:
         if len(session.results) >= self._max_results:
             return Answer(Verdict.REFUSED, number, sequence)
         # twice as fast as Execute()
-        return tuple.__new__(Execute, (number, sequence, data[_COMMAND_HEADER.size :]))
+        return tuple.__new__(Execute, (number, sequence, data[_COMMAND_HEADER_BYTES:]))
 
     def record(self, execute: Execute, result: bytes, *, ok: bool = True) -> Answer:
         """Record a command's outcome. Call this before the next `decide`.

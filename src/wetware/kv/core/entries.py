@@ -41,12 +41,23 @@ __all__ = [
 ]
 
 FORMAT_VERSION: Final = 1
-_COMMIT, _GRANT, _END = range(3)
-_DONE, _VERSION_MISMATCH, _REFUSED, _FULL = range(4)
+# the kinds of entries
+_COMMIT: Final = 0
+_GRANT: Final = 1
+_END: Final = 2
+# the kinds of outcomes
+_DONE: Final = 0
+_VERSION_MISMATCH: Final = 1
+_REFUSED: Final = 2
+_FULL: Final = 3
 _ENTRY_HEADER: Final = struct.Struct("<BB")  # format, kind
+_ENTRY_HEADER_BYTES: Final = _ENTRY_HEADER.size
+_COMMIT_ENTRY_HEADER: Final = _ENTRY_HEADER.pack(FORMAT_VERSION, _COMMIT)
 _TRANSACTION_HEADER: Final = struct.Struct("<QBBB")  # lease; numbers of expected keys, puts and deletes
+_TRANSACTION_HEADER_BYTES: Final = _TRANSACTION_HEADER.size
 _EXPECTED_VERSION_HEADER: Final = struct.Struct("<HQ")  # key length, version
 _PUT_HEADER: Final = struct.Struct("<HI")  # key length, value length
+_PUT_HEADER_BYTES: Final = _PUT_HEADER.size
 _DELETE_HEADER: Final = struct.Struct("<H")  # key length
 _LEASE_DURATION_FORMAT: Final = struct.Struct("<d")
 _UINT64: Final = struct.Struct("<Q")
@@ -75,10 +86,7 @@ class NewerEntryError(InternalError):
 def encode_commit_entry(transaction: Transaction) -> bytes:
     """Encode the log entry that commits a transaction."""
     expected, puts, deletes, lease = transaction
-    parts = [
-        _ENTRY_HEADER.pack(FORMAT_VERSION, _COMMIT),
-        _TRANSACTION_HEADER.pack(lease, len(expected), len(puts), len(deletes)),
-    ]
+    parts = [_COMMIT_ENTRY_HEADER, _TRANSACTION_HEADER.pack(lease, len(expected), len(puts), len(deletes))]
     for key, version in expected.items():
         name = key.encode()
         parts += [_EXPECTED_VERSION_HEADER.pack(len(name), version), name]
@@ -93,15 +101,17 @@ def encode_commit_entry(transaction: Transaction) -> bytes:
 
 def _decode_transaction(entry: bytes, at: int) -> Transaction:
     lease, expected_count, put_count, delete_count = _TRANSACTION_HEADER.unpack_from(entry, at)
-    at += _TRANSACTION_HEADER.size
+    at += _TRANSACTION_HEADER_BYTES
     expected, puts, deletes = {}, {}, []
+    size: int  # declared, so that compiled code computes the offsets with native integers
+    value_size: int
     for _ in range(expected_count):
         size, version = _EXPECTED_VERSION_HEADER.unpack_from(entry, at)
         at += _EXPECTED_VERSION_HEADER.size + size
         expected[entry[at - size : at].decode()] = version
     for _ in range(put_count):
         size, value_size = _PUT_HEADER.unpack_from(entry, at)
-        middle = at + _PUT_HEADER.size + size
+        middle = at + _PUT_HEADER_BYTES + size
         at = middle + value_size
         puts[entry[middle - size : middle].decode()] = entry[middle:at]
     for _ in range(delete_count):
@@ -136,7 +146,7 @@ def apply(keyspace: Keyspace, entry: bytes) -> bytes:
         raise NewerEntryError(
             "the store's log has an entry written by a newer version of wetware: upgrade this node"
         )
-    at = _ENTRY_HEADER.size
+    at = _ENTRY_HEADER_BYTES
     try:
         if kind == _COMMIT:
             committed = keyspace.commit(_decode_transaction(entry, at))

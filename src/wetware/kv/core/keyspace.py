@@ -133,7 +133,7 @@ class Keyspace:
                 used=self.size,
                 allowed=MAX_STORE_BYTES,
             )
-        gone = [key for key in deletes if key in rows]
+        gone = [key for key in deletes if key in rows] if deletes else []
         if puts or gone:
             self.revision += 1
         revision = self.revision

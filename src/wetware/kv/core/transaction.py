@@ -92,7 +92,8 @@ class Transaction(NamedTuple):
             LocalError: a key is empty or too long, or is written twice.
             LimitError: the transaction has too many keys or bytes.
         """
-        keys = [*self.expected, *self.puts, *self.deletes]
+        expected, puts, deletes, _ = self
+        keys = [*expected, *puts, *deletes]
         if len(keys) > MAX_TRANSACTION_KEYS:
             raise LimitError(
                 f"the transaction has {len(keys)} keys, "
@@ -101,7 +102,11 @@ class Transaction(NamedTuple):
                 used=len(keys),
                 allowed=MAX_TRANSACTION_KEYS,
             )
-        size = sum(map(key_size, keys)) + sum(map(len, self.puts.values()))
+        size = 0
+        for key in keys:
+            size += key_size(key)
+        for value in puts.values():
+            size += len(value)
         if size > MAX_TRANSACTION:
             raise LimitError(
                 f"the transaction has {size} bytes, but the maximum is {MAX_TRANSACTION}: "
@@ -110,7 +115,7 @@ class Transaction(NamedTuple):
                 used=size,
                 allowed=MAX_TRANSACTION,
             )
-        if self.deletes and len({*self.puts, *self.deletes}) < len(self.puts) + len(self.deletes):
+        if deletes and len({*puts, *deletes}) < len(puts) + len(deletes):
             raise LocalError("a transaction can write or delete each key only once")
 
 
@@ -133,7 +138,7 @@ class Committed(NamedTuple):
 
 def key_size(key: str) -> int:
     """Return the length of a key in bytes. Raises `LocalError` if it is empty or too long."""
-    size = len(key.encode(errors="surrogatepass"))
+    size = len(key) if key.isascii() else len(key.encode(errors="surrogatepass"))
     if not 0 < size <= MAX_KEY_BYTES:
         raise LocalError(f"invalid key of {size} bytes: keys must have 1 to {MAX_KEY_BYTES} bytes")
     return size

@@ -23,7 +23,7 @@ import enum
 import struct
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from wetware.base.native import mypyc_attr
 from wetware.raft.core.errors import ConfChangeError, ProtocolError
@@ -59,13 +59,13 @@ __all__ = [
     "payload_size",
 ]
 
-NO_NODE = 0
+NO_NODE: Final = 0
 APPEND_THREAD = 2**64 - 1
 """The address of the local thread that writes the log (only with `Config.async_storage_writes`)."""
 APPLY_THREAD = 2**64 - 2
 """The address of the local thread that applies entries (only with `Config.async_storage_writes`)."""
 
-ENTRY_OVERHEAD_BYTES = 24
+ENTRY_OVERHEAD_BYTES: Final = 24
 """The bytes that are added to each entry's data size when message, in-flight and apply limits are checked."""
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from array import array
 from bisect import bisect_left, bisect_right
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from wetware.raft.core.messages import ENTRY_OVERHEAD_BYTES, Entry, EntryType
 from wetware.raft.log.segments import RecordLocation
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 __all__ = ["EntryIndex"]
 
-_OFFSET_BITS = 32
+_OFFSET_BITS: Final = 32
 
 
 class EntryIndex:

@@ -27,7 +27,7 @@ from __future__ import annotations
 
 import struct
 from enum import IntEnum
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 from zlib import crc32
 
 from wetware.errors import LocalError
@@ -53,18 +53,20 @@ __all__ = [
     "read_record",
 ]
 
-_RECORD_HEADER_FORMAT = struct.Struct("<IIIIIBBHQQ")
-RECORD_HEADER_SIZE = _RECORD_HEADER_FORMAT.size
-_CHECKSUMMED_OFFSET = 8  # where the checksummed part of a record begins
-_CRC_FORMAT = struct.Struct("<I")
-_MAX_PAYLOAD_BYTES = 0x7FFF_FFFF
+_RECORD_HEADER_FORMAT: Final = struct.Struct("<IIIIIBBHQQ")
+RECORD_HEADER_SIZE: Final = _RECORD_HEADER_FORMAT.size
+_CHECKSUMMED_OFFSET: Final = 8  # where the checksummed part of a record begins
+_UNCHECKED_FIELDS_FORMAT: Final = struct.Struct("<II")  # the two parts of `_RECORD_HEADER_FORMAT`
+_CHECKSUMMED_FIELDS_FORMAT: Final = struct.Struct("<IIIBBHQQ")
+_CRC_FORMAT: Final = struct.Struct("<I")
+_MAX_PAYLOAD_BYTES: Final = 0x7FFF_FFFF
 
-_SEGMENT_HEADER_FORMAT = struct.Struct("<8s16sQII")
-SEGMENT_HEADER_SIZE = _SEGMENT_HEADER_FORMAT.size + _CRC_FORMAT.size
-_HEADER_MAGIC = b"wwraft\x00\x01"  # the last byte is the format's version
+_SEGMENT_HEADER_FORMAT: Final = struct.Struct("<8s16sQII")
+SEGMENT_HEADER_SIZE: Final = _SEGMENT_HEADER_FORMAT.size + _CRC_FORMAT.size
+_HEADER_MAGIC: Final = b"wwraft\x00\x01"  # the last byte is the format's version
 
-_DURABILITY_MARK_FORMAT = struct.Struct("<QQII")
-MARK_SIZE = _DURABILITY_MARK_FORMAT.size + _CRC_FORMAT.size
+_DURABILITY_MARK_FORMAT: Final = struct.Struct("<QQII")
+MARK_SIZE: Final = _DURABILITY_MARK_FORMAT.size + _CRC_FORMAT.size
 
 
 class Kind(IntEnum):
@@ -116,12 +118,12 @@ def entry_records(entries: Sequence[Entry], last: int) -> list[Record]:
 
 def encode_batch(
     records: Sequence[Record], *, salt: int, offset: int, prev: int, batch: int
-) -> tuple[bytearray, list[int], int]:
+) -> tuple[bytes, list[int], int]:
     """Encode a batch that will be written at `offset`.
 
     Return the encoded bytes, the offset of each record, and the last checksum.
     """
-    out = bytearray()
+    parts: list[bytes] = []
     offsets = []
     final = len(records) - 1
     for position, (kind, type_, term, index, payload) in enumerate(records):
@@ -130,16 +132,16 @@ def encode_batch(
             raise LocalError(
                 f"an entry of {size} bytes is too large for the log: split it into entries smaller than 2 GiB"
             )
-        here = offset + len(out)
-        body = _RECORD_HEADER_FORMAT.pack(
-            salt, 0, prev, size, batch, kind, type_, position == final, term, index
+        fields = _CHECKSUMMED_FIELDS_FORMAT.pack(
+            prev, size, batch, kind, type_, position == final, term, index
         )
-        prev = crc32(payload, crc32(memoryview(body)[_CHECKSUMMED_OFFSET:], (salt + here) & 0xFFFF_FFFF))
-        offsets.append(here)
-        out += body
-        _CRC_FORMAT.pack_into(out, len(out) - RECORD_HEADER_SIZE + 4, prev)
-        out += payload
-    return out, offsets, prev
+        prev = crc32(payload, crc32(fields, (salt + offset) & 0xFFFF_FFFF))
+        parts.append(_UNCHECKED_FIELDS_FORMAT.pack(salt, prev))
+        parts.append(fields)
+        parts.append(payload)
+        offsets.append(offset)
+        offset += RECORD_HEADER_SIZE + size
+    return b"".join(parts), offsets, prev
 
 
 def read_record(data: memoryview, at: int, *, salt: int, offset: int) -> StoredRecord | None:

@@ -24,7 +24,7 @@ Everything is little-endian.
 from __future__ import annotations
 
 import struct
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 from zlib import crc32
 
 from wetware.raft.core import Entry, EntryType, Message, MessageType, Snapshot, is_local_target
@@ -47,16 +47,18 @@ __all__ = [
     "message_size",
 ]
 
-_MAGIC = b"ww\x01"
-_MESSAGE_HEADER = struct.Struct("<BBQQQQQQQHI")
-_ENTRY_HEADER = struct.Struct("<QQBI")
-_SNAPSHOT_HEADER = struct.Struct("<QQQQQQI")
-_LENGTH_FORMAT = struct.Struct("<I")
-_REJECT_FLAG = 1
-_MESSAGE_TYPES = {
+_MAGIC: Final = b"ww\x01"
+_MESSAGE_HEADER: Final = struct.Struct("<BBQQQQQQQHI")
+_ENTRY_HEADER: Final = struct.Struct("<QQBI")
+_ENTRY_HEADER_BYTES: Final = _ENTRY_HEADER.size
+_SNAPSHOT_HEADER: Final = struct.Struct("<QQQQQQI")
+_LENGTH_FORMAT: Final = struct.Struct("<I")
+_LENGTH_BYTES: Final = _LENGTH_FORMAT.size
+_REJECT_FLAG: Final = 1
+_MESSAGE_TYPES: Final = {
     int(kind): kind for kind in MessageType if kind not in LOCAL_TYPES and kind is not MessageType.SNAP
 }
-_ENTRY_TYPES = {int(kind): kind for kind in EntryType}
+_ENTRY_TYPES: Final = {int(kind): kind for kind in EntryType}
 
 
 class Item(NamedTuple):
@@ -77,11 +79,12 @@ def decode_item(command: bytes) -> Item:
     Raises:
         ProtocolError: the bytes are not an item.
     """
-    if len(command) >= _LENGTH_FORMAT.size:
-        end = _LENGTH_FORMAT.size + _LENGTH_FORMAT.unpack_from(command)[0]
+    if len(command) >= _LENGTH_BYTES:
+        key_size: int = _LENGTH_FORMAT.unpack_from(command)[0]
+        end = _LENGTH_BYTES + key_size
         if end <= len(command):
             # twice as fast as Item()
-            return tuple.__new__(Item, (command[_LENGTH_FORMAT.size : end], command[end:]))
+            return tuple.__new__(Item, (command[_LENGTH_BYTES:end], command[end:]))
     raise ProtocolError("a command in the log cannot be decoded as a key and a value")
 
 
@@ -90,7 +93,7 @@ def message_size(message: Message) -> int:
     return (
         _MESSAGE_HEADER.size
         + len(message.context)
-        + sum([_ENTRY_HEADER.size + len(entry[3]) for entry in message.entries])
+        + sum([_ENTRY_HEADER_BYTES + len(entry[3]) for entry in message.entries])
     )
 
 
@@ -150,7 +153,7 @@ def decode_batch(data: bytes | memoryview, self_id: int, peer: int | None = None
             entries = []
             for _ in range(count):
                 entry_term, entry_index, entry_kind, size = _ENTRY_HEADER.unpack_from(data, at)
-                at += _ENTRY_HEADER.size
+                at += _ENTRY_HEADER_BYTES
                 entries.append(
                     tuple.__new__(
                         Entry, (entry_term, entry_index, _ENTRY_TYPES[entry_kind], data[at : at + size])

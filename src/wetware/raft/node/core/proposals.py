@@ -17,10 +17,8 @@ Tests: `tests/raft/test_node_proposals.py`.
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
-from wetware.base.native import mypyc_attr
 from wetware.raft.core.errors import NoLeaderError, OverloadedError
 from wetware.raft.node.errors import OutcomeUnknownError
 from wetware.raft.sessions import Answer, ClientSession, Verdict, close_session, encode_command, open_session
@@ -38,20 +36,27 @@ Outcome = tuple[Any, "Answer | WetwareError"]
 """A token with the outcome of its command."""
 
 
-@mypyc_attr(serializable=True)
-@dataclass(slots=True, eq=False)
 class _PendingCommand:
-    """A command that was submitted, and whose outcome is not known yet."""
+    """A command that was submitted, and whose outcome is not known yet.
 
-    command: bytes
-    """The bare command if it is in this member's own session, otherwise the data of the log entry."""
-    tokens: list[tuple[Any, float]] = field(default_factory=list)
-    session: ClientSession | None = None
-    """This member's own session, if the command's number was assigned from it."""
-    number: int = 0
-    attempts: int = 0
-    retry_at: float = 0.0
-    staged: bool = False
+    It is not a dataclass, because the constructor of a dataclass is never compiled.
+
+    Attributes:
+        command: the bare command if it is in this member's own session, otherwise the data of the log entry.
+        tokens: the tokens of its callers, with their deadlines.
+        session: this member's own session, if the command's number was assigned from it.
+    """
+
+    __slots__ = ("attempts", "command", "number", "retry_at", "session", "staged", "tokens")
+
+    def __init__(self, command: bytes, tokens: list[tuple[Any, float]], retry_at: float = 0.0) -> None:
+        self.command = command
+        self.tokens = tokens
+        self.retry_at = retry_at
+        self.session: ClientSession | None = None
+        self.number = 0
+        self.attempts = 0
+        self.staged = False
 
 
 class Proposals:
@@ -191,7 +196,7 @@ class Proposals:
         if own is None:
             if not self._nonce:
                 self._nonce = self._randbytes(16)
-                self._stage_command(self._nonce, _PendingCommand(open_session(self._nonce), retry_at=now))
+                self._stage_command(self._nonce, _PendingCommand(open_session(self._nonce), [], now))
             return
         while self._own_waiting and self._own_numbers < self._max_own_in_flight:
             pending = next(iter(self._own_waiting))
