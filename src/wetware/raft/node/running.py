@@ -311,8 +311,8 @@ class MemberRuntime:
             if self._had_event:
                 self._had_event = False
                 member.advance(self._loop.time())
-                self._set_timer()
                 self._links.send()
+                self._set_timer()
             if self._start_next_log_write():
                 self._links.send()  # acknowledgements
                 self._had_event = True
