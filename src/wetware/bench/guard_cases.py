@@ -288,4 +288,5 @@ CASES: Final[dict[str, tuple[str, Case]]] = {
     "log": ("a durable entry", _durable_log_case),
     "remote spawn": ("a remote spawn and monitor", _node_case("remote_spawn_case")),
     "job": ("a job, from `add` to its removal", _node_case("job_case")),
+    "put": ("a put and its watch, one member", _node_case("put_case")),
 }

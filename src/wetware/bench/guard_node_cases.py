@@ -1,14 +1,14 @@
-"""The regression guard's workloads that need a node: spawning a remote process, and running a job.
+"""The regression guard's workloads that need a node or a store: a remote spawn, a job, and a put.
 
 They count the node's own work. To keep the counts independent of timing, no guest runs (each process exits as
-it starts), the store has no Raft log, and the event loop's clock advances only when a case advances it.
+it starts), the store uses no disk, and the event loop's clock advances only when a case advances it.
 """
 
 from __future__ import annotations
 
 import asyncio
 import itertools
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, contextmanager
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from wetware.capnp.rpc.vat import Vat
@@ -18,12 +18,15 @@ from wetware.cluster.keys.identity import PeerId
 from wetware.host.account_sessions import AccountSessions
 from wetware.kv.core.entries import apply, encode_commit_entry, outcome_of
 from wetware.kv.core.keyspace import Keyspace
+from wetware.kv.embedded import EmbeddedEngine
 from wetware.kv.internal_records import InternalRecords
 from wetware.kv.server import StoreService
 from wetware.kv.watches import AwaitedWatch, Watches
 from wetware.node import Node
 from wetware.process.reasons import Exited
+from wetware.raft.node.store import MemoryLog
 from wetware.schema.core_capnp import Executor, Session
+from wetware.schema.store_capnp import Store
 from wetware.wasm.engine import wat_to_wasm
 from wetware.work.access import NodeAccess
 from wetware.work.jobs import Jobs
@@ -33,13 +36,13 @@ from wetware.work.node.job_runner import JobRunner
 from wetware.work.node.worker import Worker
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Iterable, Sequence
+    from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
     from pathlib import Path
 
     from wetware.bench.guard_cases import Run, Traffic
     from wetware.kv.core.transaction import Committed, Event, Item, Lease, Transaction
 
-__all__ = ["job_case", "remote_spawn_case"]
+__all__ = ["job_case", "put_case", "remote_spawn_case"]
 
 _EMPTY_PROGRAM: Final = b'(module (memory (export "memory") 1) (func (export "_start")))'
 _ACCOUNT: Final = PeerId.from_public_key(bytes(32))
@@ -58,18 +61,25 @@ class _ManualClock:
         return self.now
 
 
+@contextmanager
+def _manual_loop_clock() -> Iterator[_ManualClock]:
+    """Replace the event loop's clock, so that no timer fires until the clock is advanced."""
+    loop: Any = asyncio.get_running_loop()
+    loop.time = _ManualClock(loop.time())
+    try:
+        yield loop.time
+    finally:
+        del loop.time
+
+
 @asynccontextmanager
 async def _node_without_guests(folder: Path) -> AsyncIterator[tuple[Node, bytes, _ManualClock]]:
     """Yield a node that runs no guest code, a loaded program, and a manual event loop clock."""
-    loop: Any = asyncio.get_running_loop()
     async with Node(features=False, cache=False, blob_dir=folder / "blobs") as node:
         await node.load(program := wat_to_wasm(_EMPTY_PROGRAM))
         cast("Any", node.guests.executor)._scheduler.start = lambda _fiber: Exited(0)  # noqa: SLF001 - see above
-        loop.time = _ManualClock(loop.time())
-        try:
-            yield node, program, loop.time
-        finally:
-            del loop.time
+        with _manual_loop_clock() as clock:
+            yield node, program, clock
 
 
 @asynccontextmanager
@@ -89,6 +99,30 @@ async def remote_spawn_case(folder: Path, _traffic: Traffic) -> AsyncIterator[Ru
                 assert await (await remote.spawn(cid)).monitor() == Exited(0)
 
         yield run
+
+
+@asynccontextmanager
+async def put_case(_folder: Path, _traffic: Traffic) -> AsyncIterator[Run]:
+    """Write a key through a connection, and receive the event. The store has one Raft member."""
+    engine = EmbeddedEngine(1, cast("Any", None), log=MemoryLog(), founder=True)
+    service: StoreService[PeerId] = StoreService(lambda: engine)
+    service.local_engine = lambda: engine
+    async with Vat() as vat, Vat(service.handle(_ACCOUNT)) as other:
+        store = vat.connect_memory(other)[0].bootstrap(Store)
+
+        async def run(count: int) -> None:
+            for _ in range(count):
+                watch = store.watch(prefix="key", since=engine.keyspace.revision)
+                written = await store.commit(transaction={"puts": [{"key": "key", "value": bytes(100)}]})
+                assert [event.version for event in (await watch).events] == [written.revision]
+
+        with _manual_loop_clock():
+            await engine.start()
+            try:
+                yield run
+            finally:
+                service.close()
+                await engine.stop()
 
 
 class _MemoryEngine:
