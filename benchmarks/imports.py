@@ -32,9 +32,9 @@ async def snippets(report, rounds):
     async with wetware.Node() as node:
         for name, (source, needs) in SNIPPETS.items():
             await node.prepare(**needs)
-            results = [await node.run(source, limits=LIMITS, **needs) for _ in range(1 + rounds)]
+            results = [await node.run(source, limits=LIMITS, **needs) for _ in range(2 + rounds)]
             assert all(result.ok for result in results), results[0].stderr
-            report.add(f"snippet: {name}", median([result.cpu for result in results[1:]]) * 1000, "ms")
+            report.add(f"snippet: {name}", median([result.cpu for result in results[2:]]) * 1000, "ms")
 
 
 def cpu_seconds_of_run(script):
