@@ -34,8 +34,8 @@ RESULTS_DIRECTORY = ROOT / "build" / "bench"
 BLOCK = re.compile(r"(<!-- figures: (\w+) -->\n).*?(<!-- end -->)", re.DOTALL)
 MAX_OTHER_CPUS = 0.15
 """The average number of CPUs that unrelated processes may use during a benchmark."""
-OPTIMISED_MARKER = "interpreter-is-optimised"
-"""A file next to the package, which records that `wasm-opt` was installed when its interpreter was built."""
+OPTIMISED_MARKER = "wetware/interpreter-is-optimised"
+"""A file in the built package, which records that `wasm-opt` was installed when its interpreter was built."""
 
 RUNS = {  # table: the benchmark and its parts
     "processes": ("peers", "spawn", "memory", "remote", "death"),
@@ -98,7 +98,6 @@ def select_package(package):
 
 def add_optimised_interpreter(package):
     """Build the guest interpreter into the selected package, as for a wheel, if `wasm-opt` is installed."""
-    (package / OPTIMISED_MARKER).unlink(missing_ok=True)
     if shutil.which("wasm-opt"):
         say("building and optimising the guest interpreter")
         subprocess.run([sys.executable, "-c", WRITE_INTERPRETER], check=True)

@@ -34,11 +34,10 @@ from report import options as parse
 
 # isort: split
 import wetware
-from wetware.bench.measuring import available_cpus
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 
 START = "from wetware.cli.main import main; main()"
-WORKERS = 2 * len(available_cpus())
+WORKERS = 2 * (os.cpu_count() or 1)  # as many jobs as a node runs concurrently
 JOBS, ROUNDS = 400, 7
 DURABLE, SUBPROCESS, PLAIN = "wetware jobs", "Celery, one subprocess per task", "Celery, plain tasks"
 LOCAL_POOL, REMOTE_POOL = "node.pool(), embedded node", "client.pool(), separate node"

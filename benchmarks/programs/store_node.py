@@ -26,7 +26,7 @@ async def main(folder, name):
     ):
         await vat.listen_unix(str(folder / f"{name}.sock"))
         while await asyncio.to_thread(sys.stdin.readline):
-            engine = node.guests.store.own.engine
+            engine = node.features.kv.store.own.engine
             status = None if engine is None else engine.node.status()
             print(
                 0 if status is None else len(status.voters),
