@@ -243,6 +243,26 @@ def clock_at_rest():
     return Clock(lambda: False, lambda: None, lambda fiber: None, lambda fiber: None)
 
 
+def test_tick_is_postponed_until_a_fiber_has_run_for_the_minimum_slice():
+    events, ticked = [], threading.Event()
+
+    def running_since():
+        events.append("just started" if len(events) < 3 else "started long ago")
+        return time.monotonic() - (events[-1] == "started long ago")
+
+    def tick():
+        events.append("tick")
+        ticked.set()
+
+    clock = Clock(lambda: not ticked.is_set(), tick, print, print, running_since)
+    clock.start()
+    ticked.wait(60)
+    ticked.set()
+    clock.stop()
+    clock.join()
+    assert events == [*["just started"] * 3, "started long ago", "tick"]
+
+
 def size(clock):
     return len(clock._heap)
 

@@ -4,7 +4,7 @@ import itertools
 
 import pytest
 
-from wetware.wasm.preemption import TICK_SECONDS
+from wetware.wasm.preemption import MIN_SLICE_SECONDS, TICK_SECONDS
 from wetware.wasm.thread_hop import (
     MAX_MEASUREMENT_NS,
     MAX_THREAD_SWITCH_NS,
@@ -29,6 +29,7 @@ def test_scheduling_thresholds_are_in_ascending_order_and_below_the_preemption_i
     for hop in (MIN_THREAD_SWITCH_NS, MAX_THREAD_SWITCH_NS):
         thresholds = LoopThreadThresholds.from_thread_switch_time(hop)
         assert thresholds.tiny < thresholds.short < thresholds.long < TICK_SECONDS * 1e9
+        assert thresholds.long > MIN_SLICE_SECONDS * 1e9
 
 
 @pytest.mark.parametrize("bad", [[0], [10**10], [10**10] * 3, [0, *[10**10] * 3]])

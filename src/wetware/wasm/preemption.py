@@ -3,7 +3,8 @@
 Invariants:
 
 1. While any thread is polling a fiber, the epoch advances every `TICK_SECONDS`. When none has for a while,
-   ticking stops.
+   ticking stops. A tick is postponed until some fiber has run for `MIN_SLICE_SECONDS`, so no slice lasts
+   longer than `TICK_SECONDS` because of that.
 2. A fiber has at most one live heap entry for sleeping and one for its deadline. Entries are numbered, which
    distinguishes them from older ones for the same time. Stale entries are counted, and swept once they
    outnumber the rest, so no pattern of sleeps can grow the heap without bound.
@@ -25,6 +26,9 @@ __all__ = ["Clock"]
 
 TICK_SECONDS: Final = 0.005
 """The time slice: how long a fiber computes before another fiber on its thread gets a turn."""
+MIN_SLICE_SECONDS: Final = 0.0018
+"""How long a fiber must have run before a tick is due. Preempting a short run moves it to another thread,
+which doubles its latency. This is below every `Thresholds.long`, so the delay causes no penalty."""
 MAX_IDLE_TICKS: Final = 20
 """The number of idle ticks after which ticking stops."""
 MAX_WAIT_SECONDS: Final = 3600.0
@@ -60,6 +64,7 @@ class Clock(Generic[_FiberT]):
         tick: Ends the current time slices.
         wake: Makes a sleeping fiber runnable.
         expire: Ends a fiber whose deadline has passed.
+        running_since: Returns the `time.monotonic` time at which the longest-running fiber got its thread.
     """
 
     def __init__(
@@ -68,8 +73,10 @@ class Clock(Generic[_FiberT]):
         tick: Callable[[], None],
         wake: Callable[[_FiberT], None],
         expire: Callable[[_FiberT], None],
+        running_since: Callable[[], float] = lambda: 0.0,
     ) -> None:
         self._running = running
+        self._running_since = running_since
         self._tick = tick
         self._actions = (wake, expire)
         self._condition = threading.Condition(threading.Lock())
@@ -202,8 +209,11 @@ class Clock(Generic[_FiberT]):
             now = time.monotonic()
             if now >= next_tick:
                 next_tick = now + TICK_SECONDS
-                if self._running():
-                    idle = 0
-                    self._tick()
-                else:
+                if not self._running():
                     idle += 1
+                    continue
+                idle = 0
+                if (earliest := self._running_since() + MIN_SLICE_SECONDS) > now:
+                    next_tick = earliest
+                else:
+                    self._tick()

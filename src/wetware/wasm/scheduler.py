@@ -26,6 +26,7 @@ import weakref
 from collections import deque
 from collections.abc import Callable
 from functools import partial
+from itertools import compress
 from queue import SimpleQueue
 from typing import Final
 
@@ -83,7 +84,14 @@ class Scheduler:
         self._reporting = False
         count = runners or os.cpu_count() or 1
         self._polling = [False] * (count + 1)  # the last one is the event loop's thread
-        self.clock = Clock(self._is_any_thread_polling, engine.tick, self.wake, self._enforce_deadline)
+        self._turn_starts = [0.0] * (count + 1)  # when each thread took its current fiber
+        self.clock = Clock(
+            self._is_any_thread_polling,
+            engine.tick,
+            self.wake,
+            self._enforce_deadline,
+            self._oldest_turn_start,
+        )
         self._threads = [
             threading.Thread(target=self._run, args=(index,), name=f"ww-runner-{index}")
             for index in range(count)
@@ -110,6 +118,9 @@ class Scheduler:
 
     def _is_any_thread_polling(self) -> bool:
         return True in self._polling
+
+    def _oldest_turn_start(self) -> float:
+        return min(compress(self._turn_starts, self._polling), default=time.monotonic())
 
     def _runners_have_work(self) -> bool:
         return not self._abandoned and (not self._tokens.empty() or True in self._polling)
@@ -264,6 +275,9 @@ class Scheduler:
         The calling thread must own the fiber.
         """
         polling, here = self._polling, index == len(self._threads)
+        # A turn inside another fiber's host call must not reset the time, or that fiber could avoid ticks.
+        if not polling[index]:
+            self._turn_starts[index] = time.monotonic()
         while True:
             if _pending_exit(fiber) is not None:
                 return self._finish_fiber(fiber, here=here)
