@@ -6,10 +6,11 @@ from functools import partial
 import pytest
 
 from wetware import Usage
+from wetware.capnp.client import hook_of
 from wetware.errors import BrokenError
 from wetware.host import direct_calls
 from wetware.host.direct_calls import MAX_CALL_BYTES, MAX_OPEN_CALLS, DirectCalls
-from wetware.schema.host_object_capnp import HostObject_Server
+from wetware.schema.host_object_capnp import HostObject, HostObject_Server
 from wetware.spawn.host_objects import exported
 from wetware.wasm.loop_thread import LoopThread
 
@@ -161,6 +162,21 @@ async def test_ungranted_oversized_duplicate_and_late_calls_are_refused():
     assert calls.take_reply(guest, 1).startswith("xTypeError\0")
     calls.close()
     assert not calls.send(guest, 2, "f", "", b"[[1],{}]")
+
+
+def failing(kind):
+    raise {"reported": KeyError("tea"), "hidden": OSError("secret"), "exit": SystemExit(3)}[kind]
+
+
+@pytest.mark.parametrize("kind", ["reported", "hidden", "exit"])
+async def test_exported_object_fails_in_the_same_way_with_and_without_a_message(kind):
+    server, guest = exported(failing), Guest()
+    calls = DirectCalls({"server": server, "client": HostObject(hook_of(server))}, ())
+    for number, name in enumerate(["server", "client"]):
+        calls.send(guest, number, name, "", f'[["{kind}"],{{}}]'.encode())
+    without_message, with_message = calls.take_reply(guest, 0), calls.take_reply(guest, 1)
+    assert without_message == with_message
+    assert without_message[0] == ("f" if kind == "exit" else "x")
 
 
 @pytest.fixture

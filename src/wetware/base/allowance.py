@@ -45,6 +45,8 @@ class UsageLimiter:
 
         Raises `LimitError` if no use is left.
         """
+        if not self._remaining:
+            return
         names: list[str | None] = [kind for kind in kinds if kind in self._remaining]
         for name in names or (names := [None]):
             if self._remaining.get(name) == 0:

@@ -7,7 +7,8 @@ results of a `HostObject` are plain data, so the guest passes them in one host c
 Invariants:
 
 1. A call takes the same path as one from the connection, through every leash, span and revocable proxy. It is
-   counted in the same usage, and fails with the same errors.
+   counted in the same usage, and fails with the same errors. If the capability is the exported object itself,
+   nothing can inspect the call, so no message is built for it (`_ExportedObjectCalls`).
 2. A call that is not accepted has no effect, and the guest repeats it over its connection. So the limits here
    restrict no program.
 3. Calls start in the order of sending, on the event loop. None starts while the guest has more than
@@ -22,20 +23,24 @@ from __future__ import annotations
 import asyncio
 import threading
 from collections import deque
-from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from functools import lru_cache, partial
+from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from wetware.capnp.client import hook_of
 from wetware.capnp.pending import when_done
+from wetware.capnp.rpc.core.local import LocalCap
 from wetware.capnp.rpc.exceptions import OverloadedError, encode_error_for_peer
 from wetware.capnp.rpc.runner import Runner
+from wetware.capnp.server_base import ServerBase
 from wetware.errors import WetwareError
 from wetware.schema.host_object_capnp import HostObject
+from wetware.spawn.host_objects import exported_method_names
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from wetware.capnp.pending import PendingCall
+    from wetware.capnp.rpc.core.local import LocalCall
     from wetware.spawn.usage import Usage
     from wetware.wasm.streams.waker import Waker
 
@@ -52,15 +57,41 @@ MAX_UNREAD_BYTES: Final = 16 << 20
 class _Call:
     """One open call. `pending` is set once it has started."""
 
-    __slots__ = ("arguments", "is_cancelled", "method", "name", "number", "pending")
+    __slots__ = ("arguments", "is_cancelled", "method", "name", "number", "pending", "target")
 
-    def __init__(self, number: int, name: str, method: str, arguments: bytes) -> None:
+    def __init__(self, number: int, name: str, target: Any, method: str, arguments: bytes) -> None:
         self.number = number
         self.name = name
+        self.target = target
         self.method = method
         self.arguments = arguments
-        self.pending: PendingCall[Any] | None = None
+        self.pending: PendingCall[Any] | LocalCall | None = None
         self.is_cancelled = False
+
+    def reader(self) -> _Call:
+        """Return this call, which takes the place of a message for `_ExportedObjectCalls`."""
+        return self
+
+
+def _call_exported_object(_server: object, call: Any, context: object) -> Any:
+    return call.target.call(method=call.method, arguments=call.arguments, number="", context=context)
+
+
+class _ExportedObjectCalls(ServerBase):
+    """A server that passes a `_Call` to its exported object, and returns the fields of the results as a dict.
+
+    Building and reading two messages would take half of the host's time for a call. The calls still go
+    through the `Runner`, so they keep their order among other calls, and get a task if they suspend.
+    """
+
+    __slots__ = ()
+
+    METHODS: ClassVar[Any] = {(0, 0): ("call", _call_exported_object)}
+
+
+@lru_cache(1)
+def _exported_object_calls(runner: Runner) -> LocalCap:
+    return LocalCap(_ExportedObjectCalls(), runner)
 
 
 class DirectCalls:
@@ -94,12 +125,13 @@ class DirectCalls:
 
     # --- on the thread that runs the guest ---
     def send(self, waker: Waker, number: int, name: str, method: str, arguments: bytes) -> bool:
-        if name not in self._capabilities or len(method) + len(arguments) > MAX_CALL_BYTES:
+        target = self._capabilities.get(name)
+        if target is None or len(method) + len(arguments) > MAX_CALL_BYTES:
             return False
         with self._lock:
             if number in self._calls or len(self._calls) >= MAX_OPEN_CALLS:
                 return False
-            self._calls[number] = call = _Call(number, name, method, arguments)
+            self._calls[number] = call = _Call(number, name, target, method, arguments)
             self._queued.append(call)
         self._schedule(waker)
         return True
@@ -144,12 +176,13 @@ class DirectCalls:
         """Start the queued calls, and carry out cancellations."""
         self._is_scheduled = False  # first: a call that is queued from now on schedules another delivery
         if self._queued:
-            agenda = Runner.current().agenda
+            runner = Runner.current()
+            agenda = runner.agenda
             # Run the handlers now, so that a guest on this thread gets its reply within its time slice.
             was_busy, agenda.busy = agenda.busy, True
             try:
                 while self._queued and self._unread_bytes <= PAUSE_AT_UNREAD_BYTES:
-                    self._start(self._queued.popleft())
+                    self._start(self._queued.popleft(), runner)
                     if not was_busy:
                         agenda.run()
             finally:
@@ -165,25 +198,33 @@ class DirectCalls:
                         self._queued.remove(call)
             _cancel_all(cancelled)
 
-    def _start(self, call: _Call) -> None:
+    def _start(self, call: _Call, runner: Runner) -> None:
         for usage in self._usages:
             usage.calls += 1
             usage.bytes += len(call.arguments)
+        if exported_method_names(call.target) is not None:
+            call.pending = _exported_object_calls(runner).send(0, 0, call)  # type: ignore[arg-type]  # see `reader`
+            call.pending.listen(partial(self._finish_exported, call))
+            return
         try:
             client = self._clients.get(call.name)
             if client is None:
-                client = self._clients[call.name] = HostObject(hook_of(self._capabilities[call.name]))
+                client = self._clients[call.name] = HostObject(hook_of(call.target))
             call.pending = client.call(method=call.method, arguments=call.arguments)
         except WetwareError as error:
-            self._finish(call, None, error)
+            self._finish(call, _encode_failure(error))
         else:
-            when_done(call.pending, partial(self._finish, call))
+            when_done(call.pending, lambda *outcome: self._finish(call, _encode_outcome(*outcome)))
 
-    def _finish(self, call: _Call, results: Any, error: BaseException | None) -> None:
+    def _finish_exported(self, call: _Call, answer: Any) -> None:
+        failure = answer.failure
+        self._finish(call, _encode_results(**answer.content) if failure is None else _encode_failure(failure))
+
+    def _finish(self, call: _Call, reply: str) -> None:
         call.pending = None
         if self._unread_bytes > MAX_UNREAD_BYTES:
             error = OverloadedError(f"the caller is not reading: {self._unread_bytes} bytes are queued")
-        reply = _encode_reply(results, error)
+            reply = _encode_failure(error)
         with self._lock:
             if call.is_cancelled:
                 return
@@ -203,7 +244,7 @@ class DirectCalls:
         self._capabilities, self._waiting = {}, None
         for held in (self._calls, self._queued, self._cancelled, self._replies, self._clients):
             held.clear()
-        if clients:
+        if calls or clients:
             # Later, because this runs the callee's code, which may use the process table. With `call_soon`,
             # the loop would look busy, which sends the next run to another thread.
             asyncio.get_running_loop().call_later(0, _release, calls, clients)
@@ -220,14 +261,22 @@ def _cancel_all(calls: Sequence[_Call]) -> None:
             call.pending.cancel()
 
 
-def _encode_reply(results: Any, error: BaseException | None) -> str:
-    """Encode the outcome of a call as `guest.wit` specifies."""
+def _encode_outcome(results: Any, error: BaseException | None) -> str:
+    """Encode the outcome of an RPC call as `guest.wit` specifies."""
     if error is None:
         try:
             if raised := results.raised:
-                return f"x{raised}\0{results.message}"
-            return "r" + str(results.result, "latin-1")
+                return _encode_results(raised=raised, message=results.message)
+            return _encode_results(results.result)
         except WetwareError as malformed:  # the callee may be on another node
             error = malformed
+    return _encode_failure(error)
+
+
+def _encode_results(result: bytes = b"", raised: str = "", message: str = "") -> str:
+    return f"x{raised}\0{message}" if raised else "r" + str(result, "latin-1")
+
+
+def _encode_failure(error: BaseException) -> str:
     kind, reason = encode_error_for_peer(error)
     return f"f{kind}{reason}"

@@ -22,6 +22,7 @@ import inspect
 import logging
 from collections.abc import Mapping
 from contextvars import ContextVar
+from types import FunctionType
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base import plain_data
@@ -129,6 +130,10 @@ def as_capability(given: object) -> Client | Server:
     A client or server is returned as is. For a process, channel or store, its capability is returned. Any
     other value goes through `exported`, which raises `LocalError` if it cannot be exported.
     """
+    if isinstance(given, FunctionType):  # the usual grant of a run, for which `exported` has nothing to check
+        return _ExportedObject({"": given}, UsageLimiter(None, "calls"))
+    if isinstance(given, Client | Server):
+        return given
     found = capability_of(given)
     return found if isinstance(found, Client | Server) else exported(given)
 
@@ -173,21 +178,23 @@ class _ExportedObject(HostObject_Server):
             return _error_reply(PermissionError(str(error)))
         except (TypeError, ValueError) as error:
             return _error_reply(TypeError(str(error)))
-        async with self._semaphore:
-            if number:
-                _idempotency_key.set(number)
-            try:
-                result = function(*args, **kwargs)
-                if inspect.isawaitable(result):
-                    result = await result
-                return {"result": plain_data.encode(result)}
-            except _REPORTED_ERRORS as error:
-                return _error_reply(error)
-            except Exception:  # noqa: BLE001 - the function may raise anything
-                _log.exception("a host function called by a guest failed")
-                return _error_reply(
-                    RuntimeError("the host's function has failed; see the host's log for the cause")
-                )
+        if number:
+            _idempotency_key.set(number)
+        await self._semaphore.acquire()
+        try:
+            result = function(*args, **kwargs)
+            if inspect.isawaitable(result):
+                result = await result
+            return {"result": plain_data.encode(result)}
+        except _REPORTED_ERRORS as error:
+            return _error_reply(error)
+        except Exception:  # noqa: BLE001 - the function may raise anything
+            _log.exception("a host function called by a guest failed")
+            return _error_reply(
+                RuntimeError("the host's function has failed; see the host's log for the cause")
+            )
+        finally:
+            self._semaphore.release()
 
 
 def _error_reply(error: Exception) -> dict[str, str]:
