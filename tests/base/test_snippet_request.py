@@ -17,6 +17,13 @@ def test_output_of_the_fast_encoder_is_readable_by_the_plain_data_decoder(source
     assert snippet_request.decode(content.decode()) == plain_data.decode(content)
 
 
+@pytest.mark.parametrize("names", [["f"], ["price", "größe", "shop"], ['","', "]}", ""]])
+def test_fast_encoding_carries_the_names_of_capabilities(names):
+    content = snippet_request.encode(TOKEN, "1", names)
+    expected = {"token": TOKEN, "source": "1", **USUAL, "capabilities": names}
+    assert plain_data.decode(content) == snippet_request.decode(content.decode()) == expected
+
+
 @pytest.mark.parametrize(
     "other",
     [
@@ -24,6 +31,8 @@ def test_output_of_the_fast_encoder_is_readable_by_the_plain_data_decoder(source
         {"token": TOKEN, "source": "1", "more": 1, **USUAL},
         {"token": TOKEN, "source": "1", **USUAL, "values": {"a": 1}},
         {"token": "", "source": "1", **USUAL},
+        {"token": TOKEN, "source": "1", **USUAL, "persistent": True},
+        {"token": TOKEN, "source": "1", **USUAL, "capabilities": ["f"], "more": ["g"]},
         {"interrupt": True},
     ],
 )

@@ -166,3 +166,26 @@ async def test_cpu_times_of_snippets_add_up_to_the_process_total_and_exclude_sta
     async with node.interpreter(values={"data": list(range(300_000))}) as python:
         first = (await python.run("1 + 1")).cpu
         assert 0 < first < python._process.info().cpu / 2  # most of it was for decoding the values
+
+
+async def test_each_snippet_gets_a_usable_stdin_whatever_the_previous_one_did_with_its_own(node):
+    wrap = "wrapper = io.TextIOWrapper(sys.stdin.buffer)"
+    async with node.interpreter() as python:
+        await python.run("import io, sys")
+        for misuse in ("sys.stdin.close()", "sys.stdin.detach(); None", "sys.stdin = None", wrap):
+            assert (await python.run(misuse)).ok
+            assert (await python.run(f"{wrap}\nsys.stdin.read() + wrapper.read()")).value == "", misuse
+        assert (await python.run("sys.stdin.read(1)", stdin="ab")).value == "a"
+        assert (await python.run("sys.stdin.read()")).value == ""
+
+
+async def test_event_loop_runs_one_more_iteration_after_a_snippet_that_awaits(node):
+    async with node.interpreter() as python:
+        await python.run("import asyncio\nseen = []\nasync def note(what): seen.append(what)")
+        await python.run("task = asyncio.create_task(note('task')); await note('snippet')")
+        await python.run(
+            "asyncio.get_running_loop().call_later(0, seen.append, 'timer'); await note('again')"
+        )
+        assert (await python.run("seen")).value == ["snippet", "task", "again", "timer"]
+        stopped = await python.run("asyncio.get_running_loop().stop()\nawait asyncio.Event().wait()")
+        assert "RuntimeError: Event loop stopped before Future completed." in stopped.stderr

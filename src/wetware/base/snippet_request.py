@@ -2,16 +2,19 @@
 
 The request is plain data like any other, but a fresh interpreter takes as long to parse it as to compile
 several lines of source. The constant part of the request therefore comes last, so that the decoder can
-compare that part instead of parsing it.
+compare that part instead of parsing it. Only the names of the granted functions follow it.
 """
 
 from __future__ import annotations
 
 from json.decoder import scanstring  # type: ignore[attr-defined]  # the stubs leave it out
 from json.encoder import encode_basestring_ascii
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base import plain_data
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
 
 __all__ = [
     "MAX_FILE_BYTES",
@@ -51,7 +54,8 @@ def default_fields() -> dict[str, Any]:
 
 
 _DEFAULT_FIELDS: Final = default_fields()
-_REQUEST_SUFFIX: Final = "," + plain_data.encode(_DEFAULT_FIELDS)[1:].decode()
+_REQUEST_SUFFIX: Final = "," + plain_data.encode(_DEFAULT_FIELDS)[1:].decode().removesuffix("]}")
+"""The text between the source and the names in "capabilities", which is the last field."""
 _TOKEN_OFFSET: Final = len(_REQUEST_PREFIX)
 _TOKEN_END: Final = _TOKEN_OFFSET + _TOKEN_LENGTH
 _SOURCE_OFFSET: Final = _TOKEN_END + len(_REQUEST_SEPARATOR)
@@ -78,26 +82,29 @@ def _decode_persistent_request(content: str) -> dict[str, Any] | None:
     return {"source": source, "name": name, "stdin": b"", "values": {}, "files": {}}
 
 
-def encode(token: str, source: str) -> bytes:
-    """Encode the first request to a new interpreter. Raises `LocalError` if `source` cannot be sent."""
-    return b"".join(
-        (
-            _REQUEST_PREFIX.encode(),
-            token.encode(),
-            b'","source":',
-            plain_data.encode(source),
-            _REQUEST_SUFFIX.encode(),
-        )
-    )
+def encode(token: str, source: str, capabilities: Sequence[str] = ()) -> bytes:
+    """Encode the first request to a new interpreter. `capabilities` names the granted objects."""
+    quote = encode_basestring_ascii
+    names = ",".join(map(quote, capabilities))
+    return f'{_REQUEST_PREFIX}{token}","source":{quote(source)}{_REQUEST_SUFFIX}{names}]}}'.encode()
 
 
 def decode(content: str) -> dict[str, Any] | None:
     """Decode a request that this module has encoded. Return None if it has a different format."""
     if content.endswith(_PERSISTENT_REQUEST_SUFFIX):
         return _decode_persistent_request(content)
-    if not content.endswith(_REQUEST_SUFFIX) or not content.startswith(_REQUEST_SEPARATOR, _TOKEN_END):
+    if not content.startswith(_REQUEST_SEPARATOR, _TOKEN_END):
         return None
     source, end = scanstring(content, _SOURCE_OFFSET)
-    if end != len(content) - len(_REQUEST_SUFFIX):
+    if not content.startswith(_REQUEST_SUFFIX, end):
         return None
-    return {"token": content[_TOKEN_OFFSET:_TOKEN_END], "source": source, **_DEFAULT_FIELDS}
+    end += len(_REQUEST_SUFFIX)
+    names = []
+    while content.startswith('"', end):
+        name, end = scanstring(content, end + 1)
+        names.append(name)
+        end += content.startswith(",", end)
+    if content[end:] != "]}":
+        return None
+    token = content[_TOKEN_OFFSET:_TOKEN_END]
+    return {"token": token, "source": source, **_DEFAULT_FIELDS, "capabilities": names}

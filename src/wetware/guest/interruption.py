@@ -25,6 +25,8 @@ from wetware.guest import host, threads
 if TYPE_CHECKING:
     from types import CodeType, FrameType
 
+    from wetware.guest.loop import GuestLoop
+
 __all__ = ["Interruption"]
 
 RETRY_SECONDS: Final = 0.2
@@ -79,10 +81,11 @@ class Interruption:
         if self.active:
             loop.add_reader(host.STDIN, self._cancel_task_repeatedly, loop)
 
-    def stop_watching_for_interrupts(self, loop: asyncio.AbstractEventLoop) -> None:
+    def stop_watching_for_interrupts(self, loop: GuestLoop) -> None:
         """Stop watching for interrupt requests, because the event loop has stopped."""
         self._task = None
-        loop.remove_reader(host.STDIN)
+        if loop.is_reading_stdin:
+            loop.remove_reader(host.STDIN)
         if self._retry_timer is not None:
             self._retry_timer.cancel()
             self._retry_timer = None

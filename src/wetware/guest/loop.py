@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from wetware.guest.link import GuestLink
     from wetware.guest.serving.stream import RequestStream
 
-__all__ = ["CONNECTION_LOST_MESSAGE", "GuestLoop", "install", "prepare_loop"]
+__all__ = ["CONNECTION_LOST_MESSAGE", "GuestLoop", "install", "new_event_loop", "prepare_loop"]
 
 MAX_ITERATIONS_WITHOUT_POLL: Final = 8
 READ_SIZE: Final = 256 * 1024
@@ -60,6 +60,7 @@ class _HostSelector(selectors.BaseSelector):
     """A selector for the events that the host can wait for.
 
     Attributes:
+        interest: The events to wait for.
         link: The RPC connection to the host.
         requests: The request stream, in a web application.
         on_idle: Called before blocking. Returns True if it has scheduled more work.
@@ -67,7 +68,7 @@ class _HostSelector(selectors.BaseSelector):
 
     def __init__(self) -> None:
         self._keys: dict[int, selectors.SelectorKey] = {}
-        self._interest = 0
+        self.interest = 0
         self._iterations_since_poll = 0  # iterations since the last poll
         self._context = contextvars.copy_context()
         self._sockets = Sockets()
@@ -107,17 +108,7 @@ class _HostSelector(selectors.BaseSelector):
             elif descriptor == host.CHANNEL_DESCRIPTOR:
                 interest |= host.READABLE if key.events & selectors.EVENT_READ else 0
                 interest |= host.WRITABLE if key.events & selectors.EVENT_WRITE else 0
-        self._interest = interest
-
-    @property
-    def interest(self) -> int:
-        """The events to wait for."""
-        return self._interest
-
-    @property
-    def waits_for_sockets(self) -> bool:
-        """Whether any socket is registered."""
-        return bool(self._sockets)
+        self.interest = interest
 
     def get_map(self) -> Mapping[Any, selectors.SelectorKey]:
         return self._keys
@@ -132,7 +123,7 @@ class _HostSelector(selectors.BaseSelector):
             if (
                 (link is None or not link.peer.encoder.pieces)
                 and (self.requests is None or not self.requests.out)
-                and (self._iterations_since_poll < MAX_ITERATIONS_WITHOUT_POLL or not self._interest)
+                and (self._iterations_since_poll < MAX_ITERATIONS_WITHOUT_POLL or not self.interest)
             ):
                 return []
         elif self.on_idle is not None and self.on_idle():
@@ -155,10 +146,10 @@ class _HostSelector(selectors.BaseSelector):
             return self._poll_with_requests(self.requests, timeout)
         link = self.link
         if link is None:
-            ready = host.wait(self._interest, timeout)
+            ready = host.wait(self.interest, timeout)
         else:
             out = link.take_outgoing()
-            ready, content = host.write_wait_and_read(out, self._interest, timeout)
+            ready, content = host.write_wait_and_read(out, self.interest, timeout)
             if ready & host.WRITE_REFUSED:
                 link.write(out)
                 return []
@@ -183,7 +174,7 @@ class _HostSelector(selectors.BaseSelector):
         content = requests.take_outgoing()
         if requests.out:
             timeout = 0
-        ready, received = host.serve(content, self._interest | requests.interest, timeout)
+        ready, received = host.serve(content, self.interest | requests.interest, timeout)
         if ready & host.WRITE_REFUSED:
             requests.requeue_unsent(content)
             return []
@@ -223,7 +214,7 @@ class _HostSelector(selectors.BaseSelector):
     def close(self) -> None:
         self._keys.clear()
         self._sockets.clear()
-        self._interest = 0
+        self.interest = 0
 
 
 class GuestLoop(asyncio.SelectorEventLoop):
@@ -291,7 +282,10 @@ class GuestLoop(asyncio.SelectorEventLoop):
     @property
     def is_waiting_for_host(self) -> bool:
         """Whether the loop is waiting for the reply to a call to the host, or for a socket."""
-        return self._host.waits_for_sockets or self.is_waiting_for_replies or self.has_open_questions
+        return (
+            bool(self._host.interest & (host.SOCKETS_READY | host.CALL_REPLIES_READY))
+            or self.has_open_questions
+        )
 
     @property
     def has_open_questions(self) -> bool:
@@ -303,6 +297,11 @@ class GuestLoop(asyncio.SelectorEventLoop):
     def is_waiting_for_replies(self) -> bool:
         """Whether a direct call (`direct_calls.py`) is in flight."""
         return bool(self._host.interest & host.CALL_REPLIES_READY)
+
+    @property
+    def is_reading_stdin(self) -> bool:
+        """Whether standard input has a reader."""
+        return bool(self._host.interest & host.STDIN_READABLE)
 
     @property
     def on_idle(self) -> Callable[[], bool] | None:
@@ -339,7 +338,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
             or self._stopping  # type: ignore[attr-defined]  # private to asyncio
             or task.cancelling()
             or selector.requests is not None
-            or selector.waits_for_sockets
+            or selector.interest & host.SOCKETS_READY
             or (link is not None and link.peer.encoder.pieces)
         ):
             return 0, 0
@@ -377,17 +376,35 @@ class GuestLoop(asyncio.SelectorEventLoop):
                     handle.cancel()  # or it would unregister the next socket with this number
 
     # --- iterations
-    def run_forever(self) -> None:
-        is_main = threads.is_main()  # there is one shortcut for the whole process
-        if is_main:
-            set_inline_waiter(self.wait_without_yielding)
+    def run_task(self, task: asyncio.Task[Any]) -> Any:
+        """Like `run_until_complete`, but without a last iteration if that would have nothing to run."""
+        self._run_forever_setup()
         try:
-            super().run_forever()
+            while not task.done():
+                self._run_once()
+                if self._stopping:  # type: ignore[has-type]  # private to asyncio
+                    break
+            else:
+                if self._ready or self._scheduled:  # type: ignore[attr-defined]  # private to asyncio
+                    self._stopping = True
+                    self._run_once()
         finally:
-            if is_main:
-                set_inline_waiter(None)
-            if self._host.link is not None:
-                self._host.link.flush()  # no poll follows that would write it
+            self._run_forever_cleanup()
+        if not task.done():
+            raise RuntimeError("Event loop stopped before Future completed.")
+        return task.result()
+
+    def _run_forever_setup(self) -> None:
+        super()._run_forever_setup()  # type: ignore[misc]  # asyncio's hook for subclasses
+        if threads.is_main():  # there is one shortcut for the whole process
+            set_inline_waiter(self.wait_without_yielding)
+
+    def _run_forever_cleanup(self) -> None:
+        super()._run_forever_cleanup()  # type: ignore[misc]  # asyncio's hook for subclasses
+        if threads.is_main():
+            set_inline_waiter(None)
+        if self._host.link is not None:
+            self._host.link.flush()  # no poll follows that would write it
 
     def _seconds_until_timer(self) -> float | None:
         """Return the seconds until the next timer, or None if there is none."""

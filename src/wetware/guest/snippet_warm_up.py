@@ -32,7 +32,7 @@ _WARM_UP_SNIPPETS: Final[tuple[tuple[str, dict[str, object]], ...]] = (
     ("print(a)", {"a": 1.5, "b": b"c"}),
     ("for i in range(2): c = [f'{i}']\ndef f(x): return {x: len(c)}\nf(1)\nNone", {}),
     ("import asyncio\nawait asyncio.sleep(0)", {}),
-    ("await tool(a)", {"a": 1}),
+    ("await tool(1)", {}),
     ("b = await tool.method(a, key=[a])\nprint(b)", {"a": "text"}),
     ("1 + 1", {}),
     ("1 / 0", {}),
@@ -46,7 +46,7 @@ def _run(source: str, values: dict[str, object]) -> None:
         first = {"token": token, **snippet_request.default_fields(), "source": source, "values": values}
         content = plain_data.encode({**first, "capabilities": ["tool"]})
     else:
-        content = snippet_request.encode(token, source)
+        content = snippet_request.encode(token, source, ["tool"] if "tool" in source else [])
     snippet_request.decode(snippet_request.encode_persistent_request(source, token).decode())
     imports: Any = host._host  # noqa: SLF001 - so that the real wrappers are warmed up too
     main_module, streams = sys.modules.get("__main__"), (sys.stdout, sys.stderr)

@@ -28,25 +28,24 @@ import os
 import random
 import sys
 from types import ModuleType
-from typing import TYPE_CHECKING, Any, Final, cast
+from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base import plain_data, snippet_request
 from wetware.errors import LocalError
 from wetware.guest import display, host, snapshot_resources, threads
 from wetware.guest.interruption import Interruption
+from wetware.guest.loop import GuestLoop, new_event_loop
 from wetware.guest.plain_values import to_plain
 from wetware.guest.relay import ACTIVE_RELAYS, Relay
 from wetware.guest.runner import preload, time_zone
 from wetware.guest.runner.ending import end_program, flush_files
-from wetware.guest.runner.output import flush_output, open_output
+from wetware.guest.runner.output import flush_output, is_closed, open_output
 from wetware.guest.runner.report import is_out_of_memory, report, restore_emergency_memory_reserve
 from wetware.guest.session import granted
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine
     from types import CodeType
-
-    from wetware.guest.loop import GuestLoop
 
 __all__ = ["SnippetRunner", "main", "print_traceback", "read_request"]
 
@@ -72,7 +71,8 @@ class SnippetRunner:
         self._large_numbers = False
         self._short_value = ""  # the encoded value, if the snippet has succeeded with a short, plain one
         self.persistent = False
-        self._loop: asyncio.AbstractEventLoop | None = None
+        self._loop: GuestLoop | None = None
+        self._empty_stdin: Any = None
         self._context = contextvars.copy_context()
         self._interruption = Interruption()
         self._relay = Relay(self._get_or_create_loop)
@@ -190,10 +190,10 @@ class SnippetRunner:
         if files:
             host.print_files(sum(size for _, size in files))
 
-    def _get_or_create_loop(self) -> asyncio.AbstractEventLoop:
+    def _get_or_create_loop(self) -> GuestLoop:
         """Return the shared event loop, creating it if necessary."""
         if self._loop is None or self._loop.is_closed():
-            self._loop = asyncio.new_event_loop()
+            self._loop = new_event_loop()
             if threads.is_main():
                 asyncio.set_event_loop(self._loop)
         return self._loop
@@ -246,7 +246,7 @@ class SnippetRunner:
         task = loop.create_task(work, context=context)
         self._interruption.cancel_task_on_interrupt(loop, task)
         try:
-            return loop.run_until_complete(task)
+            return loop.run_task(task)
         except Exception:
             raise
         except BaseException as error:
@@ -264,7 +264,7 @@ class SnippetRunner:
 
     def resume(self, first: dict[str, Any]) -> None:
         """Initialize a process that was resumed from a snapshot, using its first request."""
-        snapshot_resources.restore_resources(cast("GuestLoop | None", self._loop))
+        snapshot_resources.restore_resources(self._loop)
         self._interruption.install()
         self._token = first["token"]
         os.environ.update(first["environment"])
@@ -290,7 +290,7 @@ class SnippetRunner:
             return
         open_output()
         threads.resume_others()
-        sys.stdin = io.TextIOWrapper(io.BytesIO(request.get("stdin", b"")), encoding="utf-8")
+        self._open_stdin(request.get("stdin", b""))
         self._short_value = ""
         left: SystemExit | None = None
         try:
@@ -306,6 +306,15 @@ class SnippetRunner:
             flush_files()
             self.reply(reply)
             _write_all(2, self._token.encode())
+
+    def _open_stdin(self, content: bytes) -> None:
+        """Give the snippet its standard input. An empty one is reused, because creating one is slow."""
+        stream = self._empty_stdin
+        # An earlier snippet's own wrapper around the buffer would close it on being garbage-collected.
+        if content or stream is None or is_closed(stream) or sys.getrefcount(stream.buffer) > 2:
+            stream = io.TextIOWrapper(io.BytesIO(content), encoding="utf-8")
+            self._empty_stdin = None if content else stream
+        sys.stdin = stream
 
     def _reply_in_one_call(self) -> bool:
         """Send the snippet's reply in one host call, if the reply consists of only a short value.

@@ -60,7 +60,7 @@ DEFAULT_OUTPUT_BYTES: Final = 8 << 20
 """The default output limit of a run, for stdout and stderr together."""
 
 _SOURCE_ONLY_ARGUMENTS: Final = ("values", "files", "packages", "imports")
-_REQUEST_ARGUMENTS: Final = ("values", "files", "capabilities", "dirs")
+_REQUEST_ARGUMENTS: Final = ("values", "files", "dirs")
 """The arguments that are sent along with the source. Without them, a shorter request is enough."""
 _PROGRAM_NAME: Final = "python"
 
@@ -208,7 +208,10 @@ async def _start_snippet(
         for name in ("values", "files"):
             options.pop(name, None)
         options.setdefault("name", _PROGRAM_NAME)
-        content = with_length_prefix(snippet_request.encode(token, source))
+        names: list[str] = []
+        if given := options.get("capabilities"):
+            names, options["capabilities"] = export_capabilities(given)
+        content = with_length_prefix(snippet_request.encode(token, source, names))
     content += stdin
     options["limits"] = allowed
     program = await snippet_runner_for(node, options)
@@ -221,11 +224,9 @@ async def _start_snippet(
 def _add_compression(source: str, options: dict[str, Any]) -> None:
     """Add the native modules that implement `bz2` and `lzma`, if the snippet seems to need them."""
     packages, files = options.get("packages") or (), options.get("files")
-    names = " ".join(map(str, files)) if isinstance(files, dict) else ""
+    text = " ".join((source, *map(str, files))) if isinstance(files, dict) else source
     # A single string or path is an error, which `program_with_packages` reports.
-    if (mentions_compression(source) or mentions_compression(names)) and not isinstance(
-        packages, str | PurePath
-    ):
+    if mentions_compression(text) and not isinstance(packages, str | PurePath):
         options["packages"] = with_compression(packages)
 
 

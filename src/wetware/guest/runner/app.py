@@ -491,6 +491,7 @@ _warm_up()
 wetware.guest.snippet_warm_up.warm_up()
 wetware.guest.serving.warm_up.warm_up()
 _prepare_common_modules()
+wetware.guest.snippet_warm_up.warm_up()  # again: those imports displaced its entries in CPython's type cache
 loop.prepare_loop()
 
 # The builder captures `random.seed`, and calls it at the start of each process. The real function would make

@@ -11,13 +11,14 @@ Invariants:
 
 from __future__ import annotations
 
+import contextlib
 import io
 import sys
 from typing import Any, Final
 
 from wetware.guest import host
 
-__all__ = ["flush_output", "open_output"]
+__all__ = ["flush_output", "is_closed", "open_output"]
 
 _HEADER_BYTES: Final = 64
 _BUFFER_CAPACITY_BYTES: Final = 16384 - _HEADER_BYTES
@@ -58,7 +59,7 @@ def open_output() -> None:
     """
     for number, name, errors in ((1, "stdout", "surrogateescape"), (2, "stderr", "backslashreplace")):
         before = _opened_streams.get(name)
-        if before is not None and not _is_closed(before):
+        if before is not None and not is_closed(before):
             continue
         _opened_streams[name] = stream = io.TextIOWrapper(
             io.BufferedWriter(_Output(number, "w", closefd=False)),
@@ -76,23 +77,22 @@ def flush_output() -> bool:
 
     The streams may be None or closed, which standard Python also tolerates at exit.
     """
-    for stream in _opened_streams.values():  # the program may have replaced `sys.stdout`
-        try:  # noqa: SIM105 - `suppress` takes longer than the flush
-            stream.flush()
-        except Exception:  # noqa: BLE001, S110 - as above
-            pass
     done = True
-    for name in ("stdout", "stderr"):
+    for name, stream in _opened_streams.items():
         current = getattr(sys, name, None)
-        if current is not None and not _is_closed(current):
-            try:
+        if current is not stream:  # the program has replaced it
+            with contextlib.suppress(Exception):
+                stream.flush()
+        try:
+            if current is not None:
                 current.flush()
-            except Exception:  # noqa: BLE001 - the reader is gone, or it is a custom stream
-                done = False
+        except Exception:  # noqa: BLE001 - it is closed, the reader is gone, or it is a custom stream
+            done = done and is_closed(current)
     return done
 
 
-def _is_closed(stream: Any) -> bool:
+def is_closed(stream: Any) -> bool:
+    """Return whether a stream is closed or detached."""
     try:
         return bool(stream.closed)
     except ValueError:  # the stream was detached

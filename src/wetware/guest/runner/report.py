@@ -23,7 +23,7 @@ __all__ = ["is_out_of_memory", "report", "restore_emergency_memory_reserve", "wa
 
 _IMPORTLIB_PREFIX = "<frozen importlib"
 _HIDDEN_FILES = (
-    *("guest/interruption.py", "guest/snapshot_resources.py"),
+    *("guest/interruption.py", "guest/snapshot_resources.py", "wetware/guest/loop.py"),
     *("guest/runner/file_control.py", "guest/runner/os_functions.py"),
 )
 """Modules of wetware that raise errors on behalf of a snippet."""

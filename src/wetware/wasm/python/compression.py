@@ -30,7 +30,7 @@ def mentions_compression(text: str) -> bool:
     """Return whether source code or a file name suggests that bzip2 or xz data will be handled."""
     # Every run calls this, and substring searches are much faster than the regular expression.
     return (
-        any(part in text for part in _COMPRESSION_SUBSTRINGS)
+        any(map(text.__contains__, _COMPRESSION_SUBSTRINGS))
         and _COMPRESSION_WORD_PATTERN.search(text) is not None
     )
 

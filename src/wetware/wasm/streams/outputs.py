@@ -247,6 +247,8 @@ class PipeOutput(Capture):
         return room
 
     def read_nowait(self, limit: int = -1) -> bytes:
+        if not self._buffer:  # then no writer is waiting
+            return b""
         content = super().read_nowait(limit)
         waiting: set[Waker] = set()
         with self._lock:
