@@ -6,7 +6,7 @@ Invariants:
    `asyncio.to_thread` calls its function synchronously, unless the program has an executor or threads.
 2. A host call costs as much as a loop iteration, so they are avoided. The clock is read only if there is a
    timer. While callbacks are ready and there is nothing to write, the host is polled only every
-   `MAX_ITERATIONS_WITHOUT_POLL` iterations.
+   `host_selector.MAX_ITERATIONS_WITHOUT_POLL` iterations.
 3. The RPC connection (`attach_connection`) is written and read within the poll itself, before anything else
    runs.
 4. If a task awaits an RPC result while nothing else is ready, it polls from within its own step
@@ -23,198 +23,29 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
-import contextvars
 import os
-import selectors
 import signal
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection
 from threading import get_ident
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.capnp.pending import set_inline_waiter
 from wetware.errors import LocalError
 from wetware.guest import host, threads
-from wetware.guest.sockets import Sockets
+from wetware.guest.host_selector import HostSelector
 
 if TYPE_CHECKING:
-    from _typeshed import FileDescriptorLike
-
     from wetware.capnp.hooks import Answer
     from wetware.guest.link import GuestLink
     from wetware.guest.serving.stream import RequestStream
 
 __all__ = ["CONNECTION_LOST_MESSAGE", "GuestLoop", "install", "new_event_loop", "prepare_loop"]
 
-MAX_ITERATIONS_WITHOUT_POLL: Final = 8
-READ_SIZE: Final = 256 * 1024
 CONNECTION_LOST_MESSAGE: Final = "this connection did not survive saving the session: connect again"
 MAX_CANCELLED_TIMERS: Final = 100
 """With more cancelled timers than this, asyncio's standard iteration runs to purge them."""
 
 _DEBUG_VARIABLE: Final = "PYTHONASYNCIODEBUG"
-
-_Event = tuple[selectors.SelectorKey, int]
-
-
-class _HostSelector(selectors.BaseSelector):
-    """A selector for the events that the host can wait for.
-
-    Attributes:
-        interest: The events to wait for.
-        link: The RPC connection to the host.
-        requests: The request stream, in a web application.
-        on_idle: Called before blocking. Returns True if it has scheduled more work.
-    """
-
-    def __init__(self) -> None:
-        self._keys: dict[int, selectors.SelectorKey] = {}
-        self.interest = 0
-        self._iterations_since_poll = 0  # iterations since the last poll
-        self._context = contextvars.copy_context()
-        self._sockets = Sockets()
-        self.link: GuestLink | None = None
-        self.requests: RequestStream | None = None
-        self.on_idle: Callable[[], bool] | None = None
-
-    @staticmethod
-    def _descriptor(file: FileDescriptorLike) -> int:
-        return file if isinstance(file, int) else file.fileno()
-
-    def register(self, fileobj: FileDescriptorLike, events: int, data: Any = None) -> selectors.SelectorKey:
-        descriptor = self._descriptor(fileobj)
-        if descriptor in self._keys:
-            raise KeyError(f"file descriptor {descriptor} is already registered")
-        if descriptor not in {host.STDIN, host.CHANNEL_DESCRIPTOR, host.CALL_REPLIES_DESCRIPTOR}:
-            self._sockets.register(descriptor, events)
-        key = self._keys[descriptor] = selectors.SelectorKey(fileobj, descriptor, events, data)
-        self.update_interest()
-        return key
-
-    def unregister(self, fileobj: FileDescriptorLike) -> selectors.SelectorKey:
-        key = self._keys.pop(self._descriptor(fileobj))
-        self._sockets.unregister(key.fd)
-        self.update_interest()
-        return key
-
-    def update_interest(self) -> None:
-        """Recompute the set of events to wait for."""
-        interest = 0 if self.link is None else self.link.interest
-        interest |= host.SOCKETS_READY if self._sockets else 0
-        for descriptor, key in self._keys.items():
-            if descriptor == host.STDIN:
-                interest |= host.STDIN_READABLE
-            elif descriptor == host.CALL_REPLIES_DESCRIPTOR:
-                interest |= host.CALL_REPLIES_READY
-            elif descriptor == host.CHANNEL_DESCRIPTOR:
-                interest |= host.READABLE if key.events & selectors.EVENT_READ else 0
-                interest |= host.WRITABLE if key.events & selectors.EVENT_WRITE else 0
-        self.interest = interest
-
-    def get_map(self) -> Mapping[Any, selectors.SelectorKey]:
-        return self._keys
-
-    def get_key(self, fileobj: FileDescriptorLike) -> selectors.SelectorKey:
-        return self._keys[self._descriptor(fileobj)]
-
-    def select(self, timeout: float | None = None) -> list[_Event]:
-        link = self.link
-        if timeout is not None and timeout <= 0:
-            self._iterations_since_poll += 1
-            if (
-                (link is None or not link.peer.encoder.pieces)
-                and (self.requests is None or not self.requests.out)
-                and (self._iterations_since_poll < MAX_ITERATIONS_WITHOUT_POLL or not self.interest)
-            ):
-                return []
-        elif self.on_idle is not None and self.on_idle():
-            timeout = 0
-        return self.wait(timeout)
-
-    def wait(self, timeout: float | None) -> list[_Event]:
-        """Poll the host, handle the RPC connection's I/O, and return the other ready events."""
-        if not self._sockets:
-            return self._poll(timeout)
-        ready = self._sockets.ready_sockets()
-        events = self._poll(0 if ready else timeout)
-        return [
-            (self._keys[fd], mask) for fd, mask in ready or self._sockets.ready_sockets() if fd in self._keys
-        ] + events
-
-    def _poll(self, timeout: float | None) -> list[_Event]:
-        self._iterations_since_poll = 0
-        if self.requests is not None:
-            return self._poll_with_requests(self.requests, timeout)
-        link = self.link
-        if link is None:
-            ready = host.wait(self.interest, timeout)
-        else:
-            out = link.take_outgoing()
-            ready, content = host.write_wait_and_read(out, self.interest, timeout)
-            if ready & host.WRITE_REFUSED:
-                link.write(out)
-                return []
-            if ready & host.READABLE:
-                # a clean context: new tasks must not inherit the waiter's
-                self._context.run(link.feed, content)
-            if ready & host.WRITABLE:
-                self._context.run(link.writable)
-            ready &= host.STDIN_READABLE | host.CALL_REPLIES_READY
-        ready &= ~host.SOCKETS_READY
-        return self._events(ready) if ready else []
-
-    def _poll_with_requests(self, requests: RequestStream, timeout: float | None) -> list[_Event]:
-        """Like `_poll`, but exchange data on the HTTP request stream instead of the RPC channel."""
-        link = self.link
-        if (
-            link is not None
-            and (out := link.take_outgoing())
-            and host.write_wait_and_read(out, 0, 0)[0] & host.WRITE_REFUSED
-        ):
-            link.write(out)
-        content = requests.take_outgoing()
-        if requests.out:
-            timeout = 0
-        ready, received = host.serve(content, self.interest | requests.interest, timeout)
-        if ready & host.WRITE_REFUSED:
-            requests.requeue_unsent(content)
-            return []
-        if ready & host.REQUESTS_WRITABLE:
-            requests.writable()
-        if ready & host.REQUESTS_READABLE:
-            self._context.run(requests.feed, received)
-        if link is not None:
-            if ready & host.READABLE and (got := host.read(READ_SIZE)) is not None:
-                self._context.run(link.feed, got)
-            if ready & host.WRITABLE:
-                self._context.run(link.writable)
-            ready &= ~(host.READABLE | host.WRITABLE)
-        ready &= host.READABLE | host.WRITABLE | host.STDIN_READABLE | host.CALL_REPLIES_READY
-        return self._events(ready) if ready else []
-
-    def _events(self, ready: int) -> list[_Event]:
-        events = []
-        if ready & host.STDIN_READABLE:
-            events.append((self._keys[host.STDIN], selectors.EVENT_READ))
-        if ready & host.CALL_REPLIES_READY:
-            events.append((self._keys[host.CALL_REPLIES_DESCRIPTOR], selectors.EVENT_READ))
-        if ready & (host.READABLE | host.WRITABLE):
-            mask = selectors.EVENT_READ if ready & host.READABLE else 0
-            mask |= selectors.EVENT_WRITE if ready & host.WRITABLE else 0
-            events.append((self._keys[host.CHANNEL_DESCRIPTOR], mask))
-        return events
-
-    def invalidate_descriptors(self, descriptors: Collection[int]) -> list[selectors.SelectorKey]:
-        """Unregister sockets that no longer exist, and return their keys."""
-        found = [self._keys.pop(descriptor) for descriptor in descriptors if descriptor in self._keys]
-        for key in found:
-            self._sockets.unregister(key.fd)
-        self.update_interest()
-        return found
-
-    def close(self) -> None:
-        self._keys.clear()
-        self._sockets.clear()
-        self.interest = 0
 
 
 class GuestLoop(asyncio.SelectorEventLoop):
@@ -223,7 +54,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
     _default_executor: Any  # private to asyncio
 
     def __init__(self) -> None:
-        self._host = _HostSelector()
+        self._host = HostSelector()
         self._step: asyncio.Handle | None = None  # the callback that is running
         self._blocked = False  # whether it is blocked in the host with nothing ready
         self._signals: set[int] = set()  # signals with a handler on this loop
