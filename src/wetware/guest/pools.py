@@ -102,9 +102,8 @@ def _call_pickled(content: bytes) -> Any:
 class ProcessPoolExecutor(ThreadPoolExecutor):
     """A replacement for `concurrent.futures.ProcessPoolExecutor` that uses threads instead of processes."""
 
-    BROKEN_POOL_ERROR: type[
-        Exception
-    ]  # raised after an initializer has failed; `runner/package_patches.py` sets it
+    BROKEN: type[Exception]
+    """The base class raises this after an initializer has failed. `runner/package_patches.py` sets it."""
 
     def __init__(
         self,

@@ -107,7 +107,7 @@ def _executor_on_threads(module: ModuleType) -> None:
     """Replace `ProcessPoolExecutor` with an executor that uses threads."""
     from wetware.guest.pools import ProcessPoolExecutor
 
-    ProcessPoolExecutor.BROKEN_POOL_ERROR = module.BrokenProcessPool
+    ProcessPoolExecutor.BROKEN = module.BrokenProcessPool
     vars(module)["ProcessPoolExecutor"] = ProcessPoolExecutor
 
 
