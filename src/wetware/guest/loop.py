@@ -52,6 +52,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
     """The event loop of a guest."""
 
     _default_executor: Any  # private to asyncio
+    _stopping: bool  # likewise
 
     def __init__(self) -> None:
         self._host = HostSelector()
@@ -166,7 +167,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
         if (
             task is None
             or self._ready  # type: ignore[attr-defined]  # private to asyncio
-            or self._stopping  # type: ignore[attr-defined]  # private to asyncio
+            or self._stopping
             or task.cancelling()
             or selector.requests is not None
             or selector.interest & host.SOCKETS_READY
@@ -183,7 +184,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
         ready = self._ready  # type: ignore[attr-defined]  # private to asyncio
         self._step = None  # code that the responses trigger must not wait here too
         try:
-            while not (answer.done or ready or self._stopping or task.cancelling()):  # type: ignore[attr-defined]  # private to asyncio
+            while not (answer.done or ready or self._stopping or task.cancelling()):
                 timeout = self._seconds_until_timer()
                 if timeout is not None and (timeout <= 0 or self._has_cancelled_timers()):
                     return
@@ -213,7 +214,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
         try:
             while not task.done():
                 self._run_once()
-                if self._stopping:  # type: ignore[has-type]  # private to asyncio
+                if self._stopping:
                     break
             else:
                 if self._ready or self._scheduled:  # type: ignore[attr-defined]  # private to asyncio
@@ -253,7 +254,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
             super()._run_once()  # type: ignore[misc]  # private to asyncio
             return
         ready = self._ready  # type: ignore[attr-defined]  # private to asyncio
-        if ready or self._stopping:  # type: ignore[attr-defined]  # private to asyncio
+        if ready or self._stopping:
             events = self._host.select(0)
         else:
             self._blocked = True
