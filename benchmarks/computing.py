@@ -116,7 +116,7 @@ async def measure(report, names, python, rounds):
     ):
         await started.prepare()  # like a node that has already run Python
         await node.run("", isolation="process")
-        await asyncio.gather(*node._running[3].worker_code_cache._background_compilations.values())
+        await asyncio.gather(*node._running_components[3].worker_code_cache._background_compilations.values())
         isolated = await stack.enter_async_context(node.interpreter(limits=LIMITS, isolation="process"))
         await session.run(SOURCE)
         await isolated.run(SOURCE)

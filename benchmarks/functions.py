@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 
 import wetware
-from wetware.work.node.function_turn import Session
+from wetware.work.node.function_step import Session
 
 ANSWERS = 15
 

@@ -68,12 +68,12 @@ DIRECT_CONNECT_TIMEOUT_SECONDS: Final = 1.0
 FAILOVER_TIMEOUT_SECONDS: Final = 3.0
 """The timeout for finding a replacement for an unresponsive node, in seconds."""
 REFRESH_INTERVAL_SECONDS: Final = 1.0
-"""The time between two refreshes of the member list, per `MEMBERS_PER_REFRESH_INTERVAL` members.
+"""The time between two refreshes of the member list, per `REFRESH_SLOWDOWN_CLUSTER_SIZE` members.
 
 In a rolling restart, every node may come back at a new address. A client that knew only the old addresses
 would find no node when its own one stops.
 """
-MEMBERS_PER_REFRESH_INTERVAL: Final = 5
+REFRESH_SLOWDOWN_CLUSTER_SIZE: Final = 5
 """The cluster size above which the member list is refreshed proportionally less often."""
 MAX_CONSECUTIVE_FAILOVERS: Final = 8
 """The number of nodes that may be lost in quick succession before a request fails."""
@@ -133,7 +133,7 @@ class ClusterClient(RemoteWorkMethods):
         return RemoteNode(self.session)
 
     async def _wait_connected(self) -> None:
-        """Wait until this client is connected to a node. Raises the same errors as `reached`."""
+        """Wait until this client is connected to a node. Raises the same errors as the method `reached`."""
         while self._search is not None and (
             self.connection.is_closed or self.connection is self._abandoned_connection
         ):
@@ -278,7 +278,7 @@ class ClusterClient(RemoteWorkMethods):
                 members = len(await self._nodes({}))
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(
-                    REFRESH_INTERVAL_SECONDS * max(members / MEMBERS_PER_REFRESH_INTERVAL, 1)
+                    REFRESH_INTERVAL_SECONDS * max(members / REFRESH_SLOWDOWN_CLUSTER_SIZE, 1)
                 ):
                     await connection.closed()
         with contextlib.suppress(WetwareError):  # the next request searches again, and gets the error

@@ -188,7 +188,7 @@ class Cluster:
             PEERING_GRANT: lambda account: self._sessions.peering(account),  # noqa: PLW0108 - `_sessions` is created below
             PUBSUB_GRANT: self.pubsub.router,
             CHANNELS_GRANT: lambda account: node.guests.channels.factory_for(account),  # noqa: PLW0108 - `guests` exists once the node runs
-            RELAY_GRANT: lambda account: RelayServer(self._running.relays, account),
+            RELAY_GRANT: lambda account: RelayServer(self._running_components.relays, account),
             **self._network.factories(),
         }
         self._sessions = AccountSessions(
@@ -237,7 +237,7 @@ class Cluster:
             )
             extensions.append(services)
             stack.callback(extensions.remove, services)
-            context = self._context()
+            context = self._extension_context()
             for extension in extensions:
                 await extension.open(context)
             self._gossip_signer = signer = KeyGossipSigner(
@@ -245,7 +245,7 @@ class Cluster:
             )
             membership = Membership(self.me, signer, ring, self.ns, *datagrams, settings=self._settings)
             tls = Tls(self.key)
-            vat = Vat(self._create_login_terminal)
+            vat = Vat(self._create_login_server)
             stack.push_async_callback(vat.close)
             peers = Peers(vat, self.key, tls, self.server, ring, self.ns, membership)
             stack.push_async_callback(peers.close)
@@ -292,7 +292,7 @@ class Cluster:
             self._exit_stack = stack.pop_all()
         return self
 
-    def _context(self) -> ClusterContext:
+    def _extension_context(self) -> ClusterContext:
         return ClusterContext(
             policy=self.policy,
             sessions=self._sessions,
@@ -320,7 +320,7 @@ class Cluster:
         for extension in reversed(self.node.guests.extensions):
             with errors_logged(extension, "finish_work"):
                 await extension.finish_work(grace)
-        self._running.listener.stop_accepting()
+        self._running_components.listener.stop_accepting()
         await self.node.drain()
 
     async def _refresh_periodically(self) -> None:
@@ -334,7 +334,7 @@ class Cluster:
             self._gossip_signer.meta = self._metadata()
 
     def _use_keys(self) -> None:
-        parts = self._running
+        parts = self._running_components
         parts.peers.ring = ring = self._keys.ring
         parts.membership.use_ring(ring)
         parts.listener.ring = self._keys.accepted
@@ -378,7 +378,7 @@ class Cluster:
 
     async def _diagnose_peer(self, address: Address) -> str:
         """Explain why a configured peer address does not respond, or return "" if it works."""
-        parts = self._running
+        parts = self._running_components
         found = await diagnose_silent_address(address, parts.listener.tls, parts.peers.ring, self.ns)
         if isinstance(found, str):
             return found
@@ -415,7 +415,7 @@ class Cluster:
 
     # --- queries ---
     @property
-    def _running(self) -> _Components:
+    def _running_components(self) -> _Components:
         if self._parts is None:
             raise ClosedError("this node is not in a cluster; use it inside `async with Cluster(node):`")
         return self._parts
@@ -428,12 +428,12 @@ class Cluster:
     @property
     def membership(self) -> Membership:
         """The gossip membership protocol of this node, for code that needs direct access to it."""
-        return self._running.membership
+        return self._running_components.membership
 
     @property
     def peers(self) -> Peers:
         """The connections to the other nodes."""
-        return self._running.peers
+        return self._running_components.peers
 
     @property
     def multicast(self) -> bool:
@@ -484,9 +484,9 @@ class Cluster:
     # --- incoming connections ---
     def _admit_connection(self, secured: TlsConnection) -> None:
         with contextlib.suppress(BrokenError, LimitError):  # already closed, or over the connection limit
-            self._running.peers.admit(secured)
+            self._running_components.peers.admit(secured)
 
-    def _create_login_terminal(self, connection: Connection) -> Terminal:
+    def _create_login_server(self, connection: Connection) -> Terminal:
         return Terminal(channel_of(connection), self.policy, self._sessions.make)
 
     async def topic(self, name: str) -> Topic:
@@ -495,9 +495,9 @@ class Cluster:
 
     def _on_membership_event(self, event: Event) -> None:
         if isinstance(event, Joined):
-            self._running.relays.on_peer_joined(event.peer)
+            self._running_components.relays.on_peer_joined(event.peer)
         elif isinstance(event, Left):
-            self._running.relays.on_peer_left(event.peer)
+            self._running_components.relays.on_peer_left(event.peer)
         if isinstance(event, Superseded):
             self.times_superseded = event.times
             # Being superseded once after a start means that the clock was behind. More often means a

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from wetware.kv.cluster_store import ClusterStore
     from wetware.serving.sites import Sites
 
-__all__ = ["Features", "GuestsWithFeatures", "grant_names"]
+__all__ = ["Features", "GuestsWithLegacyAttributes", "grant_names"]
 
 
 class Features:
@@ -61,7 +61,7 @@ def grant_names() -> frozenset[str]:
     return CORE_GRANTS.union(*(kind.grants for kind in kinds))
 
 
-class GuestsWithFeatures(Guests):
+class GuestsWithLegacyAttributes(Guests):
     """Extends `Node.guests` with attributes that are kept for backward compatibility.
 
     wetware itself does not use these attributes: extensions receive their dependencies as arguments.

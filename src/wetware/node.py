@@ -253,10 +253,10 @@ class Node(WorkMethods):
         """
         if self._guests is not None:
             await self._guests.drain()
-        await self._running[2].close()
+        await self._running_components[2].close()
 
     @property
-    def _running(self) -> tuple[Engine, Linkage, Executor, Loader]:
+    def _running_components(self) -> tuple[Engine, Linkage, Executor, Loader]:
         if self._parts is None:
             raise ClosedError("this node is not running; use it inside `async with Node() as node:`")
         return self._parts
@@ -278,7 +278,7 @@ class Node(WorkMethods):
             NotRunnableError: the file is not a program, or imports functions that wetware does not provide.
             LimitError: the program is too large for this node.
         """
-        return await self._running[3].load(source, on_slow=on_slow)
+        return await self._running_components[3].load(source, on_slow=on_slow)
 
     async def spawn(
         self,
@@ -297,7 +297,7 @@ class Node(WorkMethods):
             LocalError: an argument is invalid, the program cannot use the capabilities, or `load` failed.
             ClosedError: the node is not running, or `parent` or `link` is exiting or has exited.
         """
-        _, _, runs, loader = self._running
+        _, _, runs, loader = self._running_components
         check_arguments(spec, NodeSpawnSpec)
         parent = spec.get("parent")
         if isinstance(parent, Process):
@@ -319,10 +319,10 @@ class Node(WorkMethods):
             await asyncio.sleep(0)
         if (serve := spec.get("serve")) is not None:
             from wetware.serving.settings import Serve
-            from wetware.serving.sites import reserve
+            from wetware.serving.sites import reserve_address
 
             sites = self.features.serving.sites  # first, so that a failure leaves no address reserved
-            address = await reserve(serve if isinstance(serve, Serve) else Serve(serve), loader)
+            address = await reserve_address(serve if isinstance(serve, Serve) else Serve(serve), loader)
             return sites.open(address, plan)
         return await runs.start_soon(plan)
 
@@ -330,10 +330,10 @@ class Node(WorkMethods):
         """Return the program compiled for isolated processes, or None if `isolation` does not need that."""
         if not is_isolated(isolation):
             return None
-        if not self._running[0].is_self_or_companion(program.engine):
+        if not self._running_components[0].is_self_or_companion(program.engine):
             return None  # loaded by another node; the spawn rejects it
-        _ = self._running[2].workers  # start the isolated processes while the program compiles
-        return await self._running[3].worker_code_cache.get_or_compile(program)
+        _ = self._running_components[2].workers  # start the isolated processes while the program compiles
+        return await self._running_components[3].worker_code_cache.get_or_compile(program)
 
     async def run(self, source: str | Path | Program | bytes, **spec: Unpack[RunSpec]) -> Result:
         """Run Python source or a program to completion, and return its value, output and exit reason.
@@ -361,9 +361,9 @@ class Node(WorkMethods):
         Args:
             per_node_concurrency: the maximum number of concurrent runs; by default two per CPU.
         """
-        from wetware.pool.pool import Pool, SingleNode
+        from wetware.pool.pool import Pool, SingleNodeProvider
 
-        return Pool(SingleNode(self), per_node_concurrency=per_node_concurrency)
+        return Pool(SingleNodeProvider(self), per_node_concurrency=per_node_concurrency)
 
     async def prepare(self, *, packages: Sequence[str | Path] = (), imports: Sequence[str] = ()) -> None:
         """Prepare packages and imports in advance, so that later `run` calls can use them without delay.
@@ -386,7 +386,7 @@ class Node(WorkMethods):
         await self.load(await program_with_packages(packages, imports))
         if packages and not imports:
             await compile_modules(self, packages)
-        await self._running[3].interpreters.finish_recompilation()
+        await self._running_components[3].interpreters.finish_recompilation()
 
     def interpreter(
         self,
@@ -429,14 +429,14 @@ class Node(WorkMethods):
             from wetware.host.extension import create_extension
             from wetware.host.guest_sessions import Guests
 
-            _, _, runs, loader = self._running
+            _, _, runs, loader = self._running_components
             blobs = create_blob_service(self._blob_dir, self._blob_space)
             parts = runs, loader, self.bytecode, socket.gethostname(), blobs
             guests: Guests
             if self._with_features:
-                from wetware.features import Features, GuestsWithFeatures
+                from wetware.features import Features, GuestsWithLegacyAttributes
 
-                guests = full = GuestsWithFeatures(*parts)
+                guests = full = GuestsWithLegacyAttributes(*parts)
                 self._features = full.features = Features(guests, self._data, self._etcd)
                 guests.extensions += self._features.ordered
             else:
@@ -460,7 +460,7 @@ class Node(WorkMethods):
         """The node's capability store, including the capabilities of all accounts."""
         from wetware.services.capstore.store import Store
 
-        return Store(self.guests.cap_store.client())
+        return Store(self.guests.cap_store.local_client())
 
     @property
     def store(self) -> KeyValueStore:
@@ -486,7 +486,7 @@ class Node(WorkMethods):
         """The node's content-addressed store of files and directories."""
         from wetware.services.blobs.client import Blobs
 
-        return Blobs(self.guests.blobs.handle())
+        return Blobs(self.guests.blobs.create_handle())
 
     @property
     def sessions(self) -> SessionStore:
@@ -495,11 +495,11 @@ class Node(WorkMethods):
 
     def ps(self) -> list[ProcessInfo]:
         """Return all live processes, ordered by pid."""
-        return self._running[2].ps()
+        return self._running_components[2].ps()
 
     def info(self) -> NodeInfo:
         """Return the node's process count and memory use, and their limits."""
-        runs = self._running[2]
+        runs = self._running_components[2]
         return NodeInfo(
             processes=len(runs.table),
             max_processes=runs.table.max_processes,
@@ -509,8 +509,8 @@ class Node(WorkMethods):
 
     def tree(self) -> list[tuple[int, bool, ProcessInfo]]:
         """Return all live processes in depth-first order, as `(depth, is_last_sibling, process)`."""
-        return self._running[2].tree()
+        return self._running_components[2].tree()
 
     def find(self, pid: int) -> Process | None:
         """Return the live process with this pid, or None."""
-        return self._running[2].find(pid)
+        return self._running_components[2].find(pid)

@@ -52,7 +52,7 @@ class WorkMethods:
         """Return the names of the account's job queues. Raises the same errors as `jobs`."""
         from wetware.work.access import list_queues_and_services
 
-        return (await self._work_access().with_records(list_queues_and_services))[0]
+        return (await self._work_access().call_with_record_store(list_queues_and_services))[0]
 
     async def service(self, name: str) -> Service:
         """Return a service by its name. The service need not exist yet. Raises the same errors as `jobs`."""

@@ -13,7 +13,7 @@ from wetware.kv import named_blobs
 from wetware.services.blobs.core.access import LEGACY_HOLD, Hold
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.store import STORE_REFERENCE_LABEL, BlobStore, NoBlobError
-from wetware.work.node.account_node import AccountNode
+from wetware.work.node.account_node import AccountSpawner
 
 SHARED = 'grant = ["blobs", "jobs", "secrets", "store"]'
 ITEM = "x" * 300_000
@@ -101,11 +101,11 @@ def test_content_shared_by_two_blobs_counts_only_once_toward_the_quota(tmp_path)
         put(store, write_files(tmp_path / name, {"base": bytes(1000), name: name.encode()})) for name in "abc"
     ]
     for cid in cids[:2]:
-        store.hold(cid, Hold("ada", "named", private=True), 1002)
+        store.add_hold_within_limit(cid, Hold("ada", "named", private=True), 1002)
     assert store.usage() == {"ada": 1002}
-    store.hold(cids[0], Hold("ada", "pin"), 10)
+    store.add_hold_within_limit(cids[0], Hold("ada", "pin"), 10)
     with pytest.raises(LimitError):
-        store.hold(cids[2], Hold("ada", "pin"), 1002)
+        store.add_hold_within_limit(cids[2], Hold("ada", "pin"), 1002)
 
 
 async def test_blob_pinned_by_an_earlier_version_is_assigned_to_the_account_that_uses_it(
@@ -119,8 +119,8 @@ async def test_blob_pinned_by_an_earlier_version_is_assigned_to_the_account_that
         (store.root / "pins" / cid.hex).write_text(
             json.dumps({"name": STORE_REFERENCE_LABEL, "owner": "", "size": 1})
         )
-        assert store.holds.of(cid.hex) == [LEGACY_HOLD]
-        await until(lambda: store.holds.of(cid.hex) == [Hold(ada.id, "named", private=True)])
+        assert store.holds.read(cid.hex) == [LEGACY_HOLD]
+        await until(lambda: store.holds.read(cid.hex) == [Hold(ada.id, "named", private=True)])
 
 
 async def test_forged_record_cannot_reference_another_accounts_blob(tmp_path):
@@ -137,10 +137,10 @@ async def test_account_can_neither_find_nor_release_the_saved_session_of_another
         node, store = cluster.nodes[0], await cluster.blob_store()
         ada, bob = (str(key.peer) for key in cluster.keys.values())
         cid = put(store, write_files(tmp_path / "state", {"session.json": b"{}", "interpreter.image": b"i"}))
-        store.hold(cid, Hold(ada, "named", private=True))
+        store.add_hold_within_limit(cid, Hold(ada, "named", private=True))
         with pytest.raises(NoBlobError, match="no saved session"):
-            await AccountNode(None, node.sessions, bob).find(cid)
+            await AccountSpawner(None, node.sessions, bob).find(cid)
         await node.sessions.release(cid, bob)
         assert store.session_owner(cid) == ada
         await node.sessions.release(cid, ada)
-        assert store.pin_name(cid) is None
+        assert store.name_of_pinned_blob(cid) is None

@@ -10,14 +10,14 @@ def test_backoff_delays_stay_within_jitter_bounds():
     backoff = ExponentialBackoff(1.0, 8.0, random.Random(1))
     now, times = 0.0, []
     while now < 60:
-        if backoff.claim_attempt(now):
+        if backoff.start_attempt_if_due(now):
             times.append(now)
         now += 0.01
     gaps = [later - earlier for earlier, later in itertools.pairwise(times)]
     for gap, wanted in zip(gaps, [1, 2, 4, 8, 8, 8], strict=False):
         assert 0.79 * wanted <= gap <= 1.22 * wanted
     backoff.reset()
-    assert backoff.claim_attempt(now + 100)
+    assert backoff.start_attempt_if_due(now + 100)
     assert backoff.next <= now + 100 + 1.2
 
 

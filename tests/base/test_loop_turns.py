@@ -3,11 +3,11 @@
 import asyncio
 from collections import deque
 
-from wetware.base.loop_turns import TurnCallbacks
+from wetware.base.loop_turns import SameIterationCallbacks
 
 
 async def test_ready_callbacks_can_be_counted_while_another_thread_schedules_more():
-    turn = TurnCallbacks(asyncio.get_running_loop(), "")
+    turn = SameIterationCallbacks(asyncio.get_running_loop(), "")
     turn.ready = ready = deque()
 
     class Callback:
@@ -18,4 +18,4 @@ async def test_ready_callbacks_can_be_counted_while_another_thread_schedules_mor
         __hash__ = None
 
     ready.append(Callback())
-    assert turn.count_other_callbacks(besides=object()) == 2
+    assert turn.count_ready_callbacks(besides=object()) == 2

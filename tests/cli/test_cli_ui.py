@@ -17,7 +17,7 @@ from wetware.cli.approve import cluster_approval_source
 from wetware.cli.fleet import Fleet
 from wetware.cli.http_server import HttpServer
 from wetware.cli.nodes import NodeRow
-from wetware.cli.ui import Page
+from wetware.cli.ui import WebUi
 from wetware.cli.ui_programs import ProgramViews
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.addresses import Address
@@ -52,8 +52,8 @@ async def page(node, tmp_path):
     async with Cluster(node, meta=["name=anna"], **where), connect(key=KEY, **where) as client:
         rows = [NodeRow.of(record) for record in await client.nodes()]
         hosts = []
-        answers = Page(Fleet(client, rows, 60.0), TOKEN, hosts)
-        async with HttpServer(Address("127.0.0.1", 0), answers.answer) as server:
+        answers = WebUi(Fleet(client, rows, 60.0), TOKEN, hosts)
+        async with HttpServer(Address("127.0.0.1", 0), answers.handle_request) as server:
             hosts.append(f"127.0.0.1:{server.port}")
             yield f"http://{hosts[0]}"
 
@@ -173,8 +173,8 @@ async def test_page_restricted_to_approvals_accepts_answers_and_rejects_other_ac
     process, hosts = await node.spawn(SPIN), []
     async with ControlConnections() as doors:
         programs = ProgramViews(doors, cluster_approval_source(client))
-        routes = Page(Fleet(client, [], 60.0), TOKEN, hosts, programs, approvals_only=True)
-        async with HttpServer(Address("127.0.0.1", 0), routes.answer) as server:
+        routes = WebUi(Fleet(client, [], 60.0), TOKEN, hosts, programs, approvals_only=True)
+        async with HttpServer(Address("127.0.0.1", 0), routes.handle_request) as server:
             hosts.append(f"127.0.0.1:{server.port}")
             page = f"http://{hosts[0]}"
             overview = (await ask(page, "/overview"))[1]
@@ -203,7 +203,9 @@ async def test_approval_requests_and_leashes_work_without_a_cluster(tmp_path, mo
     hosts = []
     async with (
         ControlConnections() as doors,
-        HttpServer(Address("127.0.0.1", 0), Page(None, TOKEN, hosts, ProgramViews(doors)).answer) as server,
+        HttpServer(
+            Address("127.0.0.1", 0), WebUi(None, TOKEN, hosts, ProgramViews(doors)).handle_request
+        ) as server,
     ):
         hosts.append(f"127.0.0.1:{server.port}")
         page = f"http://{hosts[0]}"

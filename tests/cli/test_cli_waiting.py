@@ -56,7 +56,7 @@ def test_wait_indicator_does_not_report_completion_if_the_operation_fails(shown,
 
 def test_wait_indicator_shows_the_elapsed_time_on_a_terminal_and_then_clears_it(shown, monkeypatch):
     clock, ran = [], threading.Event()
-    monkeypatch.setattr(module, "is_rich", lambda _stream: True)
+    monkeypatch.setattr(module, "supports_rich_output", lambda _stream: True)
     monkeypatch.setattr(module, "TICK_SECONDS", 0.001)
     monkeypatch.setattr(
         module, "show_transient_line", lambda line: (clock.append(line), len(clock) > 2 and ran.set())
@@ -72,7 +72,7 @@ def test_wait_indicator_shows_the_elapsed_time_on_a_terminal_and_then_clears_it(
 @pytest.mark.parametrize(("part", "words"), [(None, "0 s"), (0.504, "0 s, about 50 %")])
 def test_wait_indicator_shows_the_progress_next_to_the_elapsed_time(shown, monkeypatch, part, words):
     clock, ran = [], threading.Event()
-    monkeypatch.setattr(module, "is_rich", lambda _stream: True)
+    monkeypatch.setattr(module, "supports_rich_output", lambda _stream: True)
     monkeypatch.setattr(module, "TICK_SECONDS", 0.001)
     monkeypatch.setattr(module, "show_transient_line", lambda line: (clock.append(line), ran.set()))
     monkeypatch.setattr(module.time, "monotonic", lambda: 5.0)

@@ -87,7 +87,7 @@ async def test_missing_leader_is_reported_once_and_listed_after_its_cause(health
     peer, leaderless = health.fleet.rows[0].peer, "the store has no leader: advice"
     voter = {"peer": peer, "member": "1", "role": "voter", "reachable": True}
     found = health.kv_store_problems(Status("s", [voter], [leaderless, f"{peer}: disk full"]))
-    assert [each["detail"] for each in found] == [f"{health.name(peer)}: disk full", leaderless]
+    assert [each["detail"] for each in found] == [f"{health.node_name(peer)}: disk full", leaderless]
     (outage,) = health.kv_store_problems(Status("s", [voter, voter | {"reachable": False}], [leaderless]))
     assert (outage["title"].endswith("lost its quorum"), leaderless in outage["detail"]) == (True, True)
 
@@ -97,7 +97,7 @@ async def test_overview_lists_the_store_members_that_have_left_the_cluster(healt
         return Status("s", [{"peer": "", "member": "2a", "role": "voter", "reachable": False}], [])
 
     assert (await health.overview())["lost"] == []
-    monkeypatch.setattr(health, "store", store)
+    monkeypatch.setattr(health, "kv_store_status", store)
     assert (await health.overview())["lost"] == ["2a"]
 
 

@@ -10,7 +10,7 @@ from wetware.client.provider import Provider
 from wetware.errors import BrokenError
 from wetware.schema.process_capnp import BytecodeCache_Server
 from wetware.services.capstore import Store
-from wetware.services.capstore.server import NodeStore
+from wetware.services.capstore.server import NodeCapStore
 
 
 class Thing(BytecodeCache_Server):
@@ -34,7 +34,7 @@ class Nodes:
 
     def start(self, peer):
         """Start or restart a node."""
-        self.stores[peer] = NodeStore()
+        self.stores[peer] = NodeCapStore()
         self.servers[peer] = self.servers.get(peer, 0) + 1
 
     async def dial(self, peer):
@@ -46,7 +46,7 @@ class Nodes:
 
     @property
     def cap_store(self):
-        return Store(self.stores["a"].client())
+        return Store(self.stores["a"].local_client())
 
     def held(self):
         """Return the version and state of each entry, by node and name."""
@@ -63,7 +63,7 @@ class Nodes:
 
 class Reached:
     def __init__(self, store):
-        self.cap_store = Store(store.client())
+        self.cap_store = Store(store.local_client())
 
 
 @pytest.fixture

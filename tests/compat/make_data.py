@@ -199,7 +199,7 @@ def make_node(folder):
         "peer": peer,
         "cluster keys": [(one["id"], one["key"]) for one in shown["keys"]],
         "blob": blob,
-        "interrupted": [str(interrupted.cid), list(transfer.here)],
+        "interrupted": [str(interrupted.cid), list(transfer.present_pieces)],
         "store": store,
     }
 

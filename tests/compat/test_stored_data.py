@@ -191,7 +191,7 @@ def test_blob_transfer_left_unfinished_by_an_earlier_version_keeps_its_chunks(st
     with contextlib.closing(
         IncomingBlob(store, found, Manifest.parse((folder / "manifest").read_bytes()))
     ) as rest:
-        assert list(rest.here) == here
+        assert list(rest.present_pieces) == here
         assert set(here) == {0, 1}
 
 

@@ -56,7 +56,7 @@ def test_old_session_is_found_by_name(written, tmp_path, monkeypatch):
     store = BlobStore(tmp_path)
     kept = SessionIndex(store)
     (tmp_path / "sessions" / expected["file"]).write_bytes((written / "name.json").read_bytes())
-    monkeypatch.setattr(store, "stored", lambda cid: BlobInfo(cid, 1, 1, True, True, "", 0.0))
+    monkeypatch.setattr(store, "blob_info", lambda cid: BlobInfo(cid, 1, 1, True, True, "", 0.0))
     assert str(kept.find("ada").cid) == json.loads((written / "name.json").read_text())["cid"]
 
 

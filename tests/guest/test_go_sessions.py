@@ -76,7 +76,7 @@ class Lines:
 
 # --- guests of the Go implementation ---
 async def test_guest_written_for_the_go_implementation_runs_unchanged(node, sessions):
-    executor, guests = node._running[2], node.guests
+    executor, guests = node._running_components[2], node.guests
     process = executor.start(
         {
             "program": sessions,

@@ -61,7 +61,7 @@ class Others:
         self.caches = caches
         self.at_once = self.most = 0
 
-    def others(self):
+    def peer_ids(self):
         return range(len(self.caches))
 
     async def peering(self, peer):

@@ -42,7 +42,7 @@ class Others:
     def __init__(self, *holders):
         self.holders = holders
 
-    def others(self):
+    def peer_ids(self):
         return range(len(self.holders))
 
     async def peering(self, peer):

@@ -44,7 +44,7 @@ class Provider:
     """A program that connects to a node and sets names there."""
 
     def __init__(self, node):
-        self.vats = Vat(node.guests.cap_store.handle()), Vat()
+        self.vats = Vat(node.guests.cap_store.create_handle()), Vat()
         connection, _ = self.vats[1].connect_memory(self.vats[0])
         self.store = Store(connection.bootstrap(CapStore))
 

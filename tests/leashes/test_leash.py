@@ -144,7 +144,7 @@ class TestAPersonDecides:
 
     async def question(self):
         while not (found := await local_approval_requests().list()):
-            await local_approval_requests().changed()
+            await local_approval_requests().wait_for_change()
         return found[0]
 
     async def test_call_beyond_the_call_limit_waits_for_approval(self):

@@ -122,7 +122,7 @@ async def test_only_the_addressee_can_answer(questions):
 
 
 class Broken:
-    silent = ()
+    unreachable_sources = ()
 
     async def list(self):
         raise FailedError("it burns")
@@ -130,7 +130,7 @@ class Broken:
     async def answer(self, question, answer):
         raise FailedError("it burns")
 
-    async def changed(self):
+    async def wait_for_change(self):
         await asyncio.Event().wait()
 
 
@@ -138,7 +138,7 @@ async def test_approval_requests_of_reachable_nodes_are_listed_even_if_another_n
     waiting = await asked(questions, "refund?")
     several = MergedSource(lambda: {"anna": Broken(), "bert": questions})
     (question,) = await several.list()
-    assert several.silent == ["anna: it burns"]
+    assert several.unreachable_sources == ["anna: it burns"]
     assert await several.answer(question.id, True)
     assert await waiting is True
     with pytest.raises(FailedError):
@@ -155,7 +155,7 @@ def remote(server):
 async def test_remote_client_is_notified_of_a_new_request_and_can_answer_it(questions):
     there = remote(QuestionsServer(questions))
     assert await there.list() == []
-    news = asyncio.ensure_future(there.changed())
+    news = asyncio.ensure_future(there.wait_for_change())
     await asyncio.sleep(0)
     waiting = await asked(questions, "email", arguments=("ada", b"x"), named={"n": 1})
     await news
@@ -200,7 +200,7 @@ async def test_requests_are_visible_from_another_node_only_to_the_addressee(tmp_
         here.connections.clear()
         (question,) = await source.list()
         assert question.to == str(ada)
-        assert source.silent[0].startswith(f"{there.me}: cannot reach")
+        assert source.unreachable_sources[0].startswith(f"{there.me}: cannot reach")
         for each in waiting:
             await given_up(each)
 

@@ -75,7 +75,7 @@ async def survive(installed_late):
         program = await node.load(HELLO)
         for _ in range(5):
             await (await node.spawn(program, stdout="null")).wait()
-        start = node._running[2].start  # alarms inside the event loop itself are out of scope
+        start = node._running_components[2].start  # alarms inside the event loop itself are out of scope
         caught = 0
         signal.setitimer(signal.ITIMER_REAL, 0.0003, 0.0003)
         while caught < 200:

@@ -98,7 +98,7 @@ async def blocked():
             process = await node.spawn(program, stderr="null")
             process.kill()
             assert await process.monitor() == Killed()
-        shared = next(iter(node._running[2]._streams._shared.values()))
+        shared = next(iter(node._running_components[2]._streams._shared.values()))
         assert len(shared._waiting) <= len(crowd)
         grown = memory() - before
         assert grown < 20_000_000, grown

@@ -240,7 +240,7 @@ async def _hold_and_let_go(node):
     await process.wait()
     references.append(weakref.ref(process))
     del process
-    node._running[2]._scheduler.clock._remove_stale_timers()
+    node._running_components[2]._scheduler.clock._remove_stale_timers()
     await until(lambda: not [reference for reference in references if reference() is not None])
     assert [reference() for reference in references if reference() is not None] == []
 

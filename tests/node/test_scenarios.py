@@ -216,7 +216,7 @@ async def live(seed, steps, directory):
                 for process in life.processes:
                     await process.wait()
                 assert node.ps() == []
-                assert len(node._running[2].table) == 0
+                assert len(node._running_components[2].table) == 0
         await asyncio.gather(*life.tasks)
     life.check()
     assert len(asyncio.all_tasks()) == before

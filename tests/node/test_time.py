@@ -306,7 +306,7 @@ async def test_timers_of_ended_processes_are_removed_from_the_timer_heap():
 async def test_timer_thread_sleeps_when_idle(node):
     process = await node.spawn(SLEEPING)
     await settled(process, "waiting")
-    clock = node._running[2]._scheduler.clock
+    clock = node._running_components[2]._scheduler.clock
     while not clock.resting:  # noqa: ASYNC110 - a thread's own state, of which it tells no one
         await asyncio.sleep(0.005)
     assert MAX_WAIT_SECONDS < threading.TIMEOUT_MAX

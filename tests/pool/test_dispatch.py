@@ -62,12 +62,12 @@ def test_runs_are_dispatched_in_fifo_order():
         "y": 1,
         "z": 2,
     }
-    assert story.ended("v") == "y>b"
-    assert story.lost("u", begun=True) == ""  # `a` is lost, and `b` is full
-    assert story.ended("x") == "u>b"  # before `z`, which came later
-    assert story.ended("z") == ""  # its caller has cancelled
-    assert story.ended("y") == ""
-    assert story.queue.running == 2  # `u`, and `w`, whose loss has not been reported
+    assert story.on_run_ended("v") == "y>b"
+    assert story.on_node_lost("u", begun=True) == ""  # `a` is lost, and `b` is full
+    assert story.on_run_ended("x") == "u>b"  # before `z`, which came later
+    assert story.on_run_ended("z") == ""  # its caller has cancelled
+    assert story.on_run_ended("y") == ""
+    assert story.queue.running_count == 2  # `u`, and `w`, whose loss has not been reported
 
 
 def test_node_capacity_follows_its_cpu_count():
@@ -81,10 +81,10 @@ def test_node_capacity_follows_its_cpu_count():
 def test_node_that_was_full_gets_runs_again_when_it_has_capacity():
     story = Story(node("a", 2))
     assert story.ask("vwx") == "v>a w>a x>a"
-    assert story.refused("x") == ""
+    assert story.on_run_refused("x") == ""
     assert story.ask("y") == ""
-    assert story.ended("v") == "x>a y>a"  # capacity is available again
-    assert story.refused("y") == ""
+    assert story.on_run_ended("v") == "x>a y>a"  # capacity is available again
+    assert story.on_run_refused("y") == ""
     story.now = 1.0
     assert story.seen(node("a", 2)) == "y>a"
 
@@ -92,24 +92,24 @@ def test_node_that_was_full_gets_runs_again_when_it_has_capacity():
 def test_run_that_never_started_does_not_count_as_an_attempt():
     story = Story(node("a"), node("b"), node("c"))
     assert story.ask("xy") == "x>a y>b"
-    assert story.lost("x", begun=False) == "x>c"
-    assert story.lost("x", begun=True) == "x!lost"
+    assert story.on_node_lost("x", begun=False) == "x>c"
+    assert story.on_node_lost("x", begun=True) == "x!lost"
     story.now = LOST_NODE_BACKOFF_SECONDS
     assert story.seen(node("a"), node("b"), node("c")) == ""
     assert story.ask("z", tries=2) == "z>a"
-    assert story.lost("z", begun=True) == "z>c"
-    assert story.lost("z", begun=True) == "z!lost"
+    assert story.on_node_lost("z", begun=True) == "z>c"
+    assert story.on_node_lost("z", begun=True) == "z!lost"
 
 
 def test_lost_node_gets_no_runs_until_it_restarts_or_a_delay_has_passed():
     story = Story(node("a", server=1))
     assert story.ask("xyz", tries=9) == "x>a y>a"
-    assert story.lost("x", begun=True) == ""
+    assert story.on_node_lost("x", begun=True) == ""
     assert story.seen(node("a", server=1)) == ""
     assert story.seen(node("a", server=2)) == "x>a"  # it has restarted
-    assert story.lost("y", begun=True) == "y>a"  # lost with the previous incarnation
+    assert story.on_node_lost("y", begun=True) == "y>a"  # lost with the previous incarnation
     story.now = 1.0
-    assert story.lost("y", begun=True) == ""
+    assert story.on_node_lost("y", begun=True) == ""
     story.now += LOST_NODE_BACKOFF_SECONDS
     assert story.seen(node("a", server=2)) == "y>a"
 
@@ -127,10 +127,10 @@ def test_run_fails_when_no_node_can_take_it():
     story = Story(node("a"))
     story.ask("x")
     for _ in range(MAX_REJECTIONS_PER_RUN):
-        assert story.refused("x") == ""
+        assert story.on_run_refused("x") == ""
         story.now += 1.0
         assert story.seen(node("a")) == "x>a"
-    assert story.refused("x") == "x!turned away"
+    assert story.on_run_refused("x") == "x!turned away"
 
 
 @pytest.mark.parametrize("seed", range(40))
@@ -161,14 +161,14 @@ def test_every_run_completes_or_fails_exactly_once(seed):
         peer, server = on.pop(run)
         if servers[peer] == server and chance.random() < 0.9:
             over[run] += 1
-            obey(queue.ended(run, now))
+            obey(queue.on_run_ended(run, now))
         elif servers[peer] == server:
             begun[run] -= 1
-            obey(queue.refused(run, now))
+            obey(queue.on_run_refused(run, now))
         else:
             may_have = chance.random() < 0.7
             begun[run] -= not may_have
-            obey(queue.lost(run, now, begun=may_have))
+            obey(queue.on_node_lost(run, now, begun=may_have))
 
     obey(queue.update_nodes(members(), now))
     for _ in range(300):
@@ -185,7 +185,7 @@ def test_every_run_completes_or_fails_exactly_once(seed):
                 servers[peer] += 1  # it is killed and restarted
             case _:
                 obey(queue.update_nodes(members(), now))
-    while not queue.idle:
+    while not queue.is_idle:
         now += 1.0
         for run in list(on):
             settle(run)

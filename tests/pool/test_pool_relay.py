@@ -29,7 +29,7 @@ class Program:
     async def write(self, content):
         self.asked.put_nowait(content)
 
-    async def end(self):
+    async def write_eof(self):
         self.asked.put_nowait(None)
 
     def close(self):

@@ -36,7 +36,7 @@ def test_saving_a_session_again_does_not_read_the_records_of_other_sessions(stor
     monkeypatch.setattr(Path, "read_bytes", lambda path: read.add(path) or read_bytes(path))
     kept.lock("ada").release()
     kept.put(second, "ada")
-    assert store.stored(first) is None
+    assert store.blob_info(first) is None
     assert kept.remove("ada") == second
     assert len({path for path in read if path.parent.name == "sessions"}) == 1
     assert [path.name for path in (store.root / "sessions.names").iterdir()] == [shared.hex]

@@ -299,7 +299,7 @@ async def used(folder):
 async def test_saved_session_cannot_be_read_by_another_account(node):
     async with node.interpreter() as python:
         saved = await python.save()
-    others = Blobs(node.guests.blobs.handle("ada"))
+    others = Blobs(node.guests.blobs.create_handle("ada"))
     assert await others.list() == []
     with pytest.raises(RemoteError, match="is not on this node"):
         await others.read(saved.cid, "session.json")

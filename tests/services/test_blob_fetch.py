@@ -68,7 +68,7 @@ class Others:
     def __init__(self, *sources):
         self.sources = [source and client(source) for source in sources]
 
-    def others(self):
+    def peer_ids(self):
         return range(len(self.sources))
 
     async def blobs(self, peer):
@@ -118,7 +118,7 @@ async def test_blob_is_fetched_from_several_holders(blob, fetcher):
     assert sum(holder.bytes for holder in holders) == blob.manifest.size
     assert told == sorted(told)
     assert told[-1] == (blob.manifest.size, blob.manifest.size)
-    assert fetcher.store.stored(blob.cid).pinned
+    assert fetcher.store.blob_info(blob.cid).pinned
 
 
 async def test_concurrent_fetches_share_one_transfer(blob, fetcher):

@@ -26,7 +26,7 @@ def data(tmp_path):
 def copy(blob, target):
     made = LocalDownload(blob.cid, blob.manifest, target)
     for number in range(blob.manifest.count):
-        if not made.here[number]:
+        if not made.present_pieces[number]:
             made.write(number, 1, blob.read_pieces(number, 1))
     made.finish()
 
@@ -136,7 +136,7 @@ def test_interrupted_copy_keeps_the_chunks_that_were_already_written(tmp_path, d
     first = LocalDownload(blob.cid, blob.manifest, tmp_path / "copy")
     first.write(1, 1, blob.read_pieces(1, 1))
     again = LocalDownload(blob.cid, blob.manifest, tmp_path / "copy")
-    assert list(again.here) == [0, 1, 0, 0, 0]
+    assert list(again.present_pieces) == [0, 1, 0, 0, 0]
 
 
 def test_backslash_in_a_name_is_preserved(tmp_path):

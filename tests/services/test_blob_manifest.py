@@ -95,10 +95,10 @@ def test_chunk_numbers_map_to_files_and_offsets():
     blob = Manifest(files, directory=True)
     assert blob.count == 5
     assert list(blob.sizes()) == [PIECE_BYTES, PIECE_BYTES, 5, 3, PIECE_BYTES]
-    assert list(blob.run(0, 5)) == [blob.piece(number) for number in range(5)]
+    assert list(blob.consecutive_pieces(0, 5)) == [blob.piece(number) for number in range(5)]
     assert blob.piece(2) == (0, 2, 2 * PIECE_BYTES, 5)
     assert blob.piece(3) == (2, 0, 0, 3)
-    assert list(blob.run(5, 0)) == []
+    assert list(blob.consecutive_pieces(5, 0)) == []
 
 
 def test_files_with_identical_content_are_stored_once():

@@ -45,7 +45,7 @@ def test_directory_is_readable_after_reopen(store, tmp_path):
         assert open_tree(again, cid).path == tree.path
     assert again.read(cid, "b/c", PIECE_BYTES - 1, 5) == MANY[PIECE_BYTES - 1 : PIECE_BYTES + 4]
     assert again.read(cid, "b/c", len(MANY), 5) == b""
-    found = again.stored(cid)
+    found = again.blob_info(cid)
     assert (found.files, found.directory, found.pinned, found.name) == (4, True, True, "data")
     for path in ("b", "x", ""):
         with pytest.raises(NoBlobError):
@@ -106,13 +106,16 @@ def _die_at(number):
 def test_interrupted_transfer_resumes(store, tmp_path):
     blob = scan(write_files(tmp_path / "data", FILES))
     first = IncomingBlob(store, blob.cid, blob.manifest)
-    wanted = [number for number, here in enumerate(first.here) if not here]
+    wanted = [number for number, here in enumerate(first.present_pieces) if not here]
     first.write(wanted[1], 1, blob.read_pieces(wanted[1], 1))
     with pytest.raises(BusyError):
         IncomingBlob(store, blob.cid, blob.manifest)
     first.close()
     second = IncomingBlob(BlobStore(store.root), blob.cid, blob.manifest)
-    assert [number for number, here in enumerate(second.here) if not here] == [wanted[0], *wanted[2:]]
+    assert [number for number, here in enumerate(second.present_pieces) if not here] == [
+        wanted[0],
+        *wanted[2:],
+    ]
     second.close()
 
 
@@ -126,7 +129,7 @@ def test_corrupt_chunk_is_not_written(store, tmp_path):
     assert incoming.manifest.count == 4
     incoming.close()
     again = IncomingBlob(store, blob.cid, blob.manifest)
-    assert sum(again.here) <= 1  # the chunk with one extra byte may have been written
+    assert sum(again.present_pieces) <= 1  # the chunk with one extra byte may have been written
     again.close()
 
 
@@ -136,7 +139,7 @@ def test_only_missing_chunks_are_requested(store, tmp_path):
     files = {"same": MANY, "grown": MANY[: 3 * PIECE_BYTES] + new, "new": new, "new too": new, "zeros": zeros}
     blob = scan(write_files(tmp_path / "data", files))
     incoming = IncomingBlob(store, blob.cid, blob.manifest)
-    missing = [blob.manifest.piece(number) for number, here in enumerate(incoming.here) if not here]
+    missing = [blob.manifest.piece(number) for number, here in enumerate(incoming.present_pieces) if not here]
     assert [(blob.manifest.entries[piece.entry].path, piece.number) for piece in missing] == [
         ("grown", 3),
         ("new", 0),
@@ -157,7 +160,7 @@ def test_version_1_store_is_readable(tmp_path):
     (tmp_path / "store").chmod(0o700)
     store = BlobStore(tmp_path / "store")
     tree = {"a/b.txt": b"hello\n", "c": b"hello\n", "large": bytes(range(256)) * 1200, "nothing": None}
-    found = {blob.name: blob for blob in map(store.stored, store.cids())}
+    found = {blob.name: blob for blob in map(store.blob_info, store.cids())}
     assert set(found) == {"tree", "greeting"}
     with open_tree(store, found["tree"].cid) as opened:
         assert read_files(opened.path) == tree
@@ -185,7 +188,7 @@ def test_least_recently_used_blob_is_evicted(tmp_path):
     assert len(names(store.root / "contents")) == 3
     newer = put(store, files[4])
     assert set(store.cids()) == {cids[1], new, newer}
-    assert store.space.used() <= store.space.max_bytes
+    assert store.space.used_bytes() <= store.space.max_bytes
 
 
 def test_pinned_blobs_are_never_evicted(tmp_path):
@@ -271,25 +274,25 @@ def test_deduplication_does_not_reveal_the_contents_of_a_saved_session(store, tm
     for guess in (b"pin=1234", MANY[:PIECE_BYTES] + MANY[: PIECE_BYTES + 1]):
         blob = scan(a_file(tmp_path, guess))
         for known in (False, True):  # known once an account has uploaded it
-            assert (store.missing(blob.manifest) == 0) == known
+            assert (store.missing_bytes(blob.manifest) == 0) == known
             transfer = IncomingBlob(store, blob.cid, blob.manifest)
-            assert all(transfer.here) == known
+            assert all(transfer.present_pieces) == known
             transfer.close()
             put(store, a_file(tmp_path, guess))
-    used = store.space.used()
+    used = store.space.used_bytes()
     (store.root / "used").unlink()
-    assert store.space.used() == used
+    assert store.space.used_bytes() == used
 
 
 def test_used_space_includes_files_written_by_another_version(store, tmp_path):
     """An earlier version does not update the stored usage count when it writes a file."""
     cid = put(store, a_file(tmp_path, MANY))
-    used = store.space.used()
+    used = store.space.used_bytes()
     (store.root / "contents" / "of another").write_bytes(MANY)
     os.utime(store.root / "contents", (1, 1))  # the file system's clock may not have advanced
-    assert store.space.used() == used + space.size_on_disk(len(MANY))
+    assert store.space.used_bytes() == used + space.size_on_disk(len(MANY))
     assert store.remove(cid)
-    assert store.space.used() == space.size_on_disk(len(MANY))
+    assert store.space.used_bytes() == space.size_on_disk(len(MANY))
 
 
 def test_damaged_manifest_counts_as_missing(store, tmp_path):
@@ -307,7 +310,7 @@ def test_uploaded_files_get_the_same_cid_as_the_same_files_on_disk(store, tmp_pa
     files = {name: content for name, content in FILES.items() if content is not None}
     upload = Upload(store)
     for name, content in files.items():
-        upload.file(name)
+        upload.start_file(name)
         for at in range(0, len(content), 700_000):
             upload.write(content[at : at + 700_000])
     assert upload.finish() == scan(write_files(tmp_path / "data", files)).cid
@@ -325,7 +328,7 @@ def test_uploaded_files_get_the_same_cid_as_the_same_files_on_disk(store, tmp_pa
 
 def test_upload_with_an_escaping_path_is_rejected(store):
     upload = Upload(store)
-    upload.file("../x")
+    upload.start_file("../x")
     upload.write(b"x")
     with pytest.raises(LocalError):
         upload.finish()
@@ -342,4 +345,4 @@ def test_unbounded_upload_hits_the_limit_and_is_cleaned_up(tmp_path, monkeypatch
     with pytest.raises(LimitError):
         upload.write(b"x" * 9 * PIECE_BYTES)
     upload.close()
-    assert store.space.used() == 0
+    assert store.space.used_bytes() == 0

@@ -16,7 +16,7 @@ from wetware.schema.core_capnp import Session
 from wetware.schema.process_capnp import BytecodeCache, BytecodeCache_Server
 from wetware.services.capstore import Entry, Store
 from wetware.services.capstore.core.table import ENTRY_QUOTA
-from wetware.services.capstore.server import NodeStore
+from wetware.services.capstore.server import NodeCapStore
 from wetware.spawn.wire import new_spawn_request
 
 CAP = 60
@@ -39,11 +39,11 @@ class Place:
     """A node's store, and clients that each have their own connection."""
 
     def __init__(self):
-        self.node = NodeStore()
+        self.node = NodeCapStore()
         self.vats = []
 
     def client(self, account="somebody", grant=("capStore",)):
-        theirs = Vat(self.node.handle_for_grant(account, grant))
+        theirs = Vat(self.node.create_handle_for_grant(account, grant))
         mine = Vat()
         connection, _ = mine.connect_memory(theirs)
         self.vats += [mine, theirs]
@@ -173,7 +173,7 @@ async def test_policy_controls_store_access(place):
         await place.client("read", Grant(frozenset({"capStore:read"}))).set("a", Thing())
     with pytest.raises(RemoteError, match="does not permit"):
         await place.client("write", Grant(frozenset({"capStore:write"}))).get("a")
-    assert place.node.handle_for_grant("nobody", Grant(frozenset({"view"}))) is None
+    assert place.node.create_handle_for_grant("nobody", Grant(frozenset({"view"}))) is None
 
 
 async def test_program_gets_the_store_it_was_granted(place):
@@ -310,8 +310,8 @@ async def test_watcher_is_notified_when_a_provider_dies_even_if_nobody_looks_the
 
 async def test_capability_is_reachable_if_its_provider_is_connected_through_another_node(place):
     """The store's node is connected only to the provider's node, which stays alive."""
-    behind, between = place.client("behind"), NodeStore()
-    vats = Vat(between.handle()), Vat()
+    behind, between = place.client("behind"), NodeCapStore()
+    vats = Vat(between.create_handle()), Vat()
     provider, _ = vats[1].connect_memory(vats[0])
     await Store(provider.bootstrap(CapStore)).set("x", Thing())
     await behind.set("a", between.table.get("x")[0])

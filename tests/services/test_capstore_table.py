@@ -199,5 +199,5 @@ def test_forgetting_an_account_removes_its_entries():
     table, mine, theirs = Table(), quota(), quota()
     table.set("a", "x", mine)
     table.set("b", "x", theirs)
-    assert table.forget(mine) == ["a"]
+    assert table.delete_account_entries(mine) == ["a"]
     assert [change.name for change in table.page("")[0]] == ["b"]

@@ -12,8 +12,8 @@ from wetware.services.channels.core.channel import (
     Case,
     Channel,
     Operation,
-    start,
-    withdraw,
+    cancel_operation,
+    start_operation,
 )
 
 
@@ -40,12 +40,12 @@ class Bench:
                 cases.append(Case(self.channels[channel], value if mark == "!" else None, 1))
             operation = Operation(cases, provisional=rest.endswith(" on approval"))
             self.operations[verb[:-1]] = operation
-            outcomes = start(operation)
+            outcomes = start_operation(operation)
         elif verb in ("accept", "return"):
             item = self.items.pop(rest)
-            outcomes = (item.channel.accept if verb == "accept" else item.channel.requeue)(item)
+            outcomes = (item.channel.confirm_receipt if verb == "accept" else item.channel.requeue)(item)
         elif verb == "withdraw":
-            outcomes = withdraw(self.operations[rest])
+            outcomes = cancel_operation(self.operations[rest])
         else:
             outcomes = getattr(self.channels[rest], verb)()
         return ", ".join(map(self.say, outcomes))
@@ -204,15 +204,15 @@ def test_channel_operation_fails_when_all_senders_or_all_receivers_are_gone():
 
 def test_pending_operations_and_bytes_are_limited():
     channel = Channel(5, quota(size=3, calls=2))
-    start(Operation([Case(channel, "x", 2)]))
+    start_operation(Operation([Case(channel, "x", 2)]))
     with pytest.raises(LimitError, match="bytes in channels"):
-        start(Operation([Case(channel, "x", 2)]))
-    start(Operation([Case(channel)]))
-    start(Operation([Case(channel)]))
+        start_operation(Operation([Case(channel, "x", 2)]))
+    start_operation(Operation([Case(channel)]))
+    start_operation(Operation([Case(channel)]))
     other = Channel(0, channel._quota)
-    start(Operation([Case(other)]))
+    start_operation(Operation([Case(other)]))
     with pytest.raises(LimitError, match="waiting channel operations"):
-        start(Operation([Case(other), Case(other)]))
+        start_operation(Operation([Case(other), Case(other)]))
     assert channel._quota.used == {BYTES_QUOTA: 0, BLOCKED_CALLS_QUOTA: 2}
 
 
@@ -236,12 +236,12 @@ class History:
                 operation = rng.choice(self.waiting)
                 self.waiting.remove(operation)
                 self.ended.add(operation)
-                self.take(withdraw(operation))
+                self.take(cancel_operation(operation))
             case 1 | 2 | 3 if self.approving:
                 item = self.approving.pop(rng.randrange(len(self.approving)))
                 if rng.random() < 0.5:
                     self.got.append(item.value)
-                    self.take(item.channel.accept(item))
+                    self.take(item.channel.confirm_receipt(item))
                 else:
                     self.take(item.channel.requeue(item))
             case 4 if rng.random() < 0.02:
@@ -259,7 +259,7 @@ class History:
                     cases.append(Case(channel, value, 1))
                 operation = Operation(cases, provisional=rng.random() < 0.3)
                 self.waiting.append(operation)
-                self.take(start(operation))
+                self.take(start_operation(operation))
 
     def take(self, outcomes):
         for operation, case, how, item in outcomes:
@@ -306,11 +306,11 @@ class History:
             if self.approving:
                 item = self.approving.pop()
                 self.got.append(item.value)
-                self.take(item.channel.accept(item))
+                self.take(item.channel.confirm_receipt(item))
             elif waits := [channel for channel in self.channels if channel._items]:
                 operation = Operation([Case(waits[0])])
                 self.waiting.append(operation)
-                self.take(start(operation))
+                self.take(start_operation(operation))
             else:
                 break
         assert not self.waiting
@@ -334,17 +334,17 @@ def test_values_arrive_in_order_despite_redeliveries(capacity):
     got, approving, sent = [], [], 0
     while len(got) < 2000:
         if rng.random() < 0.5:
-            outcomes = start(Operation([Case(channel, sent, 1)]))
+            outcomes = start_operation(Operation([Case(channel, sent, 1)]))
             sent += 1
         elif approving:
             item = approving.pop()
             if rng.random() < 0.6:
                 got.append(item.value)
-                outcomes = channel.accept(item)
+                outcomes = channel.confirm_receipt(item)
             else:
                 outcomes = channel.requeue(item)
         elif not channel._receivers:
-            outcomes = start(Operation([Case(channel)], provisional=True))
+            outcomes = start_operation(Operation([Case(channel)], provisional=True))
         else:
             continue
         approving += [outcome.item for outcome in outcomes if outcome.item is not None]

@@ -30,7 +30,7 @@ def read(*pieces, has_body=True, ended=False):
         parser.feed(piece)
     if ended:
         parser.finish()
-    return parser, parser.take()
+    return parser, parser.take_body()
 
 
 @pytest.mark.parametrize("answer", [LENGTH, CHUNKED, LENGTH.replace(b"\r\n", b"\n")])

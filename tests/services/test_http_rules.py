@@ -131,7 +131,7 @@ def test_secrets_are_sent_only_to_their_origin():
     public = Destination.parse("*", (80, 443)).route("site.test", 80)
 
     def of(url, route=public):
-        return secrets.of(parse_url(url), route)
+        return secrets.headers_for(parse_url(url), route)
 
     assert of("https://api.example.org/") == (("Authorization", "Bearer s"),)
     assert of("http://api.example.org/") == ()

@@ -126,7 +126,7 @@ async def test_messages_for_a_slow_node_are_dropped_without_delaying_other_nodes
         at_once = Receiver.deliver_row
 
         async def deliver_row(self, **batch):
-            if self._received == posts[1].relays.received:
+            if self._received == posts[1].relays.on_batch_received:
                 await gate.wait()
             return await at_once(self, **batch)
 

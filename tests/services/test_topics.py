@@ -140,7 +140,7 @@ def test_batches_go_only_to_subscribed_nodes():
     core.topics.set_peer_subscriptions(OTHER, ["else"], 1.0)  # replaces the previous interest
     core.topics.publish(hold.topic, [b"5"])
     assert core.sent() == [(4, (b"5",), [THIRD])]
-    core.topics.forget(THIRD)
+    core.topics.remove_peer_subscriptions(THIRD)
     core.topics.publish(hold.topic, [b"6"])
     assert core.sent() == []
 
@@ -149,12 +149,12 @@ def test_subscription_of_another_node_expires_unless_it_is_renewed():
     core = Core()
     core.topics.set_peer_subscriptions(OTHER, ["news"], 0.0)
     core.topics.set_peer_subscriptions(THIRD, ["news"], 1.0)
-    assert core.topics.expire(SUBSCRIPTION_TTL_SECONDS - 0.1) == []
+    assert core.topics.expire_peer_subscriptions(SUBSCRIPTION_TTL_SECONDS - 0.1) == []
     core.topics.set_peer_subscriptions(THIRD, ["news"], 20.0)
-    assert core.topics.expire(SUBSCRIPTION_TTL_SECONDS) == [OTHER]
+    assert core.topics.expire_peer_subscriptions(SUBSCRIPTION_TTL_SECONDS) == [OTHER]
     assert core.topics.subscribed_peers("news") == [THIRD]
     core.topics.set_peer_subscriptions(THIRD, [], 21.0)
-    assert core.topics.expire(1000.0) == []
+    assert core.topics.expire_peer_subscriptions(1000.0) == []
 
 
 def test_number_of_remote_subscriptions_is_limited():
@@ -182,7 +182,7 @@ def test_missing_messages_are_counted_as_lost_and_duplicate_messages_are_dropped
     box = core.listen(core.join())
 
     def come(first, *messages, stream=5):
-        core.topics.received(OTHER, Batch("news", stream, first, messages))
+        core.topics.on_batch_received(OTHER, Batch("news", stream, first, messages))
         return contents(box)
 
     # messages from before the subscription are not counted as lost
@@ -194,7 +194,7 @@ def test_missing_messages_are_counted_as_lost_and_duplicate_messages_are_dropped
     assert come(25) == (4, [])  # only a position update
     assert come(0, b"a", stream=6) == (0, [b"a"])  # it has rejoined
     assert core.topics.ignored == 3
-    core.topics.received(OTHER, Batch("other", 5, 0, (b"x",)))
+    core.topics.on_batch_received(OTHER, Batch("other", 5, 0, (b"x",)))
     assert core.topics.ignored == 4
 
 
@@ -203,10 +203,10 @@ def test_topic_position_does_not_count_messages_that_are_not_yet_sent():
     hold = core.join()
     core.topics.set_peer_subscriptions(OTHER, ["news"], 0.0)
     core.topics.publish(hold.topic, [b"1", b"2"])
-    assert core.topics.position_marker("news").first == 0  # these two are still to be sent
+    assert core.topics.sequence_number_batch("news").first == 0  # these two are still to be sent
     core.topics.flush()
-    assert core.topics.position_marker("news").first == 2
-    assert core.topics.position_marker("unknown") is None
+    assert core.topics.sequence_number_batch("news").first == 2
+    assert core.topics.sequence_number_batch("unknown") is None
 
 
 @pytest.mark.parametrize("seed", range(20))
@@ -229,7 +229,7 @@ def test_every_message_is_delivered_once_or_counted_as_lost(seed):
         for batch, wanting in cores[origin].topics.flush():
             for peer in wanting:
                 for _ in range(1 if reliable else random_.choice([0, 1, 1, 2])):
-                    cores[peer].topics.received(origin, batch)
+                    cores[peer].topics.on_batch_received(origin, batch)
 
     def read(peer):
         while not boxes[peer].is_empty:
@@ -253,10 +253,10 @@ def test_every_message_is_delivered_once_or_counted_as_lost(seed):
             read(random_.choice(peers))
     for peer in peers:
         deliver(peer)
-        position = cores[peer].topics.position_marker("news")
+        position = cores[peer].topics.sequence_number_batch("news")
         for other in peers:
             if other != peer:
-                cores[other].topics.received(peer, position)
+                cores[other].topics.on_batch_received(peer, position)
     for peer in peers:
         read(peer)
         assert len(heard[peer]) + lost[peer] == sum(published.values())

@@ -249,7 +249,7 @@ def test_connection_is_aborted_if_the_program_ends_in_the_middle_of_a_response()
         talk = ScriptedConnection()
         talk.says(GET.replace(b"HTTP/1.1", version))
         talk.begin(b"the first half")
-        talk.asked[0].lost(502, "the program has ended")
+        talk.asked[0].on_worker_lost(502, "the program has ended")
         assert talk.transport.end == end
 
 

@@ -13,30 +13,30 @@ def slots(dispatcher, count):
 def test_request_goes_to_an_idle_process_or_waits_until_one_is_idle():
     dispatcher = Dispatcher()
     first, second = slots(dispatcher, 2)
-    assert dispatcher.offer("a") is first
-    assert dispatcher.offer("b") is second
-    assert dispatcher.offer("c") is None, "both may be busy"
+    assert dispatcher.assign_or_enqueue("a") is first
+    assert dispatcher.assign_or_enqueue("b") is second
+    assert dispatcher.assign_or_enqueue("c") is None, "both may be busy"
     assert dispatcher.next_batch(second) == ["c"]
     assert dispatcher.next_batch(first) == []
-    assert dispatcher.offer("d") is first
+    assert dispatcher.assign_or_enqueue("d") is first
 
 
 def test_process_with_the_fewest_requests_is_preferred():
     dispatcher = Dispatcher()
     first, second = slots(dispatcher, 2)
-    assert dispatcher.offer("waits for an hour") is first
+    assert dispatcher.assign_or_enqueue("waits for an hour") is first
     assert dispatcher.next_batch(first) == []
-    assert dispatcher.offer("b") is second
+    assert dispatcher.assign_or_enqueue("b") is second
     assert dispatcher.next_batch(second) == []
     second.open -= 1
-    assert dispatcher.offer("c") is second
+    assert dispatcher.assign_or_enqueue("c") is second
 
 
 def test_stuck_process_delays_only_its_own_requests():
     dispatcher = Dispatcher()
     _looping, other = slots(dispatcher, 2)
-    dispatcher.offer("loops")
-    answered = [number for number in range(20) if dispatcher.offer(number) is other]
+    dispatcher.assign_or_enqueue("loops")
+    answered = [number for number in range(20) if dispatcher.assign_or_enqueue(number) is other]
     while given := dispatcher.next_batch(other):
         answered += given
     assert answered == list(range(20))
@@ -46,7 +46,7 @@ def test_queued_requests_are_shared_among_processes():
     dispatcher = Dispatcher()
     first, second = slots(dispatcher, 2)
     for number in range(12):
-        dispatcher.offer(number)
+        dispatcher.assign_or_enqueue(number)
     first.record_latency(1, 0.001)
     second.record_latency(1, 0.001)
     assert dispatcher.next_batch(first) == [2, 3, 4, 5, 6]
@@ -58,7 +58,7 @@ def test_slow_process_gets_one_request_at_a_time_and_a_fast_process_gets_batches
     dispatcher = Dispatcher()
     (place,) = slots(dispatcher, 1)
     for number in range(30):
-        dispatcher.offer(number)
+        dispatcher.assign_or_enqueue(number)
     place.record_latency(2, 1.0)
     assert dispatcher.next_batch(place) == [1]
     place.record_latency(1, 0.0125)
@@ -69,19 +69,19 @@ def test_slow_process_gets_one_request_at_a_time_and_a_fast_process_gets_batches
 
 def test_requests_queue_until_the_first_process_starts():
     dispatcher = Dispatcher()
-    assert dispatcher.offer("a") is None
-    assert dispatcher.offer("b") is None
-    assert dispatcher.withdraw("a")
-    assert not dispatcher.withdraw("a")
+    assert dispatcher.assign_or_enqueue("a") is None
+    assert dispatcher.assign_or_enqueue("b") is None
+    assert dispatcher.remove_queued_request("a")
+    assert not dispatcher.remove_queued_request("a")
     assert dispatcher.add(WorkerSlot()) == ["b"]
 
 
 def test_once_option_sends_only_one_request_to_each_process():
     dispatcher = Dispatcher(once=True)
     first, second = slots(dispatcher, 2)
-    assert dispatcher.offer("a") is first
-    assert dispatcher.offer("b") is second
-    assert dispatcher.offer("c") is None
+    assert dispatcher.assign_or_enqueue("a") is first
+    assert dispatcher.assign_or_enqueue("b") is second
+    assert dispatcher.assign_or_enqueue("c") is None
     assert dispatcher.next_batch(first) == [], "it has had one"
     third = WorkerSlot()
     assert dispatcher.add(third) == ["c"]
@@ -93,6 +93,6 @@ def test_removed_process_gets_no_requests():
     first, second = slots(dispatcher, 2)
     dispatcher.remove(first)
     dispatcher.remove(first)
-    assert dispatcher.offer("a") is second
-    assert dispatcher.offer("b") is None
+    assert dispatcher.assign_or_enqueue("a") is second
+    assert dispatcher.assign_or_enqueue("b") is None
     assert dispatcher.next_batch(first) == []

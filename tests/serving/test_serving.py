@@ -374,7 +374,7 @@ async def test_draining_site_still_serves_connections_that_were_waiting_to_be_ac
     """Clients have connected, but the site has not accepted them yet when the drain starts."""
     monkeypatch.setattr("wetware.serving.site.LINGER_SECONDS", 60)
     site = (await served(node, Serve("127.0.0.1:0", fresh=fresh, processes=1))).site
-    sockets = [socket.create_connection(site.place) for _ in range(2)]
+    sockets = [socket.create_connection(site.host_and_port) for _ in range(2)]
     draining = asyncio.ensure_future(site.drain(60))
     for sock in sockets:
         reader, writer = await asyncio.open_connection(sock=sock)

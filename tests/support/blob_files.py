@@ -35,7 +35,7 @@ def put(store, path, *, private=False, **pin):
     incoming = IncomingBlob(store, blob.cid, blob.manifest, private=private)
     try:
         for number in range(blob.manifest.count):
-            if not incoming.here[number]:
+            if not incoming.present_pieces[number]:
                 incoming.write(number, 1, blob.read_pieces(number, 1))
         incoming.finish()
     finally:

@@ -10,7 +10,7 @@ from wetware.cluster_node import Cluster
 from wetware.host.client_session import ClientSession
 from wetware.host.executor_capability import ExecutorFacade
 from wetware.services.blobs.server import NodeBlobs
-from wetware.services.capstore.server import NodeStore
+from wetware.services.capstore.server import NodeCapStore
 from wetware.services.channels.server import NodeChannels
 
 TIMEOUT_SECONDS = 60.0
@@ -51,7 +51,7 @@ class IdleNode:
         blobs = NodeBlobs(None)
         self.guests = SimpleNamespace(
             remote_nodes=RemoteNodes(),
-            cap_store=NodeStore(),
+            cap_store=NodeCapStore(),
             channels=NodeChannels(),
             extensions=[],
             blobs=blobs,

@@ -89,7 +89,7 @@ class Member:
         return session
 
     # --- `ClusterPeers` interface ---
-    def others(self):
+    def peer_ids(self):
         return [member.me for member in self.cluster.members if member is not self]
 
     async def peering(self, peer):

@@ -36,7 +36,7 @@ class PubSubNode:
         self.vat = Vat()
 
     # --- `RelayPeers` interface ---
-    def others(self):
+    def peer_ids(self):
         return [post.me for post in self.net.posts if post is not self]
 
     async def relay(self, peer):

@@ -68,7 +68,7 @@ class Worker:
     def send_record(self, *record):
         self.told.append(record)
 
-    def forget(self, asked, *why):
+    def cancel_request(self, asked, *why):
         self.told.append(("forget", asked.number, *why))
 
 
@@ -96,17 +96,17 @@ class ScriptedConnection:
         self.connection.connection_made(self.transport)
 
     # --- the site
-    def connected(self, _connection):
+    def on_client_connected(self, _connection):
         pass
 
-    def disconnected(self, _connection):
+    def on_client_disconnected(self, _connection):
         pass
 
     def dispatch(self, asked):
         self.asked.append(asked)
         asked.number = len(self.asked)
         asked.worker = self.worker
-        self.told.append(asked.record())
+        self.told.append(asked.to_record())
 
     # --- the client
     def says(self, *pieces):
@@ -126,7 +126,7 @@ class ScriptedConnection:
                 self.connection.connection_lost(None)
                 return
             self.now += 1.0
-            self.connection.tick(self.now)
+            self.connection.check_deadlines(self.now)
 
     # --- the program
     def answer(self, body=b"", status=200, headers=b"", *, of=-1):

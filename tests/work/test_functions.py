@@ -191,7 +191,9 @@ async def test_result_includes_the_files_and_display_output_from_before_each_sus
     assert all(each.node and each.ended for each in result.attempts)
     assert [done.attempts async for done in functions.results()] == [result.attempts]
     store = (await node.sessions._blobs.ensure_open()).store
-    while any(store.pin_name(cid) for cid in store.cids() if cid.hex in store.sessions()):  # noqa: ASYNC110
+    while any(  # noqa: ASYNC110
+        store.name_of_pinned_blob(cid) for cid in store.cids() if cid.hex in store.saved_session_digests()
+    ):
         await asyncio.sleep(0.02)
 
 

@@ -23,7 +23,7 @@ from wetware.work.core.functions import RESULT_PREFIX, idempotency_key_of
 from wetware.work.core.records import RecordKey
 from wetware.work.function_questions import FunctionQuestions
 from wetware.work.functions import Functions
-from wetware.work.node import function_runner, function_turn
+from wetware.work.node import function_runner, function_step
 from wetware.work.node import worker as worker_module
 from wetware.work.node.function_runner import FunctionRunner
 from wetware.work.node.worker import Worker
@@ -64,7 +64,7 @@ class Session:
     async def run(self, source, *, values=None, timeout):  # noqa: ASYNC109 - the signature of `Interpreter.run`
         await asyncio.sleep(self.cluster.chance.expovariate(20))
         values = values or {}
-        if source == function_turn.RESULT_SNIPPET:
+        if source == function_step.RESULT_SNIPPET:
             return _result(list(self.got))
         if "__arguments" in values:
             [self.name] = values["__arguments"]
@@ -125,16 +125,16 @@ async def history(seed, monkeypatch):
     cluster = Cluster(chance)
     cluster.now = lambda: 1e9 + loop.time()
     clock = SimpleNamespace(time=cluster.now)
-    for module in (function_turn, function_runner, worker_module):
+    for module in (function_step, function_runner, worker_module):
         monkeypatch.setattr(module, "time", clock)
-    monkeypatch.setattr(function_runner, "MAX_ATTEMPTS_PER_TURN", 1000)
+    monkeypatch.setattr(function_runner, "MAX_ATTEMPTS_PER_STEP", 1000)
 
     async def succeed(*_arguments):
         pass
 
-    monkeypatch.setattr(function_turn, "AccountNode", lambda *_: SimpleNamespace(find=succeed))
-    monkeypatch.setattr(function_turn, "probe_capacity", succeed)
-    monkeypatch.setattr(function_turn, "Session", lambda _node, _idle, _spec, start: Session(cluster, start))
+    monkeypatch.setattr(function_step, "AccountSpawner", lambda *_: SimpleNamespace(find=succeed))
+    monkeypatch.setattr(function_step, "probe_capacity", succeed)
+    monkeypatch.setattr(function_step, "Session", lambda _node, _idle, _spec, start: Session(cluster, start))
 
     async def release(cid, _account):
         cluster.saved[str(cid)] = None  # resuming from a released state fails the function

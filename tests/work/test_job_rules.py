@@ -35,7 +35,7 @@ from wetware.work.queue_records import BATCHING_INTERVAL_SECONDS
 
 
 class Policy:
-    """A stand-in for `Admission`."""
+    """A stand-in for `AdmissionControl`."""
 
     def __init__(self):
         self.denied = set()

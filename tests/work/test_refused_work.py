@@ -73,7 +73,7 @@ async def test_submitting_work_that_the_node_would_refuse_logs_a_warning(cluster
 
 
 async def test_refused_replica_is_never_claimed_and_waiting_for_it_reports_the_reason(cluster, monkeypatch):
-    monkeypatch.setattr("wetware.work.services.REFUSAL_TIMEOUT_SECONDS", 0.0)
+    monkeypatch.setattr("wetware.work.services.WAIT_AFTER_REFUSAL_SECONDS", 0.0)
     service = await cluster[1].service("s")
     await service.run(SLEEP, limits={"memory": "1GiB"})
     with pytest.raises(RemoteError, match=r"waiting: node .*memory limit.*\(since "):
@@ -83,13 +83,13 @@ async def test_refused_replica_is_never_claimed_and_waiting_for_it_reports_the_r
 
 async def test_replica_without_capacity_causes_no_writes_until_it_can_start(cluster, monkeypatch):
     node, client = cluster
-    probes, probe = asyncio.Queue(), task_runner.TaskRunner._probe
+    probes, probe = asyncio.Queue(), task_runner.TaskRunner._resume_if_startable
 
     async def counted(*arguments):
         await probe(*arguments)
         probes.put_nowait(None)
 
-    monkeypatch.setattr(task_runner.TaskRunner, "_probe", counted)
+    monkeypatch.setattr(task_runner.TaskRunner, "_resume_if_startable", counted)
     first, second = await client.service("first"), await client.service("second")
     await first.run(SLEEP)
     await first.ready()

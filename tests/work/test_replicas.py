@@ -2,7 +2,14 @@
 
 from dataclasses import replace
 
-from wetware.work.core.replicas import Replica, Service, Step, next_step, records_after_exit, surplus_slot
+from wetware.work.core.replicas import (
+    Replica,
+    Service,
+    Step,
+    find_leftover_replica_slot,
+    next_step,
+    records_after_exit,
+)
 
 
 def steps(service, copies, versions=2):
@@ -41,10 +48,12 @@ def test_exit_of_an_updated_replica_rolls_the_service_back():
 
 def test_old_replica_is_removed_only_after_its_replacement_is_ready():
     service, old = Service(version=2, before=1), Replica(version=1, ready=True, holder=7)
-    assert surplus_slot(service, {0: old, 1000: Replica(version=2, holder=8)}) is None
-    assert surplus_slot(service, {0: old, 1000: Replica(version=2, ready=True)}) == 0
-    assert surplus_slot(Service(version=1), {0: old, 1000: Replica(version=2)}) == 1000  # rolled back
-    assert surplus_slot(service, {1001: old}) == 1001  # scaled away
+    assert find_leftover_replica_slot(service, {0: old, 1000: Replica(version=2, holder=8)}) is None
+    assert find_leftover_replica_slot(service, {0: old, 1000: Replica(version=2, ready=True)}) == 0
+    assert (
+        find_leftover_replica_slot(Service(version=1), {0: old, 1000: Replica(version=2)}) == 1000
+    )  # rolled back
+    assert find_leftover_replica_slot(service, {1001: old}) == 1001  # scaled away
 
 
 def test_backoff_does_not_overflow():

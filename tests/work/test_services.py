@@ -17,7 +17,7 @@ from wetware.work.services import Service, services
 @pytest.fixture
 async def node(tmp_path, monkeypatch):
     monkeypatch.setattr("wetware.work.node.replica_runner.READY_AFTER_SECONDS", 0.05)
-    monkeypatch.setattr("wetware.work.node.replica_runner.SPREAD_DELAY_SECONDS", 0.01)
+    monkeypatch.setattr("wetware.work.node.replica_runner.BALANCING_DELAY_SECONDS", 0.01)
     monkeypatch.setattr("wetware.work.core.replicas.FIRST_RESTART_DELAY_SECONDS", 0.01)
     where = {"ns": "services", "runtime": RuntimeDirectory(tmp_path / "run")}
     async with asyncio.timeout(WAIT_SECONDS), Node(data=tmp_path / "data") as node, Cluster(node, **where):

@@ -17,7 +17,7 @@ from wetware.work.core.timetable import Timetable
 from wetware.work.core.waiting import WaitingReason
 from wetware.work.monitor.index import Counters, WorkIndex
 from wetware.work.monitor.problems import find_problems
-from wetware.work.monitor.reports import PAGE_SIZE, Query, listing, overview, work_metrics
+from wetware.work.monitor.reports import PAGE_SIZE, Query, list_page, overview, work_metrics
 from wetware.work.results import pack
 
 NOW = 1_800_000_000.0
@@ -43,7 +43,7 @@ class Records:
         return next(each.value for each in work_metrics(self.index, now) if each.name == f"cluster_{name}")
 
     def names(self, kind="jobs", **query):
-        return [row["name"] for row in listing(self.index, Query(kind, "ada", "q", **query), NOW)["rows"]]
+        return [row["name"] for row in list_page(self.index, Query(kind, "ada", "q", **query), NOW)["rows"]]
 
 
 @pytest.fixture
@@ -167,7 +167,7 @@ def test_schedule_counts_its_missed_runs(records, schedule):
     records.put("q/every/s", replace(schedule, every=3600, cron="", due=NOW + 4000))
     records.put("q/job/sx 2027-01-01T00:00:00Z", Job())
     assert records.metric("schedule_runs_missed_total") == 2
-    assert listing(records.index, Query("schedules", "ada"), NOW)["rows"][0]["last"]["name"] == f"s {stamp}"
+    assert list_page(records.index, Query("schedules", "ada"), NOW)["rows"][0]["last"]["name"] == f"s {stamp}"
     assert len(records.names("runs", search="s")) == 2
 
 
@@ -225,7 +225,7 @@ def test_damaged_records_do_not_break_reports(records, value):
         records.put(f"functions/{kind}", value)
     reports = [overview(records.index, None, NOW)]
     kinds = ("queues", "jobs", "services", "functions", "schedules", "problems")
-    reports += [listing(records.index, Query(kind, None, "q"), NOW) for kind in kinds]
+    reports += [list_page(records.index, Query(kind, None, "q"), NOW) for kind in kinds]
     json.dumps(reports, allow_nan=False)
     assert any(row["account"] == "bob" for row in reports[0]["rows"])
     for metric in work_metrics(records.index, NOW):

@@ -32,7 +32,7 @@ from wetware.work.functions import Functions
 from wetware.work.jobs import Jobs
 from wetware.work.node import (
     function_runner,
-    function_turn,
+    function_step,
     job_runner,
     replica_runner,
     task_runner,
@@ -85,9 +85,9 @@ class Session:
         return BlobCid.of(b"state")
 
     async def run(self, source, *, values, timeout):  # noqa: ASYNC109 - the signature of `Interpreter.run`
-        if source == function_turn.RESULT_SNIPPET:
+        if source == function_step.RESULT_SNIPPET:
             return self.outcome
-        if source == function_turn.CANCEL_SNIPPET:
+        if source == function_step.CANCEL_SNIPPET:
             self.outcome = result(code=1, stderr=b"CancelledError")
         elif "1" in values.get("__answers", {}):
             self.outcome = result(values["__answers"]["1"])
@@ -149,7 +149,7 @@ class Work(RuleBasedStateMachine):
 
         modules = (
             function_runner,
-            function_turn,
+            function_step,
             job_runner,
             replica_runner,
             task_runner,
@@ -160,8 +160,8 @@ class Work(RuleBasedStateMachine):
             self.patch.setattr(module, "time", SimpleNamespace(time=lambda: 1e9 + loop.time()))
         self.patch.setattr(job_runner, "_run", run_job)
         self.patch.setattr(replica_runner, "ProgramSource", lambda content: content)
-        self.patch.setattr(function_turn, "Session", Session)
-        self.patch.setattr(function_turn, "AccountNode", lambda *_: None)
+        self.patch.setattr(function_step, "Session", Session)
+        self.patch.setattr(function_step, "AccountSpawner", lambda *_: None)
         self.patch.setattr(SecretStore, "_blobs_of", lambda *_: blobs)
         node = SimpleNamespace(spawn=spawn)
         kinds = [
@@ -335,7 +335,10 @@ class Work(RuleBasedStateMachine):
         assert {key: each.item for key, each in (await self.queue.schedules()).items()} == self.schedules
         ready = {each.name: each.ready for each in await services(self.access)}
         assert ready == {name: count for name, (_, count) in self.services.items()}
-        assert set((await self.access.with_records(list_queues_and_services))[0]) <= {"q", "functions"}
+        assert set((await self.access.call_with_record_store(list_queues_and_services))[0]) <= {
+            "q",
+            "functions",
+        }
         functions = {}
         async for each in self.durable.states():
             done = await self.durable.result(each.name)

@@ -6,7 +6,7 @@ import pytest
 
 from wetware.base import plain_data
 from wetware.errors import LocalError
-from wetware.work.core.functions import RUNTIME_VERSION, Function, Report
+from wetware.work.core.functions import RUNTIME_VERSION, Function, PendingWaitsReport
 from wetware.work.core.records import (
     JOB_PREFIX,
     PROGRAM_KEY,
@@ -86,8 +86,12 @@ def test_older_node_can_list_a_function_in_the_newer_format_but_never_starts_it(
 
 def test_approval_request_counts_as_changed_only_if_its_text_or_addressee_differs():
     asks = {"1": ("ada", "pay 1?"), "2": ("ada", "pay 2?"), "3": ("", "at 9:00"), "4": ("", "ok?")}
-    function = Function(runtime=RUNTIME_VERSION).with_report(Report(asks), 0.0)
-    for record in (function, function.with_report(Report(), 0.0), function.suspended(Report(), 0.0, 0)):
+    function = Function(runtime=RUNTIME_VERSION).with_pending_waits(PendingWaitsReport(asks), 0.0)
+    for record in (
+        function,
+        function.with_pending_waits(PendingWaitsReport(), 0.0),
+        function.as_suspended(PendingWaitsReport(), 0.0, 0),
+    ):
         repeated = {
             **asks,
             "2": ("ada", "pay 9?"),
@@ -95,5 +99,5 @@ def test_approval_request_counts_as_changed_only_if_its_text_or_addressee_differ
             "4": ("ada", "ok?"),
             "5": ("ada", ""),
         }
-        assert Function.read(record.content()).changed_questions(Report(repeated)) == ["2", "4"]
-    assert function.suspended(Report(), 0.0, 4).closed == {}
+        assert Function.read(record.content()).changed_questions(PendingWaitsReport(repeated)) == ["2", "4"]
+    assert function.as_suspended(PendingWaitsReport(), 0.0, 4).closed == {}

@@ -148,7 +148,7 @@ class AccountsServer(Accounts_Server):
             await _delete_all_keys(Store(service.handle().narrowed(tenant_prefix(account))))
         guests.end_processes(account, "the account was purged")
         guests.remote_nodes.revoke(account, "the account that passed this capability on was purged")
-        guests.cap_store.forget(account)
+        guests.cap_store.delete_account_entries(account)
         await asyncio.to_thread(_remove_blobs, (await guests.blobs.ensure_open()).store, str(account))
 
     async def secrets_needing(self, *, keys: Sequence[Any], context: Any) -> Any:

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 from wetware.errors import RemoteError
 from wetware.schema.accounts_capnp import Monitor_Server
 from wetware.work.core.records import JOBS_GRANT
-from wetware.work.monitor.reports import Query, listing, overview
+from wetware.work.monitor.reports import Query, list_page, overview
 
 if TYPE_CHECKING:
     from wetware.cluster.core.policy import Policy
@@ -43,7 +43,7 @@ class MonitorServer(Monitor_Server):
         self._account = account
         self._introduced = introduced
 
-    def _scope(self, wanted: str = "") -> str | None:
+    def _account_to_report(self, wanted: str = "") -> str | None:
         """Return the one account whose work to report to the caller, or None to report on all accounts."""
         grant = self._policy.decide(self._account)
         # A leash restricts the reads of the records, and these reports would bypass it.
@@ -67,17 +67,19 @@ class MonitorServer(Monitor_Server):
         return {"json": json.dumps(report)}
 
     async def overview(self, *, context: Any) -> Any:
-        scope = self._scope()
-        return self._reply(overview(await self._work.follower.index(), scope, time.time()))
+        scope = self._account_to_report()
+        return self._reply(overview(await self._work.index_follower.index(), scope, time.time()))
 
     async def list(
         self, *, kind: str, account: str, name: str, state: str, search: str, offset: int, context: Any
     ) -> Any:
-        query = Query(kind, self._scope(account), name, state, search, offset)
-        return self._reply(listing(await self._work.follower.index(), query, time.time()))
+        query = Query(kind, self._account_to_report(account), name, state, search, offset)
+        return self._reply(list_page(await self._work.index_follower.index(), query, time.time()))
 
     async def work(self, *, account: str, context: Any) -> Any:
-        records, blobs = self._work.record_and_blob_capabilities(self._scope(account) or str(self._account))
+        records, blobs = self._work.record_and_blob_capabilities(
+            self._account_to_report(account) or str(self._account)
+        )
         return {"records": records, "blobs": blobs}
 
     async def clock(self, *, context: Any) -> Any:

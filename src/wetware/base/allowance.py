@@ -37,11 +37,11 @@ class UsageLimiter:
         self._noun = what
 
     def has_limit_for(self, *kinds: str) -> bool:
-        """Return whether any of these kinds of use has a limit of its own."""
+        """Return whether any of `kinds`, such as method names, has a separate limit besides the total one."""
         return any(kind in self._remaining for kind in kinds)
 
     def consume(self, *kinds: str) -> None:
-        """Count one use against the limit of each of `kinds`, or against the total limit if none has one.
+        """Count one use against each separate limit named in `kinds`, or else against the total limit.
 
         Raises `LimitError` if no use is left.
         """

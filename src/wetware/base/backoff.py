@@ -14,7 +14,7 @@ _JITTER_FRACTION: Final = 0.2
 
 
 def exponential_delay(attempt: int, first: float, most: float) -> float:
-    """Return the delay before an attempt: `first` for attempt 0, then doubling up to `most`."""
+    """Return the delay before an attempt. It starts at `first` seconds and doubles, up to `most` seconds."""
     return float(min(most, first * 2 ** min(attempt, 60)))
 
 
@@ -51,7 +51,7 @@ class ExponentialBackoff:
         """Whether it is time for the next attempt."""
         return now >= self.next
 
-    def claim_attempt(self, now: float) -> bool:
+    def start_attempt_if_due(self, now: float) -> bool:
         """Return whether the next attempt is due. If it is, also schedule the attempt after it."""
         if now < self.next:
             return False

@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING, Any, Final
 if TYPE_CHECKING:
     from collections.abc import Generator
 
-__all__ = ["COMPLETED", "Completed"]
+__all__ = ["COMPLETED", "CompletedAwaitable"]
 
 
-class Completed:
+class CompletedAwaitable:
     """An awaitable that returns None immediately. Unlike a coroutine, it need not be awaited."""
 
     __slots__ = ()
@@ -24,11 +24,11 @@ class Completed:
         raise StopIteration
 
     def throw(self, error: BaseException | type[BaseException], *_details: object) -> None:
-        """Raise the error, such as a cancellation."""
+        """Raise the error that a task throws into this awaitable, such as a cancellation."""
         raise error
 
     def close(self) -> None:
         """Do nothing."""
 
 
-COMPLETED: Final = Completed()
+COMPLETED: Final = CompletedAwaitable()

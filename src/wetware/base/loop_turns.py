@@ -1,4 +1,4 @@
-"""Runs callbacks within the current event loop iteration (turn), to save one iteration per callback.
+"""Runs callbacks within the current event loop iteration (a *turn*), instead of waiting for the next one.
 
 Invariants:
 
@@ -20,10 +20,10 @@ if TYPE_CHECKING:
     import asyncio
     from collections.abc import Callable
 
-__all__ = ["TurnCallbacks"]
+__all__ = ["SameIterationCallbacks"]
 
 
-class TurnCallbacks:
+class SameIterationCallbacks:
     """Runs extra callbacks within the current event loop iteration, instead of in later iterations.
 
     Args:
@@ -43,7 +43,7 @@ class TurnCallbacks:
         self.pending: deque[Callable[[], object]] = deque()
         self.ready: deque[Any] | None = getattr(loop, "_ready", None)
 
-    def count_other_callbacks(self, besides: object = None) -> int:
+    def count_ready_callbacks(self, besides: object = None) -> int:
         """Return how many callbacks other than `besides` are ready on the event loop.
 
         Return 0 if the loop does not expose its queue.
@@ -56,7 +56,7 @@ class TurnCallbacks:
         except RuntimeError:  # another thread added a callback during the search
             return len(ready)
 
-    def call(self, what: Callable[[], object]) -> None:
+    def run_callback(self, what: Callable[[], object]) -> None:
         """Run a callback, and pass any exception to the event loop's exception handler."""
         try:
             what()
@@ -64,7 +64,7 @@ class TurnCallbacks:
             self._loop.call_exception_handler({"message": self._failure, "exception": error})
 
     def run_first_ready_callback(self) -> None:
-        """Run the event loop's first ready callback now. `ready` must not be empty.
+        """Run the first callback in the event loop's ready queue now. That queue must not be empty.
 
         Only the last callback of a loop iteration may call this (rule 4 in the module docstring).
         """

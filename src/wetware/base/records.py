@@ -75,8 +75,8 @@ class _DataclassParams:
         self.frozen = frozen
 
 
-_FROZEN_PARAMS: Final = _DataclassParams(frozen=True)
-_MUTABLE_PARAMS: Final = _DataclassParams(frozen=False)
+_FROZEN_DATACLASS_PARAMS: Final = _DataclassParams(frozen=True)
+_MUTABLE_DATACLASS_PARAMS: Final = _DataclassParams(frozen=False)
 
 
 def _raise_frozen_error(self: object, name: str, *_value: object) -> None:
@@ -144,7 +144,7 @@ def _generate_init_method(made: type, fields: dict[str, tuple[Any, str, bool]]) 
 
 
 class _LazyInitSignature:
-    """A `__signature__` descriptor that generates the lazy `__init__` before `inspect` reads it."""
+    """A `__signature__` descriptor that generates the class's `__init__` when `inspect` first needs it."""
 
     __slots__ = ("_write",)
 
@@ -208,5 +208,5 @@ def _build_record_class(cls: type, *, frozen: bool, kw_only: bool) -> type:
     made: type = type(cls)(cls.__name__, cls.__bases__, content)
     made.__dataclass_fields__ = _Fields(made)  # type: ignore[attr-defined]  # marks a dataclass
     # read by subclasses
-    made.__dataclass_params__ = _FROZEN_PARAMS if frozen else _MUTABLE_PARAMS  # type: ignore[attr-defined]
+    made.__dataclass_params__ = _FROZEN_DATACLASS_PARAMS if frozen else _MUTABLE_DATACLASS_PARAMS  # type: ignore[attr-defined]
     return made

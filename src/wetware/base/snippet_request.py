@@ -57,8 +57,8 @@ _DEFAULT_FIELDS: Final = default_fields()
 _REQUEST_SUFFIX: Final = "," + plain_data.encode(_DEFAULT_FIELDS)[1:].decode().removesuffix("]}")
 """The text between the source and the names in "capabilities", which is the last field."""
 _TOKEN_OFFSET: Final = len(_REQUEST_PREFIX)
-_TOKEN_END: Final = _TOKEN_OFFSET + _TOKEN_LENGTH
-_SOURCE_OFFSET: Final = _TOKEN_END + len(_REQUEST_SEPARATOR)
+_TOKEN_END_OFFSET: Final = _TOKEN_OFFSET + _TOKEN_LENGTH
+_SOURCE_OFFSET: Final = _TOKEN_END_OFFSET + len(_REQUEST_SEPARATOR)
 _PERSISTENT_REQUEST_PREFIX: Final = '{"source":"'
 _PERSISTENT_REQUEST_SEPARATOR: Final = ',"name":"'
 _PERSISTENT_REQUEST_SUFFIX: Final = ',"stdin":{"$bytes":""},"values":{},"files":{}}'
@@ -93,7 +93,7 @@ def decode(content: str) -> dict[str, Any] | None:
     """Decode a request that this module has encoded. Return None if it has a different format."""
     if content.endswith(_PERSISTENT_REQUEST_SUFFIX):
         return _decode_persistent_request(content)
-    if not content.startswith(_REQUEST_SEPARATOR, _TOKEN_END):
+    if not content.startswith(_REQUEST_SEPARATOR, _TOKEN_END_OFFSET):
         return None
     source, end = scanstring(content, _SOURCE_OFFSET)
     if not content.startswith(_REQUEST_SUFFIX, end):
@@ -106,5 +106,5 @@ def decode(content: str) -> dict[str, Any] | None:
         end += content.startswith(",", end)
     if content[end:] != "]}":
         return None
-    token = content[_TOKEN_OFFSET:_TOKEN_END]
+    token = content[_TOKEN_OFFSET:_TOKEN_END_OFFSET]
     return {"token": token, "source": source, **_DEFAULT_FIELDS, "capabilities": names}

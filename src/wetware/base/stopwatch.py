@@ -1,4 +1,4 @@
-"""A reference-counted stopwatch, which runs while at least one holder has started it."""
+"""A reference-counted stopwatch, which runs until every `start` call is matched by a `stop` call."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Decodes text files as editors actually save them. This is the only place that decodes file content.
+"""Decodes text files in the encodings that editors commonly use. No other module decodes file content.
 
 Invariants:
 

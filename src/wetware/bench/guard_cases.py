@@ -258,7 +258,7 @@ async def _topic_case(_folder: Path, _traffic: Traffic) -> AsyncIterator[Run]:
         for _ in range(count):
             here.publish(hold.topic, [_PAYLOAD])
             for batch, _ in here.flush():
-                there.received(here.me, batch)
+                there.on_batch_received(here.me, batch)
             _, heard = box.take(10)
             assert len(heard) == 1
 

@@ -31,7 +31,7 @@ from wetware.wasm.engine import wat_to_wasm
 from wetware.work.access import NodeAccess
 from wetware.work.jobs import Jobs
 from wetware.work.node.accounts import WorkAccounts
-from wetware.work.node.admission import Admission
+from wetware.work.node.admission import AdmissionControl
 from wetware.work.node.job_runner import JobRunner
 from wetware.work.node.worker import Worker
 
@@ -180,7 +180,7 @@ async def job_case(folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
     service.home, policy = f"{_ACCOUNT}/1", Policy("allow", Grant(frozenset({"exec"})))
     async with _node_without_guests(folder) as (node, program, clock):
         sessions = AccountSessions(lambda: node.guests, (_ACCOUNT, 1, "anna"), policy, unused, {})
-        admission = Admission(WorkAccounts(policy, sessions, service, unused, ()))
+        admission = AdmissionControl(WorkAccounts(policy, sessions, service, unused, ()))
         kinds = [lambda worker: JobRunner(worker, admission.recent_session, _JOB_SLOTS)]
         working = asyncio.create_task(Worker(InternalRecords(service), "anna", kinds, None, admission).run())
         jobs, numbers = Jobs(NodeAccess(service, unused), "q"), itertools.count()

@@ -65,7 +65,7 @@ class Report:
     shown: Sequence[Block]
     fields: dict[str, object]
     exit_code: int = ExitCode.OK
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     def output_blocks(self) -> Sequence[Block]:
         """Return the report as blocks of text for the terminal."""

@@ -33,7 +33,7 @@ __all__ = [
     "app",
     "as_command_error",
     "json_option",
-    "report",
+    "report_error",
     "run_command_line",
 ]
 
@@ -134,7 +134,7 @@ class LazyGroup(click.Group):
                 # click's parser sets no context
                 problem.ctx = click.Context(self, ctx, ctx.invoked_subcommand)
             raise click.exceptions.Exit(
-                report(problem, as_json=ctx.meta.get(JSON_FLAG_KEY, False))
+                report_error(problem, as_json=ctx.meta.get(JSON_FLAG_KEY, False))
             ) from problem
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:  # noqa: ARG002  # click's
@@ -219,10 +219,10 @@ def run_command_line(arguments: list[str]) -> int:
     try:
         return int(app.main(arguments, prog_name="ww", standalone_mode=False) or 0)
     except Exception as problem:  # noqa: BLE001  # no traceback may reach the user
-        return report(problem, as_json=False)
+        return report_error(problem, as_json=False)
 
 
-def report(problem: Exception, *, as_json: bool) -> int:
+def report_error(problem: Exception, *, as_json: bool) -> int:
     """Print an error and return the exit code.
 
     Args:

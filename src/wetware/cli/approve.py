@@ -77,7 +77,7 @@ class PendingApprovals:
 
     questions: Sequence[Question]
     now: float
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:
@@ -110,7 +110,7 @@ class AnswerResult:
 
     question: Question
     answer: object
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:
@@ -158,7 +158,7 @@ async def _list_or_answer_requests(
 ) -> PendingApprovals | AnswerResult:
     async with open_approval_sources(**options) as source:
         questions = await source.list()
-        for text in source.silent:
+        for text in source.unreachable_sources:
             note(f"could not list approval requests: {text}")
         if name is None or answer is None:
             return PendingApprovals(questions, time.time())

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from wetware.client.remote import RemoteProcess
     from wetware.process.reasons import ExitReason
 
-__all__ = ["drain", "feed", "follow", "kill", "print_site_address"]
+__all__ = ["drain", "forward_stdin", "kill", "print_site_address", "stream_output_until_exit"]
 
 
 async def print_site_address(process: RemoteProcess) -> None:
@@ -50,7 +50,7 @@ async def kill(process: RemoteProcess) -> None:
         error(f"{process.address}: {problem}")
 
 
-async def follow(process: RemoteProcess, label: str, *, raw: bool) -> ExitReason:
+async def stream_output_until_exit(process: RemoteProcess, label: str, *, raw: bool) -> ExitReason:
     """Stream a process's output until it has exited and all output has arrived. Return the exit reason."""
     from wetware.cli.streams import Destination
     from wetware.errors import BrokenError
@@ -73,7 +73,7 @@ async def follow(process: RemoteProcess, label: str, *, raw: bool) -> ExitReason
     return reason
 
 
-def feed(processes: Sequence[RemoteProcess]) -> asyncio.Task[None]:
+def forward_stdin(processes: Sequence[RemoteProcess]) -> asyncio.Task[None]:
     """Start a task that copies this command's stdin to each of the processes."""
     from wetware.cli.local_input import read_chunks
     from wetware.errors import WetwareError

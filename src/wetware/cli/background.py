@@ -40,7 +40,7 @@ class DetachedNode:
 
     fields: dict[str, Any]
     exit_code: int = 0
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     def output_blocks(self) -> list[Block]:
         """Return only the peer id, for use in scripts."""
@@ -58,7 +58,7 @@ class BackgroundNode:
         self._ready_fd = ready_fd
         self._log: NodeLog | None = None
 
-    def started(self, peer: str, address: str, names: Iterable[str]) -> None:
+    def report_started(self, peer: str, address: str, names: Iterable[str]) -> None:
         """Redirect output to the log file, and let the parent command exit."""
         self._log = NodeLog(peer, names)
         fields = {"peer": peer, "address": address, "pid": os.getpid(), "log": str(self._log.path)}

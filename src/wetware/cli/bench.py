@@ -32,7 +32,7 @@ class BenchResult:
 
     study: dict[str, object]
     page: Path
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def sections(self) -> Sequence[Section]:

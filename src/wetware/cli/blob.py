@@ -135,7 +135,7 @@ class StoredBlob:
     cid: str
     size: int | None
     nodes: Sequence[str]
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:
@@ -250,7 +250,7 @@ class DownloadedBlob(SilentResult):
 
     cid: str
     path: str
-    stream: Literal["stdout", "stderr"] = "stderr"
+    output_stream: Literal["stdout", "stderr"] = "stderr"
 
     def to_json(self) -> dict[str, object]:
         """Return the CID and the local path."""
@@ -304,7 +304,7 @@ class BlobList:
     """The blobs of a node."""
 
     rows: Sequence[Blob]
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:
@@ -360,7 +360,7 @@ def ls(*, on: str | None, **options: Any) -> BlobList:
 class RemovedBlobs(Removal):
     """The result of `ww blob rm`: the removed blobs, and the names that were not found on any node."""
 
-    KEY = "removed"
+    JSON_KEY = "removed"
 
 
 @click.command(short_help="Remove blobs from nodes.", epilog="Example: ww blob rm --all data")

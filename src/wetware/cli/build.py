@@ -72,7 +72,7 @@ class BuildResult:
     seconds: float
     wheels: Sequence[Wheel] = field(default=())
     exit_code: int = 0
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     def output_blocks(self) -> Sequence[Block]:
         """Return the path and the CID, then the packages in the program."""

@@ -65,7 +65,7 @@ class CapabilityList:
     """The entries of a capability store, sorted by name."""
 
     rows: Sequence[Entry]
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:
@@ -106,7 +106,7 @@ class CapabilityStatus:
 
     name: str
     state: str
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:
@@ -158,7 +158,7 @@ def get(*, name: str, on: str | None, **options: Any) -> CapabilityStatus:
 class DeletedCapabilities(Removal):
     """The capabilities that were deleted, and the names that were not found."""
 
-    KEY = "deleted"
+    JSON_KEY = "deleted"
 
 
 @click.command(short_help="Delete capabilities from the store.", epilog="Example: ww cap rm jobs/queue")

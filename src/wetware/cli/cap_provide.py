@@ -38,7 +38,7 @@ class ProvideResult(SilentResult):
     """A capability that was provided until the command was stopped."""
 
     name: str
-    stream: Literal["stdout", "stderr"] = "stderr"
+    output_stream: Literal["stdout", "stderr"] = "stderr"
 
     def to_json(self) -> dict[str, object]:
         """Return the name of the capability."""

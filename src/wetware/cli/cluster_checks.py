@@ -24,7 +24,7 @@ _BLOCKING_PROBLEM_KINDS: Final = ("crash_loop", "unavailable", "blocked", "overd
 
 
 async def _check_store(health: ClusterHealth) -> Outcome:
-    status = await health.store()
+    status = await health.kv_store_status()
     if problems := health.kv_store_problems(status):
         return "wrong", "; ".join(each["detail"] for each in problems), "ww kv status"
     return "ok", "no problems", ""
@@ -38,7 +38,7 @@ def _require_view_grant(health: ClusterHealth) -> None:
 async def _check_clocks(health: ClusterHealth) -> Outcome:
     _require_view_grant(health)
     # Clients compute due times too, so this machine's clock is compared as well.
-    offsets = {health.name(peer): bounds for peer, bounds in (await health.clock_offsets()).items()}
+    offsets = {health.node_name(peer): bounds for peer, bounds in (await health.clock_offsets()).items()}
     unchecked = len(health.fleet.rows) - len(offsets)
     offsets["this machine"] = 0.0, 0.0
     ahead = max(offsets, key=lambda name: offsets[name][0])
@@ -58,7 +58,7 @@ async def _check_versions(health: ClusterHealth) -> Outcome:
     _require_view_grant(health)
     nodes = defaultdict(list)
     for row in health.fleet.rows:
-        nodes[row.version or "an older version"].append(health.name(row.peer))
+        nodes[row.version or "an older version"].append(health.node_name(row.peer))
     if len(nodes) == 1 and all(row.version for row in health.fleet.rows):
         return "ok", f"all nodes run {next(iter(nodes))}", ""
     found = "; ".join(f"{version} on {', '.join(names)}" for version, names in nodes.items())
@@ -67,7 +67,7 @@ async def _check_versions(health: ClusterHealth) -> Outcome:
 
 async def _check_for_stuck_work(health: ClusterHealth) -> Outcome:
     stuck, others = [], []
-    for each in (await health.work())["rows"]:
+    for each in (await health.work_overview())["rows"]:
         title = f"{each['title']}, account {each['owner']}" if each["owner"] else each["title"]
         if each["kind"] in _BLOCKING_PROBLEM_KINDS:
             stuck.append(f"{title} ({each['detail']})")

@@ -38,7 +38,7 @@ class KeyCommandResult:
     path: str
     done: str
     keys: Sequence[tuple[str, str]]
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:

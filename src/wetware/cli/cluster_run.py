@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from wetware.cli.app import json_option
-from wetware.cli.attach import drain, feed, follow, kill, print_site_address
+from wetware.cli.attach import drain, forward_stdin, kill, print_site_address, stream_output_until_exit
 from wetware.cli.cluster_run_results import DetachedProcesses, ExitedProcesses
 from wetware.cli.command_error import CommandError
 from wetware.cli.completing import complete_node
@@ -274,12 +274,12 @@ async def _run(
             process: RemoteProcess, row: NodeRow
         ) -> tuple[str, NodeRow, float, ExitReason]:
             label = f"{process.pid}@{cluster.short[row.peer]}: " if several else ""
-            reason = await follow(process, label, raw=job.raw)
+            reason = await stream_output_until_exit(process, label, raw=job.raw)
             if isinstance(reason, NodeLost) and process.node.through and entry.is_closed:
                 reason = NodeLost(process.node.through)  # the program's own node may still be alive
             return process.address, row, time.perf_counter() - started, reason
 
-        feeding = feed(processes) if job.stdin else None
+        feeding = forward_stdin(processes) if job.stdin else None
         try:
             ends = await asyncio.gather(
                 *(follow_until_exit(process, row) for process, row in zip(processes, rows, strict=True))

@@ -25,7 +25,7 @@ class DetachedProcesses:
     cid: str
     processes: Sequence[str]
     short: Sequence[str]
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:
@@ -56,7 +56,7 @@ class ExitedProcesses:
     cid: str
     ends: Sequence[tuple[str, NodeRow, float, ExitReason]]
     interrupted: int = 0
-    stream: Literal["stdout", "stderr"] = "stderr"
+    output_stream: Literal["stdout", "stderr"] = "stderr"
 
     @property
     def exit_code(self) -> int:

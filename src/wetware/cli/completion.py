@@ -23,7 +23,7 @@ class CompletionScript:
     shell: str
     script: str
     exit_code: int = 0
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     def output_blocks(self) -> Sequence[Block]:
         """Return only the script, because the shell evaluates the output."""

@@ -66,7 +66,7 @@ class ControlResult:
     done: Sequence[str]
     failed: Sequence[tuple[str, str]] = ()
     code: int = ExitCode.OK
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:
@@ -185,7 +185,7 @@ class WaitResult:
     """
 
     ends: Sequence[tuple[str, ExitReason]]
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:

@@ -25,7 +25,7 @@ class Health:
     """The results of all diagnostic checks of `ww doctor`."""
 
     findings: Sequence[Finding]
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:

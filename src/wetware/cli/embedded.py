@@ -112,7 +112,7 @@ class RunResult:
     summary: dict[str, object]
     quiet: bool
     hint: str = ""
-    stream: Literal["stdout", "stderr"] = "stderr"
+    output_stream: Literal["stdout", "stderr"] = "stderr"
 
     def output_blocks(self) -> Sequence[Block]:
         """Return the exit reason, unless `quiet` is set, and the hint."""
@@ -265,7 +265,7 @@ def _announce_site(site: Site, interrupts: Interrupts) -> None:
 
 
 def _missing_grant_hint(request: RunRequest, process: Process, program: Program, reason: ExitReason) -> str:
-    """Return a hint to use `--grant executor` if the program requested its session and then failed.
+    """Return a hint to use `--grant executor` if the program asked for its RPC session and failed.
 
     Python programs get no hint, because their interpreter explains a missing grant itself.
     """

@@ -55,7 +55,7 @@ class Outcome:
 
     shown: Sequence[Block]
     fields: dict[str, object]
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:
@@ -242,7 +242,7 @@ def answer(*, address: str, value: str, **options: Any) -> Outcome:
 class CancelledFunctions(Removal):
     """The result of `ww function cancel`: the cancelled functions, and the finished or unknown ones."""
 
-    KEY = "cancelled"
+    JSON_KEY = "cancelled"
 
 
 @click.command(
@@ -264,7 +264,7 @@ def cancel(*, names: tuple[str, ...], **options: Any) -> CancelledFunctions:
 class RemovedFunctions(Removal):
     """The result of `ww function rm`: the removed functions, and the names that were not found."""
 
-    KEY = "removed"
+    JSON_KEY = "removed"
 
 
 @click.command(short_help="Remove functions and their results.", epilog="Example: ww function rm april")

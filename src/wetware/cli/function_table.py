@@ -23,7 +23,7 @@ class FunctionTable:
     """The functions of this account."""
 
     functions: Sequence[FunctionState]
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:
@@ -62,7 +62,7 @@ class PartialOutput:
 
     stdout: str
     stderr: str
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:

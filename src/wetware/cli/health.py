@@ -69,13 +69,15 @@ class ClusterHealth:
         # Names of nodes that have left are retained, because attempts and errors still refer to them.
         if len(self._names) > MAX_REMEMBERED_NODE_NAMES:
             self._names.clear()
-        claimed = {row.peer: next(iter(row.candidate.values("name")), "") for row in self.fleet.rows}
+        claimed = {
+            row.peer: next(iter(row.placement_candidate.values("name")), "") for row in self.fleet.rows
+        }
         count = Counter(claimed.values())
         for peer, name in claimed.items():
             self._names[peer] = name if name and count[name] == 1 else self.fleet.short[peer]
 
-    def name(self, peer: str) -> str:
-        """Return a node's `name` metadata if it is unique, or else a prefix of its peer id."""
+    def node_name(self, peer: str) -> str:
+        """Return a node's `node_name` metadata if it is unique, or else a prefix of its peer id."""
         return self._names.get(peer) or peer.removeprefix(PEER_ID_PREFIX)[:6]
 
     def replace_ids_with_names(self, text: str) -> str:
@@ -99,7 +101,7 @@ class ClusterHealth:
                 return await call(node)
             except UnimplementedError:
                 raise LocalError(
-                    f"node {self.name(node.peer)} is too old to report this: upgrade it"
+                    f"node {self.node_name(node.peer)} is too old to report this: upgrade it"
                 ) from None
 
         return await self._within_timeout(client.repeat(attempt))
@@ -111,11 +113,11 @@ class ClusterHealth:
         except TimeoutError:
             raise BrokenError(f"the cluster did not respond within {self.fleet.timeout:g} s") from None
 
-    async def work(self) -> dict[str, Any]:
+    async def work_overview(self) -> dict[str, Any]:
         """Return the totals and problems of the jobs, services and functions visible to this account."""
         return self._parse_monitor_report((await self.call_monitor(lambda monitor: monitor.overview())).json)
 
-    async def page(self, **query: Any) -> dict[str, Any]:
+    async def list_work_page(self, **query: Any) -> dict[str, Any]:
         """Return one page of a list. The arguments are those of `Monitor.list`."""
         return self._parse_monitor_report(
             (await self.call_monitor(lambda monitor: monitor.list(**query))).json
@@ -127,11 +129,11 @@ class ClusterHealth:
             own = row["account"] == self.account
             row["owner"] = "" if own else row["owner"] or row["account"].removeprefix(PEER_ID_PREFIX)[:6]
             row["detail"] = self.replace_ids_with_names(row.get("detail", ""))
-            row["node"] = self.name(row.get("node", ""))
+            row["node"] = self.node_name(row.get("node", ""))
         return report
 
     # --- the key-value store
-    async def store(self) -> Status:
+    async def kv_store_status(self) -> Status:
         """Return the status of the key-value store. Raises `WetwareError` if the account may not see it."""
         status = await self._call_with_node_fallback(lambda node: read_status(node.store))
         for row in status.nodes:
@@ -147,10 +149,10 @@ class ClusterHealth:
             if text not in leaderless:
                 # Only the node that reports is named, because remedies contain peer ids to copy.
                 node, colon, rest = text.partition(": ")
-                detail = f"{self.name(node)}{colon}{rest}" if _PEER_ID_PATTERN.fullmatch(node) else text
+                detail = f"{self.node_name(node)}{colon}{rest}" if _PEER_ID_PATTERN.fullmatch(node) else text
                 found.append(problem_report("store", "The key-value store needs attention", detail, "store"))
         voters = [row for row in status.nodes if row["role"] in ("leader", "voter")]
-        lost = [self.name(row["peer"]) or row["member"] for row in voters if not row["reachable"]]
+        lost = [self.node_name(row["peer"]) or row["member"] for row in voters if not row["reachable"]]
         if lost:
             reachable, quorum = len(voters) - len(lost), len(voters) // 2 + 1
             title = f"The key-value store has lost {'a voter' if reachable >= quorum else 'its quorum'}"
@@ -191,11 +193,11 @@ class ClusterHealth:
         await self.refresh()
         granted = {extra.name for extra in self.fleet.client.session.extra}
         try:
-            status = await self.store()
+            status = await self.kv_store_status()
             problems += self.kv_store_problems(status)
             listed = {row.peer for row in self.fleet.rows}
             gone = [row for row in status.nodes if row["member"] and row["peer"] not in listed]
-            lost = [self.name(row["peer"]) or row["member"] for row in gone]
+            lost = [self.node_name(row["peer"]) or row["member"] for row in gone]
         except BrokenError as error:
             problems.append(
                 problem_report("store", "The key-value store cannot be checked", str(error), "store")
@@ -204,7 +206,7 @@ class ClusterHealth:
             pass  # only accounts with the whole store may see its status; the store's view shows the error
         work: dict[str, Any] = {"totals": None, "rows": [], "counts": {}}
         try:
-            work = await self.work() if "jobs" in granted else work
+            work = await self.work_overview() if "jobs" in granted else work
         except WetwareError as error:
             problems.append(problem_report("monitor", "Work cannot be checked", str(error), "nodes"))
         return {

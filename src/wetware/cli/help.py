@@ -22,7 +22,7 @@ class Help:
 
     text: str
     exit_code: int = 0
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     def output_blocks(self) -> Sequence[Block]:
         """Return the help text for display."""

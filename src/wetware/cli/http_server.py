@@ -39,7 +39,7 @@ _log = logging.getLogger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """A request.
+    """An HTTP request received from a client.
 
     Attributes:
         method: `GET`, for example.
@@ -58,7 +58,7 @@ class Request:
 
 @dataclass(frozen=True, slots=True)
 class Response:
-    """A response.
+    """An HTTP response to send to the client.
 
     Attributes:
         status: its status code.

@@ -78,7 +78,7 @@ class Inspection:
     exports: Sequence[tuple[str, str]] = ()
     files: Sequence[str] = ()
     packages: Sequence[str] = ()
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:

@@ -53,7 +53,7 @@ class Interrupts:
         self._loop = loop
 
     @contextlib.contextmanager
-    def installed(self) -> Iterator[None]:
+    def handling_signals(self) -> Iterator[None]:
         """Handle the signals while the block runs. A signal that is ignored (`nohup`) stays ignored."""
         handled = [number for number in SIGNALS if signal.getsignal(number) is not signal.SIG_IGN]
         before = {number: signal.getsignal(number) for number in handled}
@@ -89,7 +89,7 @@ async def interruptible(work: Callable[[Interrupts], Awaitable[T]]) -> T:
     if task is None:  # for the type checker: asyncio runs every coroutine in a task
         raise RuntimeError
     interrupts = Interrupts(asyncio.get_running_loop(), task.cancel)
-    with interrupts.installed():
+    with interrupts.handling_signals():
         try:
             return await work(interrupts)
         except asyncio.CancelledError:

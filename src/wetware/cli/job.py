@@ -23,7 +23,7 @@ from wetware.cli.ps import format_timestamp
 from wetware.cli.removal import Removal
 from wetware.cli.render import note
 from wetware.cli.results import Block, Fields, SilentResult, Table, Text, pluralize
-from wetware.cli.work import describe_waiting, queue_argument
+from wetware.cli.work import describe_why_waiting, queue_argument
 from wetware.cli.work_options import (
     file_option,
     read_file_options,
@@ -122,7 +122,7 @@ class AddResult(SilentResult):
 
     added: int
     existing: int
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     def output_blocks(self) -> Sequence[Block]:
         """Return a one-line summary."""
@@ -203,12 +203,12 @@ class JobDetails(SilentResult):
 
     state: JobState
     result: JobResult | None
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     def output_blocks(self) -> Sequence[Block]:
         """Return the fields, and a table of the attempts."""
         state, result = self.state, self.result
-        rows = [("key", state.key), ("state", state.state), ("waiting", describe_waiting(state))]
+        rows = [("key", state.key), ("state", state.state), ("waiting", describe_why_waiting(state))]
         if result is not None:
             files = "\n".join(f"{name} ({format_size(len(data))})" for name, data in result.files.items())
             rows += [("end", str(result.reason)), ("value", result.value_repr or repr(result.value))]
@@ -268,7 +268,7 @@ def _save_files(files: Mapping[str, bytes], directory: Path) -> None:
 class CancelledJobs(Removal):
     """The result of `ww job cancel`: the cancelled jobs, and the keys that had no unfinished job."""
 
-    KEY = "cancelled"
+    JSON_KEY = "cancelled"
 
 
 @click.command(short_help="Cancel waiting or running jobs.", epilog="Example: ww job cancel mails ada")

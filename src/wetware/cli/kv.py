@@ -97,7 +97,7 @@ class Value:
     """The result of `ww kv get`."""
 
     item: Item
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:
@@ -140,7 +140,7 @@ class TransactionResult:
     """The outcome of a transaction."""
 
     committed: Committed
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:
@@ -194,7 +194,7 @@ def put(*, key: str, value: str, expected: int | None, **options: Any) -> Transa
 class DeletedKeys(Removal):
     """The result of `ww kv rm`: the deleted keys, and the keys that were not found."""
 
-    KEY = "deleted"
+    JSON_KEY = "deleted"
 
 
 @click.command(short_help="Delete keys.", epilog="Example: ww kv rm colour")
@@ -222,7 +222,7 @@ class Items:
     """Keys with their versions."""
 
     items: Sequence[Item]
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:
@@ -323,7 +323,7 @@ class RecoveryResult:
     """The result of `ww kv recover`."""
 
     store: str
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:

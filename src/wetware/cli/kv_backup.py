@@ -36,7 +36,7 @@ class BackupResult:
     summary: Summary
     version: int
     warnings: Sequence[str] = ()
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:
@@ -105,7 +105,9 @@ def backup(*, file: Path, allow_missing_blobs: bool, **options: Any) -> BackupRe
             with target.open("rb") as written:
                 while chunk := written.read(1 << 20):
                     write_and_flush(sys.stdout.buffer, chunk)
-    return BackupResult("wrote", file, summary, summary.revision, stream="stderr" if to_stdout else "stdout")
+    return BackupResult(
+        "wrote", file, summary, summary.revision, output_stream="stderr" if to_stdout else "stdout"
+    )
 
 
 @click.command(short_help="Start a new store from a backup.", epilog="Example: ww kv restore store.backup")

@@ -32,7 +32,7 @@ class Status:
     store: str
     nodes: Sequence[dict[str, Any]]
     problems: Sequence[str]
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:

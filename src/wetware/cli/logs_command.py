@@ -27,7 +27,7 @@ __all__ = ["logs"]
 class LogsResult(SilentResult):
     """An empty result: the output was already written."""
 
-    stream: Literal["stdout", "stderr"] = "stderr"
+    output_stream: Literal["stdout", "stderr"] = "stderr"
 
     def to_json(self) -> dict[str, object]:
         """Return an empty object."""

@@ -28,7 +28,7 @@ class Nodes:
 
     rows: Sequence[NodeRow]
     short: Mapping[str, str]
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:

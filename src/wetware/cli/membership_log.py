@@ -77,7 +77,7 @@ async def log_membership_events(
 
 
 class _RestartCounter:
-    """Counts each node's quick restarts."""
+    """Counts how many times each node has restarted in quick succession."""
 
     def __init__(self) -> None:
         self._seen: dict[PeerId, tuple[float, int]] = {}

@@ -127,7 +127,9 @@ class _MetricsServer(HttpServer):
     async def _blob_metrics(self) -> list[Metric]:
         space = (await self._node.guests.blobs.ensure_open()).store.space
         return [
-            Metric("blob_space_used_bytes", "Disk space of blobs.", await asyncio.to_thread(space.used)),
+            Metric(
+                "blob_space_used_bytes", "Disk space of blobs.", await asyncio.to_thread(space.used_bytes)
+            ),
             Metric("blob_space_max_bytes", "Maximum disk space of blobs.", space.max_bytes),
         ]
 

@@ -45,7 +45,7 @@ class NewProject:
     steps: Sequence[tuple[str, str]]
     warning: str = ""
     exit_code: int = 0
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     def output_blocks(self) -> Sequence[Block]:
         """Return the path and the next steps."""

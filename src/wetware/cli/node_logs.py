@@ -83,7 +83,7 @@ class NodeLog:
 
 
 def find_log(name: str) -> Path:
-    """Find a log by node name, or by a prefix of the peer id, with or without 12D3KooW.
+    """Find a log by node name, or by a prefix of the peer id, whose leading `12D3KooW` is optional.
 
     If several nodes have the same name, the newest log is used.
 

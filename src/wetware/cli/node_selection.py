@@ -51,7 +51,7 @@ def choose_nodes(
     if spread is None and (on is not None or not where):
         return rows if on is not None else [cluster.here]
     by_peer = {row.peer: row for row in rows}
-    nodes = [row.candidate for row in rows]
+    nodes = [row.placement_candidate for row in rows]
     if spread is None:
         chosen = [least_loaded(nodes, missing=missing)]
     else:

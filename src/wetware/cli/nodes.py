@@ -109,7 +109,7 @@ class NodeRow:
         return self.peer.removeprefix(PEER_ID_PREFIX)
 
     @property
-    def candidate(self) -> Candidate:
+    def placement_candidate(self) -> Candidate:
         """This node as a candidate for process placement: its ids, host name and metadata."""
         return Candidate(self.peer, self.host, self.server, (*self.meta, *self.own))
 
@@ -141,7 +141,7 @@ def parse_condition(text: str) -> Condition:
 
 def matches_conditions(row: NodeRow, conditions: Iterable[Condition]) -> bool:
     """Return whether a node matches all conditions."""
-    return all(condition.holds(row.candidate) for condition in conditions)
+    return all(condition.holds(row.placement_candidate) for condition in conditions)
 
 
 def where_option(command: Callable[..., Any]) -> Callable[..., Any]:
@@ -203,7 +203,7 @@ def find_node(name: str, rows: Iterable[NodeRow], *, min_prefix: int = 1) -> Nod
     exact = [row for row in rows if name in (row.peer, row.id_suffix, f"{row.server:016x}")]
     if exact:
         return exact[0]
-    named = [row for row in rows if name == row.host or name in row.candidate.values("name")]
+    named = [row for row in rows if name == row.host or name in row.placement_candidate.values("name")]
     by_prefix = [
         row for row in rows if row.id_suffix.startswith(name) or f"{row.server:016x}".startswith(name)
     ]

@@ -38,7 +38,7 @@ def run_fast_path(arguments: list[str]) -> int | None:
         result = run_to_completion(RunRequest(program=program, name=name, arguments=tuple(arguments[2:])))
         show(result, as_json=False)
     except Exception as problem:  # noqa: BLE001  # as in run_command_line
-        from wetware.cli.app import report
+        from wetware.cli.app import report_error
 
-        return report(problem, as_json=False)
+        return report_error(problem, as_json=False)
     return result.exit_code

@@ -48,7 +48,7 @@ class PolicyFile:
             raise CommandError(f"the policy {self._path} is empty")
         return self._parse(self._last_content)
 
-    async def follow(self, apply: Callable[[Policy], None], log: Callable[..., None]) -> None:
+    async def watch(self, apply: Callable[[Policy], None], log: Callable[..., None]) -> None:
         """Watch the policy file until cancelled. Apply each valid change, and log each invalid one."""
         while True:
             await asyncio.sleep(POLL_INTERVAL_SECONDS)

@@ -107,7 +107,7 @@ class Template:
 def node_matches_name(row: NodeRow, name: str) -> bool:
     """Return whether `name` is the node's host name, its `name` metadata, or a prefix of its peer id."""
     return name != "" and (
-        name in (row.host, *row.candidate.values("name"))
+        name in (row.host, *row.placement_candidate.values("name"))
         or row.id_suffix.startswith(name)
         or row.peer.startswith(name)
         or f"{row.server:016x}".startswith(name)

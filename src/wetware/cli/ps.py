@@ -55,7 +55,7 @@ class ProcessListing:
     failing: Sequence[ServiceState] = ()
     tree: bool = False
     line: Callable[[NodeRow, ProcessInfo], str] | None = None
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:

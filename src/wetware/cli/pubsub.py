@@ -32,7 +32,7 @@ class MessageCount(SilentResult):
 
     topic: str
     count: int
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     def to_json(self) -> dict[str, object]:
         """Return the topic and the count."""

@@ -22,11 +22,11 @@ class Removal:
         KEY: the JSON key for the removed names.
     """
 
-    KEY: ClassVar[str]
+    JSON_KEY: ClassVar[str]
 
     names: Sequence[str]
     missing: Sequence[str]
-    stream: Literal["stdout", "stderr"] = "stderr"
+    output_stream: Literal["stdout", "stderr"] = "stderr"
 
     @property
     def exit_code(self) -> int:
@@ -39,4 +39,4 @@ class Removal:
 
     def to_json(self) -> dict[str, object]:
         """Return the removed and the missing names."""
-        return {self.KEY: list(self.names), "missing": list(self.missing)}
+        return {self.JSON_KEY: list(self.names), "missing": list(self.missing)}

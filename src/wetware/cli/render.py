@@ -25,12 +25,12 @@ if TYPE_CHECKING:
 __all__ = [
     "error",
     "escape_controls",
-    "is_rich",
     "note",
     "print_error_json",
     "print_event_json",
     "show",
     "show_transient_line",
+    "supports_rich_output",
 ]
 
 # Control characters, bidirectional marks that reorder text, and surrogates from undecodable paths. The
@@ -46,7 +46,7 @@ def escape_controls(text: str) -> str:
     return re.sub(_CONTROL_CHARACTERS, lambda found: found[0].encode("unicode_escape").decode("ascii"), text)
 
 
-def is_rich(stream: TextIO) -> bool:
+def supports_rich_output(stream: TextIO) -> bool:
     """Return whether `stream` is a terminal that should get colours and boxes."""
     return stream.isatty() and not os.environ.get("NO_COLOR") and os.environ.get("TERM") != "dumb"
 
@@ -67,7 +67,7 @@ def show(result: Result, *, as_json: bool) -> None:
 
 
 def _print_result(result: Result, *, as_json: bool) -> None:
-    stream = sys.stdout if result.stream == "stdout" else sys.stderr
+    stream = sys.stdout if result.output_stream == "stdout" else sys.stderr
     if as_json:
         # On stderr the JSON follows the guest's output. Keep it on one line, so that callers can parse the
         # last line.
@@ -80,7 +80,7 @@ def _print_result(result: Result, *, as_json: bool) -> None:
     blocks = result.output_blocks()
     if not blocks:
         return
-    if is_rich(stream):
+    if supports_rich_output(stream):
         _print_rich_blocks(blocks, stream)
     else:
         _write(stream, "\n\n".join(_format_plain(block, short=stream.isatty()) for block in blocks))
@@ -120,7 +120,7 @@ def show_transient_line(message: str) -> None:
 
 def _print_stderr_line(label: str, style: str, message: str) -> None:
     with contextlib.suppress(OSError):  # if stderr is not writable, the exit code must suffice
-        if is_rich(sys.stderr) and style:
+        if supports_rich_output(sys.stderr) and style:
             from rich.console import Console
             from rich.text import Text as Line
 

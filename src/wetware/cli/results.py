@@ -69,7 +69,7 @@ class Result(Protocol):
         """The exit code of `ww`."""
 
     @property
-    def stream(self) -> Literal["stdout", "stderr"]:
+    def output_stream(self) -> Literal["stdout", "stderr"]:
         """The stream to print the result on. This is stderr if a guest program is writing to stdout."""
 
     def output_blocks(self) -> Sequence[Block]:
@@ -95,7 +95,7 @@ class SilentResult:
         return 0
 
     @property
-    def stream(self) -> Literal["stdout", "stderr"]:
+    def output_stream(self) -> Literal["stdout", "stderr"]:
         """The stream for JSON output."""
         return "stderr"
 

@@ -73,7 +73,7 @@ class SecretNames:
     """The names of this account's secrets."""
 
     names: Sequence[str]
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:
@@ -105,7 +105,7 @@ def ls(**options: Any) -> SecretNames:
 class RemovedSecrets(Removal):
     """The result of `ww secret rm`: the removed secrets, and the names that were not found."""
 
-    KEY = "removed"
+    JSON_KEY = "removed"
 
 
 @click.command(short_help="Remove secrets.", epilog="Example: ww secret rm mail")

@@ -135,7 +135,7 @@ class Services:
 
     services: Sequence[ServiceState]
     copies: bool = False
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:
@@ -169,7 +169,7 @@ class ServiceResult(SilentResult):
         return [Text("\n".join(addresses))] if addresses else []
 
     @property
-    def stream(self) -> Literal["stdout", "stderr"]:
+    def output_stream(self) -> Literal["stdout", "stderr"]:
         """Always stdout, so that scripts can read the printed addresses."""
         return "stdout"
 
@@ -311,7 +311,7 @@ class Output:
     """The captured output of a service's replicas, keyed by replica number."""
 
     texts: Mapping[int, str]
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:
@@ -367,7 +367,7 @@ async def _last_replica_output(client: ClusterClient, copy: CopyState) -> str:
 class RemovedServices(Removal):
     """The result of `ww service rm`: the removed services, and the names that were not found."""
 
-    KEY = "removed"
+    JSON_KEY = "removed"
 
 
 @click.command(short_help="Stop and remove services.", epilog="Example: ww service rm web")

@@ -110,7 +110,7 @@ class SessionList:
     """The saved sessions."""
 
     rows: Sequence[SessionEntry]
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:
@@ -142,7 +142,7 @@ class SessionDetails:
 
     session: SessionEntry
     description: SessionDescription
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:
@@ -197,7 +197,7 @@ class NamedSession:
 
     name: str
     cid: str
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:
@@ -229,7 +229,7 @@ def fork(*, session: str, name: str, blobs: Path | None) -> NamedSession:
 class RemovedSessions(Removal):
     """The sessions that were removed, and the names that were not found."""
 
-    KEY = "removed"
+    JSON_KEY = "removed"
 
 
 @click.command(short_help="Remove saved sessions.", epilog="Example: ww session rm ada")

@@ -67,7 +67,7 @@ class StoppedNode(SilentResult):
 
     peer: str
     signal: str
-    stream: Literal["stdout", "stderr"] = "stderr"
+    output_stream: Literal["stdout", "stderr"] = "stderr"
 
     def to_json(self) -> dict[str, object]:
         """Return the node's peer id, and the signal."""
@@ -82,7 +82,7 @@ class Log:
         self.background = background
 
     def emit(self, event: str, words: str, **facts: Any) -> None:
-        """Log an event, as the message `words` or as JSON with the fields `facts`."""
+        """Log an event. A text log shows `words`; a JSON log shows the keyword arguments as fields."""
         time = dt.datetime.now(dt.UTC).isoformat(timespec="milliseconds")
         if self.as_json:
             print_event_json({"time": time, "event": event, **facts})
@@ -321,7 +321,7 @@ async def _serve(
             ):
                 if log.background is not None:
                     names = [entry[5:] for entry in cluster.meta if entry.startswith("name=")]
-                    log.background.started(str(cluster.me), str(cluster.address), names)
+                    log.background.report_started(str(cluster.me), str(cluster.address), names)
                 guard_imports()
                 _log_started(log, cluster, ring)
                 notify_service_manager("READY=1", f"STATUS={cluster.me} listens on {cluster.address}")
@@ -330,7 +330,7 @@ async def _serve(
                     if key_path is not None:
                         watching.append(tasks.create_task(_watch_key_file(log, cluster, key_path)))
                     if policy_file is not None:
-                        watching.append(tasks.create_task(policy_file.follow(cluster.use_policy, log.emit)))
+                        watching.append(tasks.create_task(policy_file.watch(cluster.use_policy, log.emit)))
                     received = await stop
                     notify_service_manager("STOPPING=1")
                     log.emit(

@@ -42,7 +42,7 @@ class StoppedNodes(SilentResult):
     """The peer ids of the stopped nodes."""
 
     peers: Sequence[str]
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     def to_json(self) -> dict[str, object]:
         """Return the peer ids of the stopped nodes."""

@@ -56,7 +56,7 @@ class CpuSample:
     short: Mapping[str, str]
     nodes: int
     silent: Sequence[UnreachableNode]
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:

@@ -16,25 +16,25 @@ from wetware.cli.results import SilentResult
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
-    from wetware.cli.ui_server import Page
+    from wetware.cli.ui_server import WebUi
 
-__all__ = ["Page", "ui"]
+__all__ = ["WebUi", "ui"]
 
 
 def __getattr__(name: str) -> Any:
-    """Import `Page` at its first use, because `ww --help` imports this module too."""
-    if name != "Page":
+    """Import `WebUi` at its first use, because `ww --help` imports this module too."""
+    if name != "WebUi":
         raise AttributeError(name)
-    from wetware.cli.ui_server import Page
+    from wetware.cli.ui_server import WebUi
 
-    return Page
+    return WebUi
 
 
 @dataclass(frozen=True, slots=True)
 class UiResult(SilentResult):
     """The result of `ww ui`, which runs until Ctrl-C."""
 
-    stream: Literal["stdout", "stderr"] = "stderr"
+    output_stream: Literal["stdout", "stderr"] = "stderr"
 
     def to_json(self) -> dict[str, object]:
         """Return an empty object."""
@@ -71,7 +71,7 @@ async def _serve(listen: str, opens: bool, approvals_only: bool, options: dict[s
     from wetware.cli.http_server import HttpServer
     from wetware.cli.nodes import NodeRow
     from wetware.cli.ui_programs import ProgramViews
-    from wetware.cli.ui_server import Page
+    from wetware.cli.ui_server import WebUi
     from wetware.cluster.environment import default_peers
     from wetware.cluster.net.addresses import parse_address
     from wetware.cluster.net.dialer import UnreachableError
@@ -100,8 +100,8 @@ async def _serve(listen: str, opens: bool, approvals_only: bool, options: dict[s
                 cluster = Fleet(
                     client, [NodeRow.of(each) for each in await client.nodes()], options["timeout"]
                 )
-        page = Page(cluster, token, hosts, ProgramViews(sockets, requests), approvals_only=approvals_only)
-        async with HttpServer(address, page.answer) as server:
+        page = WebUi(cluster, token, hosts, ProgramViews(sockets, requests), approvals_only=approvals_only)
+        async with HttpServer(address, page.handle_request) as server:
             host = f"[{address.host}]" if ":" in address.host else address.host
             hosts += [f"{name}:{server.port}" for name in (host, "localhost")]
             url = f"http://{hosts[0]}/#{token}"

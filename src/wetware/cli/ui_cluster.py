@@ -40,7 +40,7 @@ class ClusterViews:
 
     async def state(self) -> dict[str, Any]:
         """Return all nodes and their process trees, with the CPU usage since the previous call."""
-        fleet, name = self._fleet, self._health.name
+        fleet, name = self._fleet, self._health.node_name
         await self._health.refresh()
         rows = fleet.rows
         found, unreachable = await fleet.processes(rows)
@@ -90,11 +90,11 @@ class ClusterViews:
             "nodes": nodes,
         }
 
-    async def store(self) -> dict[str, Any]:
+    async def kv_store_status(self) -> dict[str, Any]:
         """Return the members and the problems of the key-value store."""
-        status = await self._health.store()
+        status = await self._health.kv_store_status()
         members = [
-            {**row, "name": self._health.name(row["peer"]) or row["member"] or row["name"]}
+            {**row, "name": self._health.node_name(row["peer"]) or row["member"] or row["name"]}
             for row in status.nodes
         ]
         return {"store": status.store, "members": members, "problems": self._health.kv_store_problems(status)}
@@ -112,7 +112,7 @@ class ClusterViews:
                 cid = str(BlobCid(bytes(blob.cid)))
                 row = blobs.setdefault(cid, {"key": cid, "name": "", "size": blob.size, "on": []})
                 row["name"] = row["name"] or _shorten(blob.name)
-                row["on"].append(self._health.name(peer))
+                row["on"].append(self._health.node_name(peer))
         return {"blobs": sorted(blobs.values(), key=lambda row: (not row["name"], row["name"], row["key"]))}
 
     async def output(self, target: str) -> dict[str, Any]:
@@ -129,7 +129,7 @@ class ClusterViews:
             text += tail.decode(errors="replace")
         return {"text": text}
 
-    async def act(self, action: str, target: Target) -> None:
+    async def apply_action(self, action: str, target: Target) -> None:
         """Apply one of `PROCESS_ACTIONS` to a process."""
         if action == "kill":
             await (await self._fleet.reconnecting_process(target)).kill()

@@ -39,7 +39,7 @@ class ProgramViews:
         )
 
     async def state(self) -> dict[str, Any]:
-        """Return the open requests, the sources that did not respond, and the leashes."""
+        """Return the open approval requests, the unreachable request sources, and the capability proxies."""
         self._found = await self._sockets.rescan()
         requests, *leashes = await asyncio.gather(
             self._requests.list(), *(_list_program_leashes(name, each) for name, each in self._found.items())
@@ -56,7 +56,7 @@ class ProgramViews:
                 }
                 for each in requests
             ],
-            "silent": list(self._requests.silent),
+            "silent": list(self._requests.unreachable_sources),
             "leashes": [leash for found in leashes for leash in found],
         }
 
@@ -79,7 +79,7 @@ class ProgramViews:
             raise LocalError(_APPROVAL_CLOSED_MESSAGE)
 
     async def revoke(self, key: str) -> None:
-        """Revoke the capability proxy (leash) that `state` lists under `key`. An empty key revokes all."""
+        """Revoke the capability proxy (leash) whose key is `PROGRAM/ID`. An empty key revokes all proxies."""
         program, _, leash = key.partition("/")
         connections = [each for name, each in self._found.items() if program in ("", name)]
         await asyncio.gather(*(each.leashes.revoke(id=leash) for each in connections))

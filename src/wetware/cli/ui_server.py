@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from wetware.cli.fleet import Fleet
     from wetware.cli.ui_programs import ProgramViews
 
-__all__ = ["Page"]
+__all__ = ["WebUi"]
 
 QUERY_CACHE_SECONDS: Final = 1.0
 _CONTENT_TYPES: Final = {".html": "text/html", ".css": "text/css", ".js": "text/javascript"}
@@ -86,7 +86,7 @@ class _ClusterViews:
         self.work = WorkViews(self.health, content_url)
 
 
-class Page:
+class WebUi:
     """Handles the HTTP requests of the web UI.
 
     Args:
@@ -117,7 +117,7 @@ class Page:
         self._overview = _CachedQuery(self._read_overview)
         self._state = _CachedQuery(self._read_state)
 
-    async def answer(self, request: Request) -> Response:
+    async def handle_request(self, request: Request) -> Response:
         """Return the response to a request."""
         try:
             if request.headers.get("host") not in self._hosts:
@@ -172,13 +172,13 @@ class Page:
                 query = {
                     name: fields.get(name, "") for name in ("kind", "account", "name", "state", "search")
                 }
-                return await self._require_cluster_views.health.page(**query, offset=int(offset))
+                return await self._require_cluster_views.health.list_work_page(**query, offset=int(offset))
             case "GET", "/detail":
                 return await self._require_cluster_views.work.describe(WorkItemRef.parse(fields))
             case "GET", "/work":
                 return await self._require_cluster_views.work.summary()
             case "GET", "/store":
-                return await self._require_cluster_views.cluster.store()
+                return await self._require_cluster_views.cluster.kv_store_status()
             case "GET", "/blobs":
                 return await self._require_cluster_views.cluster.blobs()
             case "GET", "/output":
@@ -260,9 +260,9 @@ class Page:
                 WorkItemRef.parse(fields), str(fields["address"]), str(fields["text"])
             )
         if what in WORK_ACTIONS:
-            return self._require_cluster_views.work.act(what, WorkItemRef.parse(fields))
+            return self._require_cluster_views.work.apply_action(what, WorkItemRef.parse(fields))
         if what in PROCESS_ACTIONS:
-            return self._require_cluster_views.cluster.act(what, parse_target(fields["process"]))
+            return self._require_cluster_views.cluster.apply_action(what, parse_target(fields["process"]))
         raise ValueError(what)
 
 

@@ -24,8 +24,8 @@ from wetware.work.core.functions import (
     RESULT_PREFIX,
     Function,
     FunctionDefinition,
+    awaited_answers,
     functions_prefix,
-    open_waits,
 )
 from wetware.work.core.records import DONE_PREFIX, JOB_PREFIX, Job, RecordKey
 from wetware.work.functions import Functions
@@ -97,7 +97,7 @@ class _OperatorAccess:
         self._health = health
         self._account = account
 
-    async def with_records(self, call: Callable[[Store], Awaitable[T]], /) -> T:
+    async def call_with_record_store(self, call: Callable[[Store], Awaitable[T]], /) -> T:
         async def via_monitor(monitor: Monitor) -> T:
             return await call(Store((await monitor.work(account=self._account)).records))
 
@@ -139,7 +139,9 @@ class WorkViews:
 
     async def _read_work_record(self, subject: WorkItemRef, kind: str) -> Item | None:
         key = f"{self._queue(subject).name}/{kind}{subject.name}"
-        return await self._account_access_for(subject).with_records(lambda records: records.get(key))
+        return await self._account_access_for(subject).call_with_record_store(
+            lambda records: records.get(key)
+        )
 
     async def describe(self, subject: WorkItemRef) -> dict[str, Any]:
         """Return the details of a job, function, service or schedule. Raises `NotFoundError`."""
@@ -163,7 +165,7 @@ class WorkViews:
         return [
             {
                 "number": attempt.number,
-                "node": self._health.name(str(attempt.node)),
+                "node": self._health.node_name(str(attempt.node)),
                 "started": _finite_seconds(attempt.started),
                 "ended": _finite_seconds(attempt.ended),
                 "error": self._health.replace_ids_with_names(str(attempt.error)),
@@ -283,7 +285,10 @@ class WorkViews:
         place = RecordKey(
             functions_prefix(subject.account or self._health.account), FUNCTION_PREFIX, subject.name
         )
-        done, reasons = await access.with_records(answered), await self._queue(subject).waiting()
+        done, reasons = (
+            await access.call_with_record_store(answered),
+            await self._queue(subject).waiting(),
+        )
         return {
             "state": "running" if function.holder else "suspended" if function.turn else "waiting",
             "started": _finite_seconds(function.started),
@@ -299,13 +304,13 @@ class WorkViews:
                     "since": _finite_seconds(w.since),
                     "address": w.address,
                 }
-                for w in open_waits(place, function)
+                for w in awaited_answers(place, function)
                 if w.number not in done
             ],
             "reasons": [
                 self._describe_waiting_reason(each)
                 for each in reasons
-                if each.covers(FUNCTION_PREFIX, subject.name)
+                if each.applies_to(FUNCTION_PREFIX, subject.name)
             ],
             "source": given.source[:MAX_VALUE_LENGTH],
             "item": _format_value(given.arguments),
@@ -316,7 +321,7 @@ class WorkViews:
     async def _service(self, subject: WorkItemRef) -> dict[str, Any]:
         state, health = await Service(self._account_access_for(subject), subject.name).state(), self._health
         replicas = [
-            asdict(each) | {"node": health.name(each.process.partition("@")[2])} for each in state.copies
+            asdict(each) | {"node": health.node_name(each.process.partition("@")[2])} for each in state.copies
         ]
         return {
             "ready": state.ready,
@@ -378,7 +383,7 @@ class WorkViews:
             value = text
         await Functions(self._account_access_for(subject)).answer(address, value)
 
-    async def act(self, action: str, subject: WorkItemRef) -> None:
+    async def apply_action(self, action: str, subject: WorkItemRef) -> None:
         """Apply one of `WORK_ACTIONS` to a work item.
 
         Raises `LocalError` if the item's state does not allow the action.

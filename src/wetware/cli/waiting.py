@@ -8,7 +8,7 @@ import time
 from types import TracebackType
 from typing import TYPE_CHECKING, Self
 
-from wetware.cli.render import is_rich, note, show_transient_line
+from wetware.cli.render import note, show_transient_line, supports_rich_output
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -50,7 +50,7 @@ class WaitIndicator:
         after: float = 0.0,
         progress: Callable[[], float | None] = lambda: None,
     ) -> None:
-        """Print a message after `after` seconds. On a terminal, also show the elapsed time below it.
+        """Print a message after a delay. On a terminal, also show the elapsed time below it.
 
         Args:
             what: the message, or a function that returns the message. The function returns "" while there is
@@ -86,7 +86,7 @@ class WaitIndicator:
                 return
         note(message)
         self._reported = True
-        if not is_rich(sys.stderr):
+        if not supports_rich_output(sys.stderr):
             return
         while not self._ended.wait(TICK_SECONDS):
             part = progress()

@@ -37,7 +37,7 @@ __all__ = [
     "Output",
     "QueueList",
     "RetryResult",
-    "describe_waiting",
+    "describe_why_waiting",
     "logs",
     "ls",
     "retry",
@@ -55,7 +55,7 @@ class _Commands(LazyGroup):
     }
 
 
-class _SharedCommand(click.Command):
+class _WorkOrJobCommand(click.Command):
     """A command that `ww work` and `ww job` share. Its help example uses the group that the user typed."""
 
     def format_epilog(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
@@ -94,7 +94,7 @@ class QueueList:
     """The queues of this account, with the number of jobs in each state."""
 
     queues: Mapping[str, Counter[str]]
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:
@@ -115,7 +115,7 @@ class QueueList:
         return {"queues": {name: dict(count) for name, count in self.queues.items()}}
 
 
-def describe_waiting(job: JobState) -> str:
+def describe_why_waiting(job: JobState) -> str:
     """Return why a job has not started, and since when it has been waiting."""
     reasons = [
         f"{each} (since {format_timestamp(each.since)})" if each.since else str(each) for each in job.waiting
@@ -136,7 +136,7 @@ class JobList:
     jobs: Sequence[JobState]
     schedules: Mapping[str, Timetable]
     waiting: Sequence[WaitingReason] = ()
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:
@@ -150,7 +150,7 @@ class JobList:
                 job.key,
                 job.state,
                 str(job.begun),
-                describe_waiting(job) if job.reason is None else str(job.reason),
+                describe_why_waiting(job) if job.reason is None else str(job.reason),
             )
             for job in self.jobs
         ]
@@ -189,7 +189,9 @@ class JobList:
 
 
 @click.command(
-    cls=_SharedCommand, short_help="List queues, or the jobs of one.", epilog="Example: ww work ls summaries"
+    cls=_WorkOrJobCommand,
+    short_help="List queues, or the jobs of one.",
+    epilog="Example: ww work ls summaries",
 )
 @click.argument("queue", required=False)
 @client_options
@@ -226,7 +228,7 @@ class Output:
     """The output and the exit reason of a job."""
 
     result: JobResult
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:
@@ -249,7 +251,7 @@ class Output:
 
 
 @click.command(
-    cls=_SharedCommand,
+    cls=_WorkOrJobCommand,
     short_help="Show the output of a job.",
     epilog="Example: ww work logs summaries ada",
 )
@@ -286,7 +288,7 @@ class RetryResult:
     """The number of failed jobs that were requeued."""
 
     count: int
-    stream: Literal["stdout", "stderr"] = "stdout"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:
@@ -302,7 +304,9 @@ class RetryResult:
         return {"again": self.count}
 
 
-@click.command(cls=_SharedCommand, short_help="Retry failed jobs.", epilog="Example: ww work retry summaries")
+@click.command(
+    cls=_WorkOrJobCommand, short_help="Retry failed jobs.", epilog="Example: ww work retry summaries"
+)
 @queue_argument
 @click.argument("keys", metavar="[KEY]...", nargs=-1)
 @client_options
@@ -320,11 +324,11 @@ def retry(*, queue: str, keys: tuple[str, ...], **options: Any) -> RetryResult:
 class RemovedJobs(Removal):
     """The result of `ww job rm`: the removed jobs, and the keys that were not found."""
 
-    KEY = "removed"
+    JSON_KEY = "removed"
 
 
 @click.command(
-    cls=_SharedCommand,
+    cls=_WorkOrJobCommand,
     short_help="Remove jobs and their results.",
     epilog="Example: ww work rm summaries ada",
 )

@@ -44,7 +44,7 @@ from wetware.schema.process_capnp import Process as ProcessClient
 from wetware.schema.process_capnp import Process_Server
 from wetware.schema.serve_capnp import Addresses, Serving
 from wetware.services.capstore.store import Store, store_of
-from wetware.services.outbound.grants import NETWORK, with_network_capabilities
+from wetware.services.outbound.grants import NETWORK_GRANT_NAMES, with_network_capabilities
 from wetware.spawn.approval_waits import approval_notifier_for
 from wetware.spawn.arguments import check_arguments
 from wetware.spawn.old_nodes import reject_old_node
@@ -188,7 +188,7 @@ class RemoteNode(RemoteWorkMethods):
     @property
     def network(self) -> dict[str, Client]:
         """The node's `http` and `tcp` capabilities. Raises `LocalError` if neither was granted."""
-        held = {extra.name: extra.client for extra in self.session.extra if extra.name in NETWORK}
+        held = {extra.name: extra.client for extra in self.session.extra if extra.name in NETWORK_GRANT_NAMES}
         if not held:
             raise LocalError(f"{self.name} has granted no network to this account")
         return held
@@ -481,9 +481,9 @@ class RemoteNode(RemoteWorkMethods):
     @renamed_keywords(each="per_node_concurrency")
     def pool(self, *, per_node_concurrency: int | None = None) -> Pool:
         """Return a pool that uses only this node, like `Node.pool`. Each run waits for free capacity."""
-        from wetware.pool.pool import Pool, SingleNode
+        from wetware.pool.pool import Pool, SingleNodeProvider
 
-        return Pool(SingleNode(self), per_node_concurrency=per_node_concurrency)
+        return Pool(SingleNodeProvider(self), per_node_concurrency=per_node_concurrency)
 
     async def repeat(self, question: Callable[[RemoteNode], Awaitable[T]]) -> T:
         """Send a request to this node, once.

@@ -75,7 +75,7 @@ class SiteStream:
         """Send bytes to the application, at most 1 MiB per call."""
         await self._connection.write(content=content)
 
-    async def end(self) -> None:
+    async def write_eof(self) -> None:
         """Send EOF."""
         await self._connection.end()
 

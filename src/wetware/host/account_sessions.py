@@ -15,7 +15,7 @@ from wetware.host.cluster_services import ClusterServices
 from wetware.host.extension import errors_logged
 from wetware.host.peering import PeeringServer
 from wetware.schema.core_capnp import Session
-from wetware.services.blobs.core.access import Viewer
+from wetware.services.blobs.core.access import Principal
 from wetware.services.blobs.rights import BlobRights
 from wetware.spawn.wire import PROTOCOL_REVISION
 
@@ -81,7 +81,7 @@ class AccountSessions:
             builder.exec = held("exec", guests.executor_for_account(account, grant.limits))
         elif grant.tenant:
             builder.exec = held("exec", guests.executor_for_account(account, grant.limits, own_only=True))
-        builder.cap_store = held("capStore", guests.cap_store.handle_for_grant(account, grant))
+        builder.cap_store = held("capStore", guests.cap_store.create_handle_for_grant(account, grant))
         named: dict[str, Any] = {}
         providers: dict[str, str] = {}
         for extension in guests.extensions:
@@ -131,10 +131,12 @@ class AccountSessions:
         An account that may not log in can read only its own blobs.
         """
         try:
-            return BlobRights.of(account, self._policy.decide(PeerId.parse(account)))
+            return BlobRights.from_grant(account, self._policy.decide(PeerId.parse(account)))
         except WetwareError:
             return (
-                BlobRights.shared(account) if account == str(self._local[0]) else BlobRights(Viewer(account))
+                BlobRights.for_shared_blobs(account)
+                if account == str(self._local[0])
+                else BlobRights(Principal(account))
             )
 
     def prepare_capability(

@@ -25,9 +25,9 @@ class PeeringBlobs:
     def __init__(self, cluster_peers: ClusterPeers) -> None:
         self._cluster_peers = cluster_peers
 
-    def others(self) -> Iterable[PeerId]:
+    def peer_ids(self) -> Iterable[PeerId]:
         """Return the peer ids of the other nodes."""
-        return self._cluster_peers.others()
+        return self._cluster_peers.peer_ids()
 
     async def blobs(self, peer: PeerId) -> BlobSource:
         """Return the blob source of one node.

@@ -37,7 +37,7 @@ class ClusterPeers:
         self._peers = peers
         self._members = members
 
-    def others(self) -> list[PeerId]:
+    def peer_ids(self) -> list[PeerId]:
         """Return the ids of the other nodes."""
         return [peer for peer in self._members() if peer != self.me]
 

@@ -48,7 +48,7 @@ class ClusterServices(Extension):
             for name, make in self._extras.items()
             if name in grant and not (introduced and name == PEERING_GRANT)
         }
-        if (blobs := self._blobs.handle_for_grant(account, grant)) is not None:
+        if (blobs := self._blobs.create_handle_for_grant(account, grant)) is not None:
             held[BLOBS_GRANT] = blobs
         return held
 

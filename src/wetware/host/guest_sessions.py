@@ -33,7 +33,7 @@ from wetware.process.stimuli import Kill
 from wetware.schema.core_capnp import Session, Session_Builder
 from wetware.schema.process_capnp import ExitReason
 from wetware.schema.questions_capnp import Asking
-from wetware.services.capstore.server import NodeStore
+from wetware.services.capstore.server import NodeCapStore
 from wetware.services.channels.server import NodeChannels
 from wetware.services.volumes import DirectoriesInUse
 from wetware.spawn.approval_waits import APPROVAL_NOTIFIER_NAME, track_approval_waits
@@ -109,7 +109,7 @@ class Guests:
         self.states: Callable[[str, int | None], Any] | None = None
         self._vat = Vat(options=GUEST_CONNECTION_OPTIONS, max_connections=1 << 20)
         self.remote_nodes = RemoteNodes(executor, self._run, blobs, self._vat)
-        self.cap_store: NodeStore[PeerId] = NodeStore()
+        self.cap_store: NodeCapStore[PeerId] = NodeCapStore()
         self.channels: NodeChannels[PeerId] = NodeChannels()
         self.extensions: list[Extension] = []
         # An account's `Owner` lives as long as the account has a session or a process here.
@@ -196,7 +196,7 @@ class Guests:
             # A Go middleware guest would wait forever for the records of a null view.
             view=plan.get("view") or (DeniedViewServer() if process.numbered else None),
             exec=executor or None,
-            cap_store=self.cap_store.client() if cap_store is True else cap_store or None,
+            cap_store=self.cap_store.local_client() if cap_store is True else cap_store or None,
             extra=[{"name": name, "client": held} for name, held in (plan.get("capabilities") or {}).items()],
         )
 
@@ -241,7 +241,7 @@ class Guests:
             plan["executor"], plan["account"] = "all" if handed.whole else True, handed.account
             plan["tenant"] = handed.tenant
         if volumes:
-            self._in_use.check(volume for _, volume in volumes)
+            self._in_use.check_no_write_conflict(volume for _, volume in volumes)
         dirs = plan["dirs"] = [volume.open_directory(path) for path, volume in volumes]
         capabilities = dict(plan.get("capabilities") or {})
         asking = capabilities.pop(APPROVAL_NOTIFIER_NAME, None)
@@ -365,7 +365,7 @@ class Guests:
         """Close all tasks and connections. Call this after `Executor.close`, when no guest is running."""
         await self.remote_nodes.close()
         await self.blobs.close()
-        await self.cap_store.leave()
+        await self.cap_store.stop_sharing_names()
         for extension in reversed(self.extensions):
             with errors_logged(extension, "close"):
                 await extension.close()

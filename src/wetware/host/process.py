@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Self, TypeVar, cast, overload
 
-from wetware.base.completed import COMPLETED, Completed
+from wetware.base.completed import COMPLETED, CompletedAwaitable
 from wetware.host.bootstrap import Offer
 from wetware.process.entry import Entry
 from wetware.process.reasons import ExitReason
@@ -236,7 +236,7 @@ class Process:
         offered = await self.offer.take(self)
         return offered if kind is None else offered._as(kind)  # noqa: SLF001 - a client has no public names
 
-    def kill(self) -> Completed:
+    def kill(self) -> CompletedAwaitable:
         """Kill the process and its descendants the next time that they yield to the scheduler.
 
         Does nothing if the process has already ended.
@@ -244,7 +244,7 @@ class Process:
         self.executor.apply(Kill(self.entry))
         return COMPLETED
 
-    def pause(self, *, force: bool = False) -> Completed:
+    def pause(self, *, force: bool = False) -> CompletedAwaitable:
         """Pause the process between two instructions.
 
         A program that handles the pause event pauses itself. If it has not done so within a second, or if
@@ -253,7 +253,7 @@ class Process:
         self.executor.apply(Pause(self.entry, force))
         return COMPLETED
 
-    def resume(self) -> Completed:
+    def resume(self) -> CompletedAwaitable:
         """Resume the process."""
         self.executor.apply(Resume(self.entry))
         return COMPLETED

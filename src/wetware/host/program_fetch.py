@@ -30,7 +30,7 @@ from wetware.schema.process_capnp import BytecodeCache
 from wetware.services.blobs.core.manifest import MAX_BATCH_BYTES, PIECE_BYTES, Manifest
 from wetware.services.blobs.fetch import query_nodes
 from wetware.services.blobs.incoming import checked_pieces
-from wetware.services.blobs.transfer import Holder, Transfer
+from wetware.services.blobs.transfer import BlobProvider, Transfer
 from wetware.wasm.loading.bytecode import NotCachedError
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.module import DEFAULT_MAX_MODULE_BYTES
@@ -173,8 +173,8 @@ class _ProgramSearch:
     def __init__(self, cid: Cid, fetcher: Fetcher) -> None:
         self._cid = cid
         self._fetcher = fetcher
-        self._claims: dict[bytes, list[Holder]] = {}  # manifest -> the holders that claim it
-        self._legacy_holders: list[Holder] = []  # holders of the first version
+        self._claims: dict[bytes, list[BlobProvider]] = {}  # manifest -> the holders that claim it
+        self._legacy_holders: list[BlobProvider] = []  # holders of the first version
         self._failures: dict[str, str] = {}  # holder name -> why it failed
         self._size_error: LimitError | None = None
 
@@ -182,7 +182,7 @@ class _ProgramSearch:
         """Return the program, verified against its CID. Raises the same errors as `Fetcher.fetch`."""
         for source in sources:
             held = source._as(BlobSource)  # noqa: SLF001 - clients are cast with `_as`
-            size = await self._request_manifest(Holder("the caller", held))
+            size = await self._request_manifest(BlobProvider("the caller", held))
             if 0 < size <= MAX_BATCH_BYTES and (content := await self._fetch_in_one_response(held, size)):
                 return content
         content = await self._fetch_whole_from_any()
@@ -193,7 +193,7 @@ class _ProgramSearch:
             raise self._size_error or NotFoundAnywhereError(self._failure_message())
         return content
 
-    async def _request_manifest(self, holder: Holder) -> int:
+    async def _request_manifest(self, holder: BlobProvider) -> int:
         """Request the program's manifest from a node or client that may have the program.
 
         Return the program's size, or 0 if the request fails.
@@ -253,7 +253,7 @@ class _ProgramSearch:
             transfer = Transfer(self._cid, place)
             transfer.search_finished = True
             for holder in holders:
-                transfer.offer(holder)
+                transfer.add_peer(holder)
             await fetcher.budget.acquire(size)
             try:
                 async with asyncio.timeout(fetcher.patience + size / MIN_BYTES_PER_SECOND):
@@ -266,7 +266,7 @@ class _ProgramSearch:
             finally:
                 await fetcher.budget.release(size)
             self._failures |= (
-                dict.fromkeys((holder.name for holder in holders), why) | transfer.drop_reasons()
+                dict.fromkeys((holder.name for holder in holders), why) | transfer.dropped_peers()
             )
         return b""
 
@@ -329,7 +329,7 @@ class _MemoryDestination:
 
     def __init__(self, manifest: Manifest) -> None:
         self.manifest = manifest
-        self.here = bytearray(manifest.count)
+        self.present_pieces = bytearray(manifest.count)
         self.content = bytearray(manifest.size)
 
     def write(self, first: int, count: int, content: bytes | memoryview) -> None:

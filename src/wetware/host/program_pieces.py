@@ -34,7 +34,7 @@ class NodeSource(SourceServer):
         content = self._programs.get(name)
         if content is None:
             return None
-        program = await ProgramPieces.of(content)
+        program = await ProgramPieces.from_content(content)
         self._last = name, program
         return program
 

@@ -69,13 +69,13 @@ class RemoteNodes:
     def join(self, cluster_peers: ClusterPeers) -> None:
         """Record that this node has joined a cluster."""
         self.cluster_peers = self._fetcher.cluster_peers = cluster_peers
-        self._blobs.join(PeeringBlobs(cluster_peers))
+        self._blobs.set_peers(PeeringBlobs(cluster_peers))
         self.resumption.join(cluster_peers)
 
     def leave(self) -> None:
         """Record that this node has left its cluster."""
         self.cluster_peers = self._fetcher.cluster_peers = None
-        self._blobs.join(None)
+        self._blobs.set_peers(None)
         self.resumption.join(None)
 
     @property

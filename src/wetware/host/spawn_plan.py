@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Literal, Required, cast
 
 from wetware.errors import LocalError
 from wetware.host.process import Process
-from wetware.services.outbound.grants import NETWORK, with_network_capabilities
+from wetware.services.outbound.grants import NETWORK_GRANT_NAMES, with_network_capabilities
 from wetware.spawn.spec import SpawnSpec
 from wetware.wasm.wasi.setup import normalize_granted_directories
 
@@ -148,7 +148,7 @@ def build_spawn_plan(
         plan["connect"] = lambda process: connect(process, given, trace)
     elif capabilities or spec.get("executor") or spec.get("cap_store"):
         through_sockets = not (spec.get("executor") or spec.get("cap_store"))
-        if not (through_sockets and program.has_sockets and capabilities.keys() <= NETWORK):
+        if not (through_sockets and program.has_sockets and capabilities.keys() <= NETWORK_GRANT_NAMES):
             raise LocalError(
                 "this program has no way to use capabilities: "
                 + (

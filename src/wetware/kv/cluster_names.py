@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from wetware.capnp.client import Client
     from wetware.kv.cluster_store import ClusterStore
     from wetware.kv.core.transaction import Committed, Item
-    from wetware.services.capstore.server import NodeStore
+    from wetware.services.capstore.server import NodeCapStore
 
 __all__ = ["ClusterNames"]
 
@@ -75,7 +75,7 @@ class ClusterNames:
         store: the cluster's key-value store.
     """
 
-    def __init__(self, node: NodeStore[Any], store: ClusterStore) -> None:
+    def __init__(self, node: NodeCapStore[Any], store: ClusterStore) -> None:
         self._node = node
         self._store = store
         store.named = self._local_capability
@@ -113,7 +113,7 @@ class ClusterNames:
         table, record = self._node.table, self._records.get(name)
         if expected is not None and table.version(name) != expected:
             return 0
-        table.check(name, quota)
+        table.check_can_set(name, quota)
         number = secrets.randbits(63)
         self._local[number] = _LocalEntry(name, capability, quota)
         try:
@@ -163,8 +163,8 @@ class ClusterNames:
         self._ahead[name] = committed.revision
         await self._store.commit(Transaction({key: committed.revision}, {}, (key,)))
 
-    def changed(self, name: str) -> None:
-        """See `SharedNames.changed`."""
+    def announce_change(self, name: str) -> None:
+        """See `SharedNames.announce_change`."""
         record = self._records.get(name)
         if record is None or record.location.number not in self._local or self._node.table.version(name):
             return

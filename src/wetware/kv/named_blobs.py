@@ -116,7 +116,9 @@ class ReferencedBlobs:
         if not hold.owner:
             owner = await asyncio.to_thread(fetcher.store.session_owner, cid)
             return cid, hold._replace(owner=owner or "")
-        readable = await fetcher.readable(cid, self._blobs.rights_of(writer or hold.owner).viewer)
+        readable = await fetcher.is_readable_on_any_node(
+            cid, self._blobs.rights_of(writer or hold.owner).viewer
+        )
         if readable:
             return cid, hold
         if readable is None or writer:
@@ -164,12 +166,16 @@ class ReferencedBlobs:
         limit = self._blobs.rights_of(hold.owner).limit if limited else None
         self._unreferenced_since.pop((cid, hold), None)  # a new value is about to name it
         self._committed.discard((cid, hold))
-        await fetcher.fetch(cid, pin=partial(fetcher.store.hold, hold=hold, limit=limit), private=True)
+        await fetcher.fetch(
+            cid, pin=partial(fetcher.store.add_hold_within_limit, hold=hold, limit=limit), private=True
+        )
 
     async def restore(self, cid: BlobCid, hold: Hold, source: BlobSource) -> None:
         """Fetch a blob from a backup, and replicate it like a newly referenced blob."""
         fetcher = await self._blobs.ensure_open()
-        await fetcher.fetch(cid, source, pin=partial(fetcher.store.hold, hold=hold, limit=None), private=True)
+        await fetcher.fetch(
+            cid, source, pin=partial(fetcher.store.add_hold_within_limit, hold=hold, limit=None), private=True
+        )
         await self._replicate(cid, hold, limited=False)
 
     async def forget(self, cid: BlobCid, owner: str) -> None:
@@ -323,7 +329,7 @@ def _replica_candidates(
 
 
 async def _is_saved_session_blob(store: BlobStore, cid: BlobCid) -> bool:
-    return cid.hex in await asyncio.to_thread(store.sessions)
+    return cid.hex in await asyncio.to_thread(store.saved_session_digests)
 
 
 def _reference_holds(store: BlobStore) -> set[tuple[BlobCid, Hold]]:

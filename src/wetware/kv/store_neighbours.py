@@ -192,7 +192,7 @@ class StoreNeighbours:
 
     def others(self) -> list[str]:
         """Return the other admitted nodes, with or without replicas."""
-        return [peer.text for peer in self._peers.others() if self._admits(peer)]
+        return [peer.text for peer in self._peers.peer_ids() if self._admits(peer)]
 
     async def member(self, peer: str) -> Member:
         """See `leader.Neighbours`."""

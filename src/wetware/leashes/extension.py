@@ -79,4 +79,4 @@ class LeashExtension(Extension):
         for account in self._leashes.accounts():
             old, new = previous.grant_of(account), self._policy.grant_of(account)
             if old is None or new is None or new.leashes != old.leashes:
-                self._leashes.forget(account)
+                self._leashes.reset_account(account)

@@ -57,7 +57,7 @@ class LeashedGrants:
         """Return the accounts whose calls are being counted against the limits of a leash."""
         return {account for account, _ in self._rules}
 
-    def forget(self, account: PeerId) -> None:
+    def reset_account(self, account: PeerId) -> None:
         """Drop an account's call rules and call counts, because its grant has changed."""
         self._rules = {key: rules for key, rules in self._rules.items() if key[0] != account}
 

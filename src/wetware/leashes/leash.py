@@ -37,7 +37,7 @@ from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.leashes.approvals.local import local_approval_requests, program_name, register_leash
 from wetware.leashes.calls import LeashedCall, sanitize, sanitize_positional
 from wetware.leashes.rules import NeedsApproval, Rules
-from wetware.leashes.visible_leashes import VisibleLeash
+from wetware.leashes.visible_leashes import LeashStatus
 from wetware.schema.host_object_capnp import HostObject
 from wetware.schema.http_capnp import Requester
 from wetware.spawn.host_objects import MAX_ARGUMENT_BYTES, as_capability, exported_method_names
@@ -98,8 +98,8 @@ def leash(
     name = getattr(thing, "__name__", "call")
     if not shown:
         return Leash(held, rules, record, until, dry_run=dry_run, name=name)
-    seen = VisibleLeash(name if name != "call" else type(thing).__name__, program_name())
-    recorder = seen.record if record is None else _combine_callbacks(seen.record, record)
+    seen = LeashStatus(name if name != "call" else type(thing).__name__, program_name())
+    recorder = seen.record_call if record is None else _combine_callbacks(seen.record_call, record)
     made = Leash(held, rules, recorder, until, dry_run=dry_run, name=name)
     made.shown = seen
     return made
@@ -167,7 +167,7 @@ class Leash:
             except (ValueError, TypeError) as error:
                 raise LocalError(f"until: {error}") from None
             self._until = time.monotonic() + seconds
-        self.shown: VisibleLeash | None = None
+        self.shown: LeashStatus | None = None
         self.by = ""
         self._client: Client | None = None
         self._loop: asyncio.AbstractEventLoop | None = None
@@ -237,7 +237,7 @@ class Leash:
             self._record(self._new_call_record(*decoded, error=why, done=False))
         if info is not None and info.interface_id == HostObject._id:  # noqa: SLF001 - of a generated class
             refused = {"raised": "PermissionError", "message": why}
-            return _results(info, refused if why else {"result": plain_data.encode(None)})
+            return _build_results(info, refused if why else {"result": plain_data.encode(None)})
         if why:
             raise FailedError(why)
         return _dry_run_results(info)
@@ -366,7 +366,7 @@ def _decode_call(crossing: Crossing, info: MethodInfo | None) -> tuple[str, Argu
     return params.method, (positional, named)
 
 
-def _results(info: MethodInfo, fields: dict[str, Any]) -> Content:
+def _build_results(info: MethodInfo, fields: dict[str, Any]) -> Content:
     made: Any = outcome(cast("Any", info.results).Builder, fields)
     return cast("Content", made)
 
@@ -374,13 +374,13 @@ def _results(info: MethodInfo, fields: dict[str, Any]) -> Content:
 def _dry_run_results(info: MethodInfo | None) -> Content:
     """Return the results of a dry-run call. Raises `FailedError` if they would contain a capability."""
     if info is not None and info.interface_id == Requester._id and info.name != "narrowed":  # noqa: SLF001 - as above
-        return _results(info, {"response": {"status": NO_CONTENT_STATUS}})
-    results = None if info is None else _results(info, {})
+        return _build_results(info, {"response": {"status": NO_CONTENT_STATUS}})
+    results = None if info is None else _build_results(info, {})
     if results is None or info is None or _results_contain_capabilities(info):
         raise FailedError(f"{'the call' if info is None else info.name} was skipped: this is a dry run")
     return results
 
 
 def _results_contain_capabilities(info: MethodInfo) -> bool:
-    empty = _results(info, {}).reader().root(info.results)
+    empty = _build_results(info, {}).reader().root(info.results)
     return any(isinstance(getattr(empty, name, None), Client) for name in vars(info.results))

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
     from wetware.leashes.calls import LeashedCall
 
-__all__ = ["LeashesServer", "VisibleLeash"]
+__all__ = ["LeashStatus", "LeashesServer"]
 
 MAX_RECENT_CALLS: Final = 50
 """The number of recent calls shown per leash."""
@@ -21,7 +21,7 @@ MAX_LINE_LENGTH: Final = 500
 """The maximum number of characters shown per call."""
 
 
-class VisibleLeash:
+class LeashStatus:
     """The state and recent calls of one revocable proxy (leash), as `ww ui` shows them.
 
     Args:
@@ -45,7 +45,7 @@ class VisibleLeash:
         self.revoke: Callable[[], object] = lambda: None
         self.revoked: Callable[[], bool] = lambda: False
 
-    def record(self, call: LeashedCall) -> None:
+    def record_call(self, call: LeashedCall) -> None:
         """Add a finished call to the history."""
         line = str(call)
         self.count += 1
@@ -53,13 +53,13 @@ class VisibleLeash:
 
 
 class LeashesServer(Leashes_Server):
-    """Lets a program's user list and revoke the program's capability proxies (leashes).
+    """Lets the user who runs a program list and revoke the program's capability proxies (leashes).
 
     Args:
         shown: Returns the visible leashes.
     """
 
-    def __init__(self, shown: Callable[[], Iterable[VisibleLeash]]) -> None:
+    def __init__(self, shown: Callable[[], Iterable[LeashStatus]]) -> None:
         self._shown = shown
 
     async def list(self, *, context: Any) -> Any:

@@ -51,7 +51,7 @@ if TYPE_CHECKING:
     from wetware.spawn.spec import SpawnSpec
     from wetware.wasm.program import Program
 
-__all__ = ["Nodes", "Pool", "SingleNode"]
+__all__ = ["NodeProvider", "Pool", "SingleNodeProvider"]
 
 POLL_INTERVAL_SECONDS: Final = 1.0
 """The time between two refreshes of the node list while there is work."""
@@ -59,7 +59,7 @@ MAX_IDLE_POLLS: Final = 5
 """The number of idle refreshes after which polling stops."""
 DEFAULT_CONCURRENCY: Final = 256
 """The default limit on the `map` items that are running, or finished but not yet consumed."""
-FULL_NODE_LIMIT_NAMES: Final = frozenset({"maps", "processes", "node-memory"})
+NODE_CAPACITY_LIMIT_NAMES: Final = frozenset({"maps", "processes", "node-memory"})
 """The names of the limits that indicate that a node is temporarily full, so that a run should wait."""
 
 
@@ -70,8 +70,8 @@ class PoolRunSpec(RunSpec, total=False):
     on_wait: Callable[[int], object] | None
 
 
-class Nodes(Protocol):
-    """The interface through which a pool reaches its nodes. `Seen` and `SingleNode` implement it."""
+class NodeProvider(Protocol):
+    """The interface through which a pool reaches its nodes: those of a cluster, or a single node."""
 
     async def nodes(self) -> list[Candidate]:
         """Return all nodes of the pool."""
@@ -88,8 +88,8 @@ class Nodes(Protocol):
         """Return a function that starts a program, choosing the best matching node on each call."""
 
 
-class SingleNode:
-    """Adapts a single node to the `Nodes` interface, so that it can be used as a pool."""
+class SingleNodeProvider:
+    """Adapts a single node to the `NodeProvider` interface, so that it can be used as a pool."""
 
     def __init__(self, node: Any) -> None:
         self._node = node
@@ -123,7 +123,11 @@ class Pool:
 
     @renamed_keywords(each="per_node_concurrency")
     def __init__(
-        self, nodes: Nodes, *, where: Sequence[Condition | str] = (), per_node_concurrency: int | None = None
+        self,
+        nodes: NodeProvider,
+        *,
+        where: Sequence[Condition | str] = (),
+        per_node_concurrency: int | None = None,
     ) -> None:
         if per_node_concurrency is not None and per_node_concurrency < 1:
             raise LocalError(f"per_node_concurrency must be at least 1, not {per_node_concurrency}")
@@ -167,10 +171,10 @@ class Pool:
         problem: WetwareError | None = None
         try:
             orders = self._queue.submit(run, loop.time())
-            if self._queue.running:  # otherwise the nodes are not known yet
-                asked.report_position(self._queue.waiting)
+            if self._queue.running_count:  # otherwise the nodes are not known yet
+                asked.report_position(self._queue.queued_count)
             while True:
-                self._deliver_instructions(orders)
+                self._notify_run_waiters(orders)
                 self._start_polling()
                 if not isinstance(order := await asked.next(), StartRun):
                     raise problem or self._no_node_error or BrokenError("no node can be reached")
@@ -178,17 +182,17 @@ class Pool:
                     return await self._run(order.peer, source, spec)
                 except NodeLostError as error:
                     problem = error
-                    orders = self._queue.lost(run, loop.time(), begun=error.begun)
+                    orders = self._queue.on_node_lost(run, loop.time(), begun=error.begun)
                 except LimitError as error:
-                    if error.limit not in FULL_NODE_LIMIT_NAMES and not (
+                    if error.limit not in NODE_CAPACITY_LIMIT_NAMES and not (
                         isinstance(error, OverloadedError) and not error.limit
                     ):
                         raise
                     problem = error
-                    orders = self._queue.refused(run, loop.time())
+                    orders = self._queue.on_run_refused(run, loop.time())
         finally:
             del self._waiters[run]
-            self._deliver_instructions(self._queue.ended(run, loop.time()))
+            self._notify_run_waiters(self._queue.on_run_ended(run, loop.time()))
 
     async def _run(self, peer: str, source: str | Path | Program | bytes, spec: RunSpec) -> Result:
         with self._nodes.starting(peer):
@@ -280,7 +284,7 @@ class Pool:
         start = await self._nodes.starter(program, self._where, piped)
         return await PoolSite(start, replicas, serve.scheme, on_output).open(parse_address(address))
 
-    def _deliver_instructions(self, orders: list[Instruction]) -> None:
+    def _notify_run_waiters(self, orders: list[Instruction]) -> None:
         for order in orders:
             self._waiters[order.run].deliver(order)
 
@@ -297,10 +301,10 @@ class Pool:
                 found = matching(await self._nodes.nodes(), self._where)
             except WetwareError as error:
                 self._no_node_error = error
-            self._deliver_instructions(self._queue.update_nodes(found, loop.time()))
-            for run, place in self._queue.queue_positions().items() if self._queue.waiting else ():
+            self._notify_run_waiters(self._queue.update_nodes(found, loop.time()))
+            for run, place in self._queue.queue_positions().items() if self._queue.queued_count else ():
                 self._waiters[run].report_position(place)
-            idle = idle + 1 if self._queue.idle else 0
+            idle = idle + 1 if self._queue.is_idle else 0
             await asyncio.sleep(POLL_INTERVAL_SECONDS)
         self._queue.update_nodes((), loop.time())  # the node list will be stale by the time there is new work
 

@@ -46,7 +46,7 @@ class Stream(Protocol):
     async def write(self, content: bytes) -> None:
         """Send bytes. Raises `WetwareError` if the application is lost."""
 
-    async def end(self) -> None:
+    async def write_eof(self) -> None:
         """Send EOF."""
 
     def close(self) -> None:
@@ -92,7 +92,7 @@ class SocketStream:
         except OSError as error:
             raise _connection_lost_error(error) from None
 
-    async def end(self) -> None:
+    async def write_eof(self) -> None:
         with contextlib.suppress(OSError):
             self._writer.write_eof()
 
@@ -193,7 +193,7 @@ class Relay:
                 f"content-length: {len(text)}\r\nconnection: close\r\n\r\n"
             )
             await client.write(head.encode() + text)
-            await client.end()
+            await client.write_eof()
 
 
 class ProgramLostError(BrokenError):
@@ -219,7 +219,7 @@ class _Forwarder:
             with contextlib.suppress(WetwareError):  # `app_to_client` notices it, too
                 await self._program.write(content)
         with contextlib.suppress(WetwareError):
-            await self._program.end()
+            await self._program.write_eof()
 
     async def app_to_client(self) -> None:
         """Forward data from the application to the client."""
@@ -229,7 +229,7 @@ class _Forwarder:
             except WetwareError as error:
                 raise ProgramLostError(str(error)) from None
             if not content:
-                await self._client.end()
+                await self._client.write_eof()
                 return
             self._switched |= self.unanswered and SWITCHING_PROTOCOLS_STATUS in content[:16]
             self.unanswered = False

@@ -143,7 +143,7 @@ class PoolSite:
                 self._on_output(text)
 
         process = await self._start()
-        reading = [self._read(stream, report) for stream in (process.stdout, process.stderr)]
+        reading = [self._forward_output(stream, report) for stream in (process.stdout, process.stderr)]
         try:
             if await process.site.ready() is False:
                 raise BrokenError("the program has ended")
@@ -161,7 +161,7 @@ class PoolSite:
             raise
         return process
 
-    def _read(self, stream: Any, tell: Callable[[str], None]) -> asyncio.Task[Any]:
+    def _forward_output(self, stream: Any, tell: Callable[[str], None]) -> asyncio.Task[Any]:
         content, decoder = bytearray(), codecs.getincrementaldecoder("utf-8")("replace")
 
         def read_new_output() -> None:
@@ -193,7 +193,7 @@ class _CountedStream:
 
     def __init__(self, stream: Stream, counts: Counter[Any], process: Any) -> None:
         self._stream, self._counts, self._process = stream, counts, process
-        self.read, self.write, self.end = stream.read, stream.write, stream.end
+        self.read, self.write, self.write_eof = stream.read, stream.write, stream.write_eof
         counts[process] += 1
 
     def close(self) -> None:

@@ -14,7 +14,7 @@ from wetware.capnp.rpc.vat import method_name
 from wetware.sandbox.tracing import set_error, start_current_span
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
 from wetware.schema.http_capnp import Requester
-from wetware.services.outbound.grants import NETWORK, with_network_capabilities
+from wetware.services.outbound.grants import NETWORK_GRANT_NAMES, with_network_capabilities
 from wetware.spawn.host_objects import exported_method_names
 
 if TYPE_CHECKING:
@@ -55,7 +55,7 @@ class TracedCalls:
                 wrapped[name] = _TracedObject(self, name, given)
             else:
                 wrapped[name] = Membrane(partial(self._start, name), done=self._end_call_span).wrap(given)
-        for name in NETWORK & wrapped.keys():
+        for name in NETWORK_GRANT_NAMES & wrapped.keys():
             options[name] = wrapped.pop(name)
         if wrapped:
             options["capabilities"] = wrapped

@@ -107,7 +107,7 @@ class VolumeServer(Volume_Server):
         return self._root.joinpath(*self._subpath), self._writable
 
 
-class Holder(Protocol):
+class MountingProcess(Protocol):
     """A process that uses directories. `reason` is its exit reason, or None until the process exits."""
 
     @property
@@ -121,9 +121,9 @@ class DirectoriesInUse:
     """Tracks the directories in use by a node's live processes."""
 
     def __init__(self) -> None:
-        self._mounts: dict[Holder, Sequence[Directory]] = {}
+        self._mounts: dict[MountingProcess, Sequence[Directory]] = {}
 
-    def check(self, volumes: Iterable[VolumeServer]) -> None:
+    def check_no_write_conflict(self, volumes: Iterable[VolumeServer]) -> None:
         """Raise `FailedError` if a directory would be shared by several mounts, one of which is writable."""
         taken = [
             (directory.host, directory.writable, f"process {process.pid}")
@@ -140,13 +140,13 @@ class DirectoriesInUse:
                     )
             taken.append((place, writable, "the same process"))
 
-    def record_mounts(self, process: Holder, directories: Sequence[Directory]) -> None:
+    def record_mounts(self, process: MountingProcess, directories: Sequence[Directory]) -> None:
         """Record that a process was given these directories."""
         self._mounts = dict(self._live_mounts())
         if directories:
             self._mounts[process] = directories
 
-    def _live_mounts(self) -> Iterator[tuple[Holder, Sequence[Directory]]]:
+    def _live_mounts(self) -> Iterator[tuple[MountingProcess, Sequence[Directory]]]:
         return ((process, given) for process, given in self._mounts.items() if process.reason is None)
 
 

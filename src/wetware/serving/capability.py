@@ -9,11 +9,11 @@ from wetware.capnp.rpc.exceptions import FailedError
 from wetware.capnp.rpc.vat import local
 from wetware.errors import BrokenError, LocalError
 from wetware.schema.serve_capnp import Addresses_Server, Site_Server
-from wetware.services.outbound.scope import Scope
+from wetware.services.outbound.scope import NetworkScope
 from wetware.services.tcp.capability import TcpConnection
 from wetware.serving.core.addresses import AddressGrants
 from wetware.serving.settings import Serve
-from wetware.serving.sites import reserve
+from wetware.serving.sites import reserve_address
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -24,13 +24,13 @@ if TYPE_CHECKING:
     from wetware.serving.sites import ReservedAddress
     from wetware.wasm.loading.loader import Loader
 
-__all__ = ["Addresses", "SiteServer", "local_site_of"]
+__all__ = ["ListenCapability", "SiteServer", "local_site_of"]
 
 MAX_UNUSED_RESERVATIONS: Final = 64
 """The maximum number of addresses that one holder may have reserved but not used."""
 
 
-class Addresses(Addresses_Server):
+class ListenCapability(Addresses_Server):
     """The capability to listen on a set of addresses.
 
     Args:
@@ -47,13 +47,13 @@ class Addresses(Addresses_Server):
         self._revoked = ""
 
     @classmethod
-    def of(cls, granted: str | Iterable[str], loader: Callable[[], Loader]) -> Addresses:
+    def from_grants(cls, granted: str | Iterable[str], loader: Callable[[], Loader]) -> ListenCapability:
         """Create the capability from addresses in the syntax of `AddressGrants`."""
         return cls(AddressGrants.parse([granted] if isinstance(granted, str) else granted), loader)
 
-    def lent(self) -> Addresses:
+    def lent(self) -> ListenCapability:
         """Return a copy of this capability for another session, which can be revoked independently."""
-        return Addresses(self._granted, self._loader)
+        return ListenCapability(self._granted, self._loader)
 
     def revoke(self, why: str = "the capability was revoked") -> None:
         """Refuse further reservations, and release unused ones.
@@ -91,7 +91,7 @@ class Addresses(Addresses_Server):
             raise LocalError(
                 f"{MAX_UNUSED_RESERVATIONS} addresses are reserved but unused: use or release them"
             )
-        site = SiteServer(await reserve(settings, self._loader()), self._reserved)
+        site = SiteServer(await reserve_address(settings, self._loader()), self._reserved)
         self._check_not_revoked(site)
         return {"site": site}
 
@@ -110,7 +110,7 @@ class SiteServer(Site_Server):
         self._reserved = reserved
         reserved.add(self)
 
-    def claim(self) -> ReservedAddress:
+    def claim_address(self) -> ReservedAddress:
         """Claim the address for an application. Raises `LocalError` if it was already claimed."""
         address, self._address = self._address, None
         if address is None:
@@ -118,7 +118,7 @@ class SiteServer(Site_Server):
         self._reserved.discard(self)
         return address
 
-    def set_leader(self, leader: Process) -> None:
+    def set_main_process(self, leader: Process) -> None:
         """Record the process that represents the web application at this address (its leader)."""
         self._leader = leader
 
@@ -152,12 +152,12 @@ class SiteServer(Site_Server):
         site = self._site
         if site.draining:
             raise BrokenError("cannot connect to the site: it is shutting down")
-        host, port = site.place
+        host, port = site.host_and_port
         try:
             streams = await asyncio.open_connection(host, port)
         except OSError as error:
             raise BrokenError(f"cannot connect to the site: {error.strerror or error}") from None
-        return {"connection": TcpConnection(streams, Scope(None), site.relayed)}
+        return {"connection": TcpConnection(streams, NetworkScope(None), site.relayed)}
 
 
 def local_site_of(capability: Any) -> SiteServer:

@@ -114,13 +114,13 @@ class HttpConnection:
         self._client = _address(transport.get_extra_info("peername"))
         self._server = _address(transport.get_extra_info("sockname"))
         self.deadline = self.site.now + HEADER_TIMEOUT_SECONDS
-        self.site.connected(self)
+        self.site.on_client_connected(self)
 
     def connection_lost(self, _error: Exception | None) -> None:
         self.deadline = NO_DEADLINE
-        self.site.disconnected(self)
+        self.site.on_client_disconnected(self)
         if self._socket is not None:
-            self._socket.disconnected()
+            self._socket.on_connection_lost()
         if self._active_request is not None:
             self._abandon(self._active_request)
         self._active_request = None
@@ -128,9 +128,9 @@ class HttpConnection:
 
     def _abandon(self, request: HttpRequest) -> None:
         if request.worker is not None:
-            request.worker.forget(request)
+            request.worker.cancel_request(request)
         elif request.dispatched:
-            self.site.withdraw(request)
+            self.site.remove_queued_request(request)
 
     def eof_received(self) -> bool:
         active = self._active_request
@@ -148,17 +148,17 @@ class HttpConnection:
     def resume_writing(self) -> None:
         self.slow = False
         if self._socket is not None:
-            self._socket.acknowledge()
+            self._socket.acknowledge_sent_bytes()
             self.set_read_deadline()
         elif self._active_request is not None:
-            self._active_request.acknowledge()
+            self._active_request.acknowledge_sent_bytes()
             self.set_read_deadline()
         elif self._discard_until == NO_DEADLINE and not self.transport.is_closing():
             self._start_next_request()
 
     def data_received(self, data: bytes) -> None:
         if self._socket is not None:
-            self._socket.received(data)
+            self._socket.on_data_received(data)
             return
         if self._discard_until != NO_DEADLINE or self._refusal is not None:
             if self._discard_until != NO_DEADLINE:
@@ -180,15 +180,15 @@ class HttpConnection:
             if self._incoming_request is None and self._header_bytes > MAX_HEADER_BYTES:
                 raise headers_too_long_error(len(self._url))
         except (httptools.HttpParserError, RefusedError) as error:
-            self._reject_after_pending(_refusal(error, data))
+            self._reject_after_earlier_responses(_http_error_for(error, data))
             return
         receiving = self._incoming_request
         if receiving is not None:
             if receiving.dispatched:
-                receiving.push()
+                receiving.forward_body()
                 self.set_read_deadline()
             elif receiving is self._active_request:
-                self._begin(receiving)
+                self._dispatch_request(receiving)
             self.update_flow_control()
 
     def _feed(self, data: bytes) -> None:
@@ -200,7 +200,7 @@ class HttpConnection:
             except httptools.HttpParserUpgrade as upgrade:
                 rest = memoryview(rest)[upgrade.args[0] :]
                 if self._socket is not None:
-                    self._socket.begin(bytes(rest))
+                    self._socket.start_handshake(bytes(rest))
                     return
                 # The upgrade is unsupported, so handle the request as plain HTTP (RFC 9110, 7.8). The parser
                 # has skipped the body, so a new parser is given a synthetic head that describes only the
@@ -290,10 +290,10 @@ class HttpConnection:
         request.complete = True
         if request is self._active_request:
             if request.dispatched:
-                request.push()
+                request.forward_body()
                 self.set_read_deadline()
             else:
-                self._begin(request)
+                self._dispatch_request(request)
 
     # --- requests
     @property
@@ -301,7 +301,7 @@ class HttpConnection:
         """Whether the client has started a request that has no complete response yet."""
         return self._header_bytes > 0 or bool(self._url) or self._active_request is not None
 
-    def _begin(self, request: HttpRequest) -> None:
+    def _dispatch_request(self, request: HttpRequest) -> None:
         request.dispatched = True
         request.deadline = self.site.now + self.site.settings.answer
         self.set_read_deadline()
@@ -327,7 +327,7 @@ class HttpConnection:
     def update_flow_control(self) -> None:
         """Apply backpressure: pause reading while requests or body data are queued, otherwise resume."""
         receiving, paused = self._incoming_request, self._paused
-        self.pause(pause=len(self._waiting) > 0 or (receiving is not None and receiving.full))
+        self.pause(pause=len(self._waiting) > 0 or (receiving is not None and receiving.should_pause_reading))
         if paused and not self._paused:
             self.set_read_deadline()
 
@@ -360,7 +360,7 @@ class HttpConnection:
         """Start the next queued request. If there is none, wait for one or close the connection."""
         if self._waiting:
             self._active_request = following = self._waiting.popleft()
-            self._begin(following)
+            self._dispatch_request(following)
             self.update_flow_control()
         elif self._refusal is not None:
             self.refuse(self._refusal.status, self._refusal.message)
@@ -388,7 +388,7 @@ class HttpConnection:
         self._set_write_deadline()
         self.transport.close()
 
-    def _reject_after_pending(self, refusal: RefusedError) -> None:
+    def _reject_after_earlier_responses(self, refusal: RefusedError) -> None:
         """Reject an invalid request after all earlier requests have been answered."""
         broken = self._incoming_request
         if broken is not None and broken is not self._active_request:
@@ -416,7 +416,7 @@ class HttpConnection:
             self.write(error_response(status, why, self.site.date, head=is_head))
             self.close_when_done()
 
-    def expire(self) -> None:
+    def on_timeout(self) -> None:
         """Handle an expired deadline: the client has not sent or read anything for too long."""
         unsent = self.transport.get_write_buffer_size()
         if (
@@ -426,7 +426,7 @@ class HttpConnection:
         elif unsent or self._discard_until != NO_DEADLINE or self.transport.is_closing():
             self.transport.abort()
         elif self._socket is not None:
-            self._socket.expire()
+            self._socket.on_timeout()
         elif self.has_pending_request:
             self.refuse(408, "timed out waiting for the request")
         else:
@@ -444,22 +444,22 @@ class HttpConnection:
         elif self._active_request is not None and not self._active_request.answer.started:
             self._active_request.answer.keep = False
 
-    def tick(self, now: float) -> None:
+    def check_deadlines(self, now: float) -> None:
         """Check the deadlines. Called once a second."""
         if self._paused:
             (self._socket or self).update_flow_control()
         request = self._socket or self._active_request
         if request is not None and request.deadline < now and not self.transport.is_closing():
             if request.worker is not None:
-                request.worker.forget(request)
+                request.worker.cancel_request(request)
             else:
-                self.site.withdraw(request)
-            request.lost(504, "the application timed out")
+                self.site.remove_queued_request(request)
+            request.on_worker_lost(504, "the application timed out")
         elif self.deadline < now:
-            self.expire()
+            self.on_timeout()
 
 
-def _refusal(error: Exception, data: bytes) -> RefusedError:
+def _http_error_for(error: Exception, data: bytes) -> RefusedError:
     """Convert a parser error to the HTTP error to respond with."""
     if isinstance(error, RefusedError):
         return error

@@ -54,9 +54,9 @@ class ServingExtension(Extension):
 
         self._addresses = None
         if cluster.serve:
-            from wetware.serving.capability import Addresses
+            from wetware.serving.capability import ListenCapability
 
-            granted = Addresses.of(cluster.serve, lambda: self._guests.loader)
+            granted = ListenCapability.from_grants(cluster.serve, lambda: self._guests.loader)
             self._addresses = AccountNetwork(None, None, **{SERVE_GRANT: granted})
 
     def capabilities(self, account: PeerId, grant: Grant, *, introduced: bool) -> Mapping[str, Server]:
@@ -77,7 +77,7 @@ class ServingExtension(Extension):
         site = local_site_of(
             capabilities.pop(SERVE_GRANT)
         )  # in place, so that the program's session does not hold it
-        address = site.claim()
+        address = site.claim_address()
         dirs: Any = plan.get("dirs", ())  # a request over RPC has them as `Directory` objects
         if address.settings.processes > 1 and any(directory.writable for directory in dirs):
             address.close()
@@ -86,7 +86,7 @@ class ServingExtension(Extension):
                 "or make the directory read-only"
             )
         leader = self.sites.open(address, plan)
-        site.set_leader(leader)
+        site.set_main_process(leader)
         return leader
 
     async def metrics(self) -> Sequence[Metric]:

@@ -46,13 +46,13 @@ class PendingRequest(Protocol):
     number: int
     deadline: float
 
-    def record(self) -> tuple[Any, ...]:
+    def to_record(self) -> tuple[Any, ...]:
         """Return the message that passes this request to the worker process."""
 
     def handle_record(self, kind: int, content: bytes) -> bool:
         """Handle a message from the worker process about this request. Return True if it was the last one."""
 
-    def lost(self, status: int, why: str) -> None:
+    def on_worker_lost(self, status: int, why: str) -> None:
         """Send an error response on behalf of a process that has failed."""
 
 
@@ -113,7 +113,7 @@ class HttpRequest:
         self._credit_due = 0  # response bytes not yet acknowledged to the application (`WINDOW_UPDATE`)
 
     # --- called by the worker
-    def record(self) -> tuple[Any, ...]:
+    def to_record(self) -> tuple[Any, ...]:
         body, self.body = self.body, b""
         self._unacknowledged = len(body)
         return (REQUEST, self.number, *self.fields, body, not self.complete)
@@ -154,12 +154,12 @@ class HttpRequest:
                     connection.set_read_deadline()
                 connection.update_flow_control()
             elif kind == APPLICATION_FAILED:
-                self.lost(500, "the application failed")
+                self.on_worker_lost(500, "the application failed")
                 return True
         except (InvalidResponseError, struct.error) as error:
             if self.worker is not None:
                 self.worker.send_record(CLIENT_DISCONNECTED, self.number)
-            self.lost(
+            self.on_worker_lost(
                 502,
                 str(error)
                 if isinstance(error, InvalidResponseError)
@@ -168,7 +168,7 @@ class HttpRequest:
             return True
         return False
 
-    def lost(self, status: int, why: str) -> None:
+    def on_worker_lost(self, status: int, why: str) -> None:
         self.worker, self.dispatched = (
             None,
             False,
@@ -177,7 +177,7 @@ class HttpRequest:
 
     # --- called by the connection
     @property
-    def full(self) -> bool:
+    def should_pause_reading(self) -> bool:
         """Whether the connection should pause reading the request body.
 
         This is true if the unread body data fills the flow-control window, or if the worker process has a
@@ -194,7 +194,7 @@ class HttpRequest:
         """Discard the rest of the body, because the response is complete."""
         self.worker, self.body, self._unacknowledged = None, b"", 0
 
-    def push(self) -> None:
+    def forward_body(self) -> None:
         """Send the worker process any body data that has arrived since this method was last called."""
         if self.worker is not None and (self.body or self.complete):
             body, self.body = self.body, b""
@@ -208,9 +208,9 @@ class HttpRequest:
         if self._credit_due > 2 * FLOW_CONTROL_WINDOW_BYTES:
             raise InvalidResponseError("the application exceeded its flow control window")
         if self._credit_due >= FLOW_CONTROL_WINDOW_BYTES // 4 and not self.connection.slow:
-            self.acknowledge()
+            self.acknowledge_sent_bytes()
 
-    def acknowledge(self) -> None:
+    def acknowledge_sent_bytes(self) -> None:
         """Acknowledge the response bytes sent to the client, so that the application can send more."""
         if self._credit_due and self.worker is not None:
             self.worker.send_record(WINDOW_UPDATE, self.number, self._credit_due)

@@ -128,7 +128,7 @@ class Site:
         return url_of(self.settings, self._sockets)
 
     @property
-    def place(self) -> tuple[str, int]:
+    def host_and_port(self) -> tuple[str, int]:
         """The host and port at which this machine reaches the site."""
         host, port = self._sockets[0].getsockname()[:2]
         return str(host), int(port)
@@ -175,7 +175,7 @@ class Site:
         self.now = now
         self.date = f"date: {email.utils.formatdate(usegmt=True)}\r\n".encode()
         for connection in list(self.connections):
-            connection.tick(now)
+            connection.check_deadlines(now)
         for worker in list(self.workers):
             timeout = self.settings.answer if worker.ready else START_TIMEOUT_SECONDS
             if worker.busy and now - worker.busy_since > timeout:
@@ -276,7 +276,7 @@ class Site:
     async def _run(self) -> None:
         """Keep one worker process running, restarting it as needed, until the application is closed."""
         while not self._shutdown_started.is_set():
-            reason = await self._run_once()
+            reason = await self._run_one_process()
             if self._failures and not self._has_served and (reason is not None or not self.workers):
                 self._set_exit_code(1 if reason is None else reason.exit_status or 1)
                 return
@@ -287,7 +287,7 @@ class Site:
                     ):
                         await self._shutdown_started.wait()
 
-    async def _run_once(self) -> ExitReason | None:
+    async def _run_one_process(self) -> ExitReason | None:
         channel = Channel()
         try:
             process = self._launch(channel)
@@ -314,7 +314,7 @@ class Site:
         return reason
 
     # --- called by workers
-    def started(self, worker: Worker) -> None:
+    def on_worker_started(self, worker: Worker) -> None:
         """Start dispatching requests to a worker whose application has started."""
         self._has_served = True
         self._ready.set()
@@ -326,10 +326,10 @@ class Site:
 
     def _dispatch(self, worker: Worker, requests: list[PendingRequest]) -> None:
         if requests:
-            worker.begin(requests)
+            worker.send_requests(requests)
 
     def on_response_done(self, worker: Worker) -> None:
-        """Record that a worker finished a request. With `Serve.fresh`, kill its process."""
+        """Record that a worker finished a request. Kill the worker if it is single-use (`Serve.fresh`)."""
         if self.settings.fresh and not worker.open:
             worker.kill()
 
@@ -341,15 +341,15 @@ class Site:
     # --- called by connections
     def dispatch(self, request: PendingRequest) -> None:
         """Dispatch a request to a free worker, or queue it."""
-        worker = self._dispatcher.offer(request)
+        worker = self._dispatcher.assign_or_enqueue(request)
         if worker is not None:
-            worker.begin([request])
+            worker.send_requests([request])
 
-    def withdraw(self, request: PendingRequest) -> None:
+    def remove_queued_request(self, request: PendingRequest) -> None:
         """Remove a queued request whose client has disconnected."""
-        self._dispatcher.withdraw(request)
+        self._dispatcher.remove_queued_request(request)
 
-    def connected(self, connection: HttpConnection) -> None:
+    def on_client_connected(self, connection: HttpConnection) -> None:
         """Register a client connection, and reject or abort it if there are too many."""
         self.connections.add(connection)
         if len(self.connections) > 2 * self.settings.connections:  # rejected ones also linger briefly
@@ -357,7 +357,7 @@ class Site:
         elif len(self.connections) > self.settings.connections:
             connection.refuse(503, "too many connections are open")
 
-    def disconnected(self, connection: HttpConnection) -> None:
+    def on_client_disconnected(self, connection: HttpConnection) -> None:
         """Unregister a closed connection."""
         self.connections.discard(connection)
         if self._idle is not None and not self.connections:

@@ -34,9 +34,9 @@ if TYPE_CHECKING:
     from wetware.wasm.program import Program
     from wetware.wasm.streams.channel import Channel
 
-__all__ = ["ReservedAddress", "Sites", "reserve"]
+__all__ = ["ReservedAddress", "Sites", "reserve_address"]
 
-_LEADER_PROGRAM: Final = b"""(module
+_MAIN_PROCESS_PROGRAM: Final = b"""(module
   (import "wasi_snapshot_preview1" "fd_read" (func $read (param i32 i32 i32 i32) (result i32)))
   (import "wasi_snapshot_preview1" "proc_exit" (func $exit (param i32)))
   (memory (export "memory") 1 1)
@@ -72,13 +72,13 @@ class ReservedAddress:
             sock.close()
 
 
-async def reserve(settings: Serve, loader: Loader) -> ReservedAddress:
+async def reserve_address(settings: Serve, loader: Loader) -> ReservedAddress:
     """Reserve an address by listening on it.
 
     Raises:
         LocalError: The address is not local or is in use, or the certificate is invalid.
     """
-    leader = await loader.load(_LEADER_PROGRAM)
+    leader = await loader.load(_MAIN_PROCESS_PROGRAM)
     tls = _tls_context(settings) if settings.certificate else None
     return ReservedAddress(settings, await _open_sockets(settings.place), tls, leader)
 
@@ -146,7 +146,7 @@ class Sites:
         return leader
 
     async def _supervise(self, site: Site, leader: Process) -> None:
-        """Close the site when its leader ends, and end the leader when the site finishes.
+        """Close the site when the process that represents it ends, and end that process if the site stops.
 
         The leader is the process that represents the whole application.
         """

@@ -120,7 +120,7 @@ class WebSocket:
         self.number = 0
         self.deadline = NO_DEADLINE
 
-    def begin(self, rest: bytes) -> None:
+    def start_handshake(self, rest: bytes) -> None:
         """Validate the client's handshake, and dispatch it to the application.
 
         Args:
@@ -138,10 +138,10 @@ class WebSocket:
             connection.site.dispatch(self)
             connection.set_read_deadline()
             if rest:
-                self.received(rest)
+                self.on_data_received(rest)
 
     # --- called by the worker
-    def record(self) -> tuple[Any, ...]:
+    def to_record(self) -> tuple[Any, ...]:
         scheme = "wss" if self._connection.site.scheme == "https" else "ws"
         return (WEBSOCKET_OPEN, self.number, *self._fields, scheme, self._requested_subprotocols())
 
@@ -164,7 +164,7 @@ class WebSocket:
                     if self._credit_due > 2 * FLOW_CONTROL_WINDOW_BYTES:
                         raise InvalidResponseError("the application exceeded its flow control window")
                     if self._credit_due >= FLOW_CONTROL_WINDOW_BYTES // 4 and not self._connection.slow:
-                        self.acknowledge()
+                        self.acknowledge_sent_bytes()
             elif kind == WEBSOCKET_ACCEPT and self._early_data is not None:
                 self._accept(content)
             elif kind == WEBSOCKET_CLOSE:
@@ -175,8 +175,8 @@ class WebSocket:
                 self.update_flow_control()
         except (InvalidResponseError, ProtocolError, ValueError, struct.error):
             if self.worker is not None:
-                self.worker.forget(self)
-            self.lost(502, "the application sent a malformed response")
+                self.worker.cancel_request(self)
+            self.on_worker_lost(502, "the application sent a malformed response")
         return False
 
     def _accept(self, content: bytes) -> None:
@@ -197,7 +197,7 @@ class WebSocket:
         self.deadline = NO_DEADLINE
         self._connection.set_read_deadline()
         if early:
-            self.received(early)
+            self.on_data_received(early)
 
     def _close(self, code: int, reason: str) -> None:
         """Close the WebSocket at the application's request, or reject it if it was never accepted."""
@@ -217,14 +217,14 @@ class WebSocket:
             self._connection.write(self._protocol.send(CloseConnection(code, reason or None)))
             self._connection.set_read_deadline()
 
-    def lost(self, status: int, why: str) -> None:
+    def on_worker_lost(self, status: int, why: str) -> None:
         if self.open:
             self._send_close(_CLOSE_INTERNAL_ERROR, why[:100])
         else:
             self._connection.refuse(status, why)
 
     # --- called by the connection
-    def received(self, data: bytes) -> None:
+    def on_data_received(self, data: bytes) -> None:
         """Handle bytes from the client. They are buffered until the application accepts the WebSocket."""
         self._pinged = False
         if self._early_data is not None:
@@ -233,7 +233,7 @@ class WebSocket:
             try:
                 self._protocol.receive_data(data)
                 for event in self._protocol.events():
-                    if not self._handle(event):
+                    if not self._handle_event(event):
                         return
             except ProtocolError:  # the client sent data after its own Close
                 self._connection.close_when_done()
@@ -242,7 +242,7 @@ class WebSocket:
                 self._connection.set_read_deadline()
         self.update_flow_control()
 
-    def _handle(self, event: Any) -> bool:
+    def _handle_event(self, event: Any) -> bool:
         """Handle a protocol event. Return False if no more events may follow."""
         if isinstance(event, TextMessage | BytesMessage):
             self._fragments.append(event.data)
@@ -281,7 +281,7 @@ class WebSocket:
 
     def _notify_closed(self, code: int, reason: str = "") -> None:
         if self.worker is not None:
-            self.worker.forget(self, code, reason)
+            self.worker.cancel_request(self, code, reason)
             self.worker = None
 
     @property
@@ -295,14 +295,14 @@ class WebSocket:
         """Apply backpressure: pause reading while too much data is queued in either direction."""
         self._connection.pause(pause=self._should_pause_reading)
 
-    def acknowledge(self) -> None:
+    def acknowledge_sent_bytes(self) -> None:
         """Let the application send more, now that the client has read enough."""
         self.update_flow_control()
         if self._credit_due and self.worker is not None:
             self.worker.send_record(WINDOW_UPDATE, self.number, self._credit_due)
             self._credit_due = 0
 
-    def disconnected(self) -> None:
+    def on_connection_lost(self) -> None:
         """Notify the application that the connection is lost."""
         self.open = False
         self._notify_closed(_CLOSE_ABNORMAL)
@@ -323,7 +323,7 @@ class WebSocket:
         else:
             self._connection.deadline = NO_DEADLINE
 
-    def expire(self) -> None:
+    def on_timeout(self) -> None:
         """Handle an expired deadline: ping a silent client, or abort if it ignored the last ping."""
         if not self.open:
             self._connection.close_when_done()

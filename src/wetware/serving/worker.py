@@ -69,7 +69,7 @@ class Worker(WorkerSlot):
         self.requests: dict[int, PendingRequest] = {}
         self.ready = False
         self.busy_since = site.now
-        channel.receive(self._on_data, self.ended)
+        channel.receive(self._on_data, self.on_process_ended)
 
     # --- to the process
     @property
@@ -77,14 +77,14 @@ class Worker(WorkerSlot):
         """Whether the process has such a large backlog that its clients should be paused."""
         return self._channel.unread_byte_count > MAX_BACKLOG_BYTES
 
-    def begin(self, requests: list[PendingRequest]) -> None:
+    def send_requests(self, requests: list[PendingRequest]) -> None:
         """Send requests to the process."""
         records = []
         for each in requests:
             self._last_request_number = number = (self._last_request_number + 1) & 0xFFFFFFFF
             each.worker, each.number = self, number
             self.requests[number] = each
-            records.append(encode_record(each.record()))
+            records.append(encode_record(each.to_record()))
         self.busy_since = self._site.now
         self._batch_size, self._batch_sent_at = len(records), perf_counter()
         self._channel.feed(records[0] if len(records) == 1 else b"".join(records))
@@ -99,7 +99,7 @@ class Worker(WorkerSlot):
             self.busy_since = self._site.now
         self._channel.feed(encode_record((kind, *rest)))
 
-    def forget(self, request: PendingRequest, *why: int | str) -> None:
+    def cancel_request(self, request: PendingRequest, *why: int | str) -> None:
         """Cancel a request whose client has disconnected.
 
         For a WebSocket, `why` holds the close code and the close reason.
@@ -135,7 +135,7 @@ class Worker(WorkerSlot):
                     self._site.on_response_done(self)
             elif kind == APPLICATION_READY and not self.ready:
                 self.ready = True
-                self._site.started(self)
+                self._site.on_worker_started(self)
         self._buffer = content[at:]
         if self._batch_size:
             self.record_latency(self._batch_size, perf_counter() - self._batch_sent_at)
@@ -143,7 +143,7 @@ class Worker(WorkerSlot):
         if self.ready:
             self._site.on_worker_free(self)
 
-    def ended(self) -> None:
+    def on_process_ended(self) -> None:
         """Notify the site that the process has ended or closed its channel."""
         self._site.on_worker_lost(self)
 
@@ -152,4 +152,4 @@ class Worker(WorkerSlot):
         requests, self.requests = self.requests, {}
         self.open = 0
         for each in requests.values():
-            each.lost(status, why)
+            each.on_worker_lost(status, why)

@@ -34,7 +34,7 @@ from collections import deque
 from threading import get_ident
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.loop_turns import TurnCallbacks
+from wetware.base.loop_turns import SameIterationCallbacks
 from wetware.wasm.gil_yield import GilYield
 from wetware.wasm.hostcall import CURRENT_FIBERS
 
@@ -91,7 +91,7 @@ class LoopThread:
         self._signal_mask = signal_mask
         self._run_fiber = run
         self._gil_yield = GilYield(loop, runners_have_work, seconds=thresholds.gil_yield / 1e9)
-        self._callbacks = TurnCallbacks(loop, "a guest's callback failed")
+        self._callbacks = SameIterationCallbacks(loop, "a guest's callback failed")
         self._pending = self._callbacks.pending
         self._ident = get_ident()
         self._ready: deque[Fiber] = deque()
@@ -154,7 +154,7 @@ class LoopThread:
 
     def _count_unrelated_callbacks(self) -> int:
         """Return how many callbacks other code has queued on the event loop, or 0 if that is unknown."""
-        return self._callbacks.count_other_callbacks(besides=self._gil_yield.handle)
+        return self._callbacks.count_ready_callbacks(besides=self._gil_yield.handle)
 
     def record_slice(self, fiber: Fiber, spent: int, *, here: bool, first: bool, preempted: bool) -> int:
         """Record how long a time slice took. That decides whether later slices may run on this thread.
@@ -247,7 +247,7 @@ class LoopThread:
                 self._run_next_fiber()
                 now = time.monotonic_ns()
                 while self._pending and now - begun < quantum:
-                    self._callbacks.call(self._pending.popleft())
+                    self._callbacks.run_callback(self._pending.popleft())
                     now = time.monotonic_ns()
         finally:  # if a signal handler raises, the queued fibers must still be rescheduled
             self._running = False
@@ -308,7 +308,7 @@ class LoopThread:
         begun = time.thread_time_ns()
         try:
             for _ in range(len(self._pending)):
-                self._callbacks.call(self._pending.popleft())
+                self._callbacks.run_callback(self._pending.popleft())
         except BaseException as error:  # noqa: BLE001 - raise it on the loop: it is not the fiber's fault
             self._loop.call_soon(_reraise, error)
         finally:

@@ -47,7 +47,7 @@ class Access(Protocol):
     Requests may be retried, so they must be idempotent.
     """
 
-    async def with_records(self, request: Callable[[Store], Awaitable[T]], /) -> T:
+    async def call_with_record_store(self, request: Callable[[Store], Awaitable[T]], /) -> T:
         """Call `request` with a store handle for the account's job, service and function records."""
 
     async def blobs(self, request: Callable[[Blobs], Awaitable[T]], /) -> T:
@@ -63,7 +63,7 @@ class ClientAccess:
     def __init__(self, client: RemoteWorkMethods) -> None:
         self._client = client
 
-    async def with_records(self, request: Callable[[Store], Awaitable[T]], /) -> T:
+    async def call_with_record_store(self, request: Callable[[Store], Awaitable[T]], /) -> T:
         return await self._client.repeat(lambda node: request(node.work))
 
     async def blobs(self, request: Callable[[Blobs], Awaitable[T]], /) -> T:
@@ -97,7 +97,7 @@ class NodeAccess:
         self._blobs = blobs
         self._check = check
 
-    async def with_records(self, request: Callable[[Store], Awaitable[T]], /) -> T:
+    async def call_with_record_store(self, request: Callable[[Store], Awaitable[T]], /) -> T:
         return await request(self._work)
 
     async def blobs(self, request: Callable[[Blobs], Awaitable[T]], /) -> T:

@@ -16,9 +16,9 @@ from wetware.work.core.functions import (
     ANSWER_PREFIX,
     EARLY_ANSWER_PREFIX,
     FUNCTION_PREFIX,
+    AwaitedAnswer,
     Function,
-    Wait,
-    wait_number,
+    parse_wait_number,
 )
 
 if TYPE_CHECKING:
@@ -26,11 +26,13 @@ if TYPE_CHECKING:
 
 __all__ = ["delete_keys_with_prefix", "store_answer"]
 
-MAX_EARLY_ANSWER_DISTANCE: Final = 10_000
+MAX_WAITS_ANSWERABLE_IN_ADVANCE: Final = 10_000
 """The maximum distance between a function's last known wait number and that of an early answer."""
 
 
-async def store_answer(store: Store, address: str, answer: Any, *, shown: Wait | None = None) -> bool:
+async def store_answer(
+    store: Store, address: str, answer: Any, *, shown: AwaitedAnswer | None = None
+) -> bool:
     """Store an answer for a waiting durable function.
 
     Return False if the wait has ended, the wait is already answered, or the function does not exist.
@@ -46,19 +48,19 @@ async def store_answer(store: Store, address: str, answer: Any, *, shown: Wait |
     as_person = shown is not None
     name, _, rest = address.partition("/")
     start, _, number = rest.rpartition("/")
-    if not wait_number(number):
+    if not parse_wait_number(number):
         return False
     key = f"{ANSWER_PREFIX}{name}/{number}"
     while (found := await store.get(f"{FUNCTION_PREFIX}{name}")) is not None:
         function = Function.read(found.value)
-        if start not in ("", function.start_id):
+        if start not in ("", function.instance_id):
             return False
-        early = f"{EARLY_ANSWER_PREFIX}{name}/{function.start_id}/{number}"
+        early = f"{EARLY_ANSWER_PREFIX}{name}/{function.instance_id}/{number}"
         wait = function.asks.get(number)
-        if wait is None and (as_person or not _may_reach_wait_later(function, int(number))):
+        if wait is None and (as_person or not _is_possible_future_wait(function, int(number))):
             return False
         if shown is not None and wait is not None and wait[:2] != [shown.to, shown.what]:
-            return False  # a repeated turn has replaced the question since it was listed
+            return False  # a repeated step has replaced the question since it was listed
         if wait is not None and wait[0] and not as_person:
             raise LocalError(f"only {wait[0]} can answer this question, using `ww approve`")
         absent = {key: 0} if as_person else {key: 0, early: 0}
@@ -71,15 +73,15 @@ async def store_answer(store: Store, address: str, answer: Any, *, shown: Wait |
     return False
 
 
-def _may_reach_wait_later(function: Function, number: int) -> bool:
-    """Return True if the durable function has not yet reached wait number `number`, but may do so later."""
+def _is_possible_future_wait(function: Function, number: int) -> bool:
+    """Return True if the durable function may later wait for the answer with this sequence number."""
     if function.turn and not (function.runtime or function.holder or function.asks):
         return False  # an older node saved it, and did not record which waits are over
-    # While a turn runs, the record may lack waits below those that it lists.
+    # While a step runs, the record may lack waits below those that it lists.
     passed = function.waits if function.runtime else function.last_wait
     return (
         str(number) not in function.closed
-        and passed < number <= function.last_wait + MAX_EARLY_ANSWER_DISTANCE
+        and passed < number <= function.last_wait + MAX_WAITS_ANSWERABLE_IN_ADVANCE
     )
 
 

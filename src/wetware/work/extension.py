@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.extension import SandboxExtension
     from wetware.work.monitor.follower import IndexFollower
     from wetware.work.node.accounts import WorkAccounts
-    from wetware.work.node.admission import Admission
+    from wetware.work.node.admission import AdmissionControl
     from wetware.work.node.secret_store import SecretStore
 
 __all__ = ["WorkExtension"]
@@ -49,7 +49,7 @@ class WorkExtension(Extension):
         self._guests = guests
         self._kv = kv
         self._sandbox = sandbox
-        self._admission: Admission | None = None  # while the worker runs
+        self._admission: AdmissionControl | None = None  # while the worker runs
 
     @cached_property
     def secrets(self) -> SecretStore:
@@ -60,7 +60,7 @@ class WorkExtension(Extension):
         return SecretStore(store.service, self._guests.blobs, store.blobs.forget_everywhere)
 
     @cached_property
-    def follower(self) -> IndexFollower:
+    def index_follower(self) -> IndexFollower:
         """The object that maintains an in-memory index of all accounts' work, for monitoring."""
         from wetware.work.monitor.follower import IndexFollower
 
@@ -69,7 +69,7 @@ class WorkExtension(Extension):
     async def metrics(self) -> Sequence[Metric]:
         from wetware.work.monitor.reports import work_metrics
 
-        return work_metrics(await self.follower.index(), time.time())
+        return work_metrics(await self.index_follower.index(), time.time())
 
     def record_and_blob_capabilities(self, account: str) -> tuple[Server, Client | Server | None]:
         """Return an account's capabilities for its job, service and function records, and for its blobs."""
@@ -81,7 +81,7 @@ class WorkExtension(Extension):
         blobs = (
             None
             if grant is None or "blobs" in grant.leashes
-            else self._guests.blobs.handle_for_grant(peer, grant)
+            else self._guests.blobs.create_handle_for_grant(peer, grant)
         )
         return self._accounts.records(peer), blobs
 
@@ -89,16 +89,16 @@ class WorkExtension(Extension):
         """Return the approval requests of durable functions that an account may see."""
         from wetware.work.function_questions import FunctionQuestions
 
-        return FunctionQuestions.for_account(self._records, self._cluster.policy, account)
+        return FunctionQuestions.for_account(self._record_store, self._cluster.policy, account)
 
     async def refusal_reason(self, account: str, spec: Mapping[str, Any]) -> str:
         """Return why this node would refuse an account's work with these arguments, or "" if it would not."""
-        from wetware.work.node.admission import Admission
+        from wetware.work.node.admission import AdmissionControl
 
-        reason = await (self._admission or Admission(self._accounts)).refusal_reason(account, spec)
+        reason = await (self._admission or AdmissionControl(self._accounts)).refusal_reason(account, spec)
         return reason and f"node {self._cluster.heartbeat().peer}: {reason}"
 
-    def _records(self) -> Store | None:
+    def _record_store(self) -> Store | None:
         from wetware.kv.client import Store
 
         store = self._kv.store
@@ -111,7 +111,7 @@ class WorkExtension(Extension):
         self._accounts = WorkAccounts(
             cluster.policy, cluster.sessions, self._kv.store.service, self.secrets, cluster.serve
         )
-        self._kv.store.backups.after_restore["secrets"] = self.secrets.check_restored
+        self._kv.store.backups.after_restore["secrets"] = self.secrets.check_after_restore
 
     def capabilities(self, account: PeerId, grant: Grant, *, introduced: bool) -> Mapping[str, Server]:
         makers: dict[str, Callable[[PeerId], Server]] = {
@@ -149,10 +149,10 @@ class WorkExtension(Extension):
         store = self._kv.store
         while not store.exists:  # noqa: ASYNC110 - there is no event for it, and a read would create a store
             await asyncio.sleep(STORE_POLL_INTERVAL_SECONDS)
-        from wetware.work.node.admission import Admission
+        from wetware.work.node.admission import AdmissionControl
         from wetware.work.node.runners import run_worker
 
-        admission = self._admission = Admission(self._accounts)
+        admission = self._admission = AdmissionControl(self._accounts)
         try:
             await run_worker(
                 store.service, self._accounts, self._cluster.heartbeat, admission, self._sandbox.sessions

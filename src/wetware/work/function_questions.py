@@ -1,4 +1,4 @@
-"""Exposes the questions that durable functions ask people to the package `leashes/approvals/`.
+"""Adapts the questions of durable functions to the approval requests of the package `leashes/approvals/`.
 
 That package decides who may answer.
 """
@@ -13,7 +13,13 @@ from wetware.errors import LocalError
 from wetware.kv.core.transaction import CompactedError
 from wetware.leashes.approvals.question import Question
 from wetware.work.answers import store_answer
-from wetware.work.core.functions import ANSWER_PREFIX, FUNCTION_PREFIX, Function, functions_prefix, open_waits
+from wetware.work.core.functions import (
+    ANSWER_PREFIX,
+    FUNCTION_PREFIX,
+    Function,
+    awaited_answers,
+    functions_prefix,
+)
 from wetware.work.core.records import WORK_PREFIX, RecordKey
 
 if TYPE_CHECKING:
@@ -21,7 +27,7 @@ if TYPE_CHECKING:
 
     from wetware.cluster.core.policy import Policy
     from wetware.kv.client import Store
-    from wetware.work.core.functions import Wait
+    from wetware.work.core.functions import AwaitedAnswer
 
 __all__ = ["FunctionQuestions", "may_see_questions"]
 
@@ -51,7 +57,7 @@ class FunctionQuestions:
         self.name_of: Callable[[str], str] = str
         self._includes = includes
         self._store = store
-        self.silent: Sequence[str] = ()
+        self.unreachable_sources: Sequence[str] = ()
 
     @classmethod
     def for_account(
@@ -89,7 +95,7 @@ class FunctionQuestions:
                 return await store_answer(store, wait.address, answer, shown=wait)
         return False
 
-    async def changed(self) -> None:
+    async def wait_for_change(self) -> None:
         """Wait until a function may have asked a question or received an answer."""
         await asyncio.sleep(POLL_INTERVAL_SECONDS)
         store = self._store()
@@ -107,7 +113,7 @@ class FunctionQuestions:
         except CompactedError:
             return
 
-    async def _unanswered_questions(self) -> AsyncIterator[tuple[Store, Wait]]:
+    async def _unanswered_questions(self) -> AsyncIterator[tuple[Store, AwaitedAnswer]]:
         """Yield each unanswered question that is addressed to a person.
 
         Each question comes with the key prefix under which the asking account's functions are stored.
@@ -131,7 +137,7 @@ class FunctionQuestions:
                     functions_prefix(account), FUNCTION_PREFIX, item.key.removeprefix(FUNCTION_PREFIX)
                 )
                 try:
-                    waits = open_waits(place, Function.read(item.value))
+                    waits = awaited_answers(place, Function.read(item.value))
                 except LocalError:  # it is damaged, or from a later version
                     continue
                 for wait in waits:

@@ -47,7 +47,7 @@ from wetware.work.core.functions import (
     EARLY_ANSWER_PREFIX,
     FUNCTION_PREFIX,
     FUNCTIONS_QUEUE,
-    REGISTERED_PREFIX,
+    REGISTERED_FUNCTION_PREFIX,
     RESULT_PREFIX,
     RUNTIME_VERSION,
     STATE_PREFIX,
@@ -162,7 +162,9 @@ class Functions:
         return exported(FunctionsObject(self))
 
     async def _with_function_records(self, request: Callable[[Store], Awaitable[T]]) -> T:
-        return await self._access.with_records(lambda work: request(work.narrowed(f"{FUNCTIONS_QUEUE}/")))
+        return await self._access.call_with_record_store(
+            lambda work: request(work.narrowed(f"{FUNCTIONS_QUEUE}/"))
+        )
 
     async def start(
         self,
@@ -197,7 +199,7 @@ class Functions:
 
     async def start_registered(self, function: str, *arguments: Any, name: str = "") -> str:
         """Start a registered function. Unlike `start`, this never treats `function` as source code."""
-        key = f"{REGISTERED_PREFIX}{function}"
+        key = f"{REGISTERED_FUNCTION_PREFIX}{function}"
         valid = function.isidentifier() and len(function) <= MAX_NAME_LENGTH
         if not valid or (found := await self._with_function_records(lambda store: store.get(key))) is None:
             raise LocalError(
@@ -254,21 +256,24 @@ class Functions:
                 f"invalid name {name!r} for a registered function: "
                 f"use a Python identifier of up to {MAX_NAME_LENGTH} characters"
             )
-        put = {f"{REGISTERED_PREFIX}{name}": _encode_definition(given)}
+        put = {f"{REGISTERED_FUNCTION_PREFIX}{name}": _encode_definition(given)}
         self._queue.warn(await self._access.refusal_reason(given.spec))
         await self._with_function_records(partial(Store.commit, put=put, blobs=referenced_blobs(given.spec)))
         return name
 
     async def registered(self) -> list[str]:
         """Return the names of the registered functions."""
-        return [item.key.removeprefix(REGISTERED_PREFIX) for item in await self._items(REGISTERED_PREFIX)]
+        return [
+            item.key.removeprefix(REGISTERED_FUNCTION_PREFIX)
+            for item in await self._list_records(REGISTERED_FUNCTION_PREFIX)
+        ]
 
     async def unregister(self, name: str) -> None:
         """Unregister a function. Instances that have already been started keep running."""
         _check_name(name)
-        await self._with_function_records(lambda store: store.delete(f"{REGISTERED_PREFIX}{name}"))
+        await self._with_function_records(lambda store: store.delete(f"{REGISTERED_FUNCTION_PREFIX}{name}"))
 
-    async def _items(self, prefix: str) -> list[Item]:
+    async def _list_records(self, prefix: str) -> list[Item]:
         async def listed(store: Store) -> list[Item]:
             return [item async for item in store.items(prefix)]
 
@@ -277,13 +282,17 @@ class Functions:
     async def states(self) -> AsyncIterator[FunctionState]:
         """Yield the state of each function: first the unfinished ones, then the others, each by name."""
         answered = {
-            item.key for kind in (ANSWER_PREFIX, EARLY_ANSWER_PREFIX) for item in await self._items(kind)
+            item.key
+            for kind in (ANSWER_PREFIX, EARLY_ANSWER_PREFIX)
+            for item in await self._list_records(kind)
         }
         active = {
-            item.key.removeprefix(FUNCTION_PREFIX): item.value for item in await self._items(FUNCTION_PREFIX)
+            item.key.removeprefix(FUNCTION_PREFIX): item.value
+            for item in await self._list_records(FUNCTION_PREFIX)
         }
         ended = {
-            item.key.removeprefix(RESULT_PREFIX): item.value for item in await self._items(RESULT_PREFIX)
+            item.key.removeprefix(RESULT_PREFIX): item.value
+            for item in await self._list_records(RESULT_PREFIX)
         }
         reasons = await self._queue.waiting()
         for name, content in active.items():
@@ -436,7 +445,7 @@ def _unfinished_function_state(
         f"{task.answer_address_prefix(name)}/{number}": (to, what)
         for number, (to, what, _) in task.asks.items()
         if f"{ANSWER_PREFIX}{name}/{number}" not in answered
-        and (to or f"{EARLY_ANSWER_PREFIX}{name}/{task.start_id}/{number}" not in answered)
+        and (to or f"{EARLY_ANSWER_PREFIX}{name}/{task.instance_id}/{number}" not in answered)
     }
     until = task.due if 0 < task.due < float("inf") else None
     stays = (
@@ -445,7 +454,7 @@ def _unfinished_function_state(
         else tuple(
             f"a node that can start it, for {_format_age(each.since)} ({each})"
             for each in reasons
-            if each.covers(FUNCTION_PREFIX, name)
+            if each.applies_to(FUNCTION_PREFIX, name)
         )
     )
     state: Any = "running" if task.holder or not (task.turn or stays) else "waiting"
@@ -461,7 +470,7 @@ def _format_age(since: float) -> str:
 async def _cancel_function(store: Store, name: str) -> bool:
     while (found := await store.get(f"{FUNCTION_PREFIX}{name}")) is not None:
         task = Function.read(found.value)
-        put, delete = {f"{CANCEL_PREFIX}{name}/{task.start_id}": b""}, []
+        put, delete = {f"{CANCEL_PREFIX}{name}/{task.instance_id}": b""}, []
         if not (task.turn or task.holder):  # it has nothing to clean up, and perhaps no node can start it
             put = {
                 f"{RESULT_PREFIX}{name}": FunctionOutcome(

@@ -16,7 +16,7 @@ __all__ = ["split_grants"]
 
 
 def split_grants(spec: dict[str, Any]) -> None:
-    """Move the durable capabilities of a spec from `capabilities` to `grants`. Raises `LocalError`."""
+    """Move the storable capabilities from `spec["capabilities"]` to `spec["grants"]`. Raises `LocalError`."""
     given = spec.get("capabilities") or {}
     if not isinstance(given, Mapping) or not all(isinstance(variable, str) for variable in given):
         raise LocalError("`capabilities` must be a mapping from variable names to capabilities")

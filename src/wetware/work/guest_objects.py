@@ -34,7 +34,7 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 PAGE_SIZE: Final = 1000
-MAX_ADD_BYTES: Final = (16 << 20) + 4096
+MAX_ADD_CALL_BYTES: Final = (16 << 20) + 4096
 """The maximum size of the arguments of `add`: the largest item, with its key."""
 
 
@@ -93,7 +93,7 @@ class QueueObject:
         """Add jobs, and return how many of them are new."""
         return await self._jobs.add(jobs, priority=priority, delay=delay, files=files)
 
-    add.max_argument_bytes = MAX_ADD_BYTES  # type: ignore[attr-defined]  # read by `exported`
+    add.max_argument_bytes = MAX_ADD_CALL_BYTES  # type: ignore[attr-defined]  # read by `exported`
 
     @_with_builtin_errors
     async def states(self, after: str = "") -> list[dict[str, Any]]:
@@ -173,7 +173,7 @@ class FunctionsObject:
         await self._functions.remove(*names)
 
 
-def _item(item: Item) -> dict[str, Any]:
+def _item_for_guest(item: Item) -> dict[str, Any]:
     return {"key": item.key, "value": item.value, "version": item.version}
 
 
@@ -190,7 +190,7 @@ class StoreObject:
     async def get(self, key: str) -> dict[str, Any] | None:
         """Return an item, or None if the key does not exist."""
         item = await self._store.get(key)
-        return None if item is None else _item(item)
+        return None if item is None else _item_for_guest(item)
 
     @_with_builtin_errors
     async def items(self, prefix: str = "", after: str = "") -> list[dict[str, Any]]:
@@ -199,7 +199,7 @@ class StoreObject:
         An empty page means that there are no more items.
         """
         page = await self._store.capability.list(prefix=prefix, after=after)
-        return [_item(item_from_message(found)) for found in page.items]
+        return [_item_for_guest(item_from_message(found)) for found in page.items]
 
     @_with_builtin_errors
     async def put(self, key: str, value: bytes | str) -> int:

@@ -141,7 +141,7 @@ async def source_of(program: object, stored: Mapping[str, Any]) -> tuple[str | b
         )
     elif isinstance(program, Path) or _is_program_path(program):
         path = Path(str(program))
-        suffix, source = path.suffix, await asyncio.to_thread(_read, path)
+        suffix, source = path.suffix, await asyncio.to_thread(_read_file, path)
     elif not isinstance(program, str):
         raise LocalError("invalid program: pass a function, Python source, or the path of a program file")
     else:
@@ -179,7 +179,7 @@ def _is_program_path(program: object) -> bool:
     )
 
 
-def _read(path: Path) -> bytes:
+def _read_file(path: Path) -> bytes:
     try:
         return path.read_bytes()
     except OSError as error:

@@ -76,7 +76,7 @@ def read_job_state(item: Item, runs: Item | None, reasons: Iterable[WaitingReaso
     state = JobState(key, "running" if job.holder else "waiting", job.begun)
     state.attempts = read_attempts(runs)[: job.begun]
     state.due = job.due if job.due >= 1 else 0.0  # smaller values only store the order of jobs
-    state.waiting = () if job.holder else tuple(each for each in reasons if each.covers(JOB_PREFIX, key))
+    state.waiting = () if job.holder else tuple(each for each in reasons if each.applies_to(JOB_PREFIX, key))
     return state
 
 
@@ -88,7 +88,7 @@ def read_result(key: str, version: int, content: bytes) -> JobResult:
 def read_result_and_blob(
     key: str, version: int, content: bytes, attempts: tuple[Attempt, ...] = ()
 ) -> tuple[JobResult, str]:
-    """Decode a result. Also return the CID of the blob with its large parts, or "" if it has none."""
+    """Decode a result. Also return the CID of the blob that holds its large fields, or "" if none."""
     key = key.partition("/")[2]
     try:
         fields = unpack(content)

@@ -199,11 +199,11 @@ class Jobs(QueueRecords):
     async def _set_result_expiry(self, keep: float) -> None:
         """Make each stored result expire `keep` seconds after its job ended. 0 disables expiry."""
         if not keep:
-            await self._delete([item.key for item in await self._items(EXPIRY_PREFIX)])
+            await self._delete([item.key for item in await self._list_records(EXPIRY_PREFIX)])
             return
         runs, done = (
-            await self._by_key(ATTEMPT_HISTORY_PREFIX),
-            list((await self._by_key(DONE_PREFIX)).items()),
+            await self._records_by_key(ATTEMPT_HISTORY_PREFIX),
+            list((await self._records_by_key(DONE_PREFIX)).items()),
         )
         for first in range(0, len(done), _BATCH_SIZE):
             batch = dict(done[first : first + _BATCH_SIZE])
@@ -329,9 +329,9 @@ class Jobs(QueueRecords):
         """Yield the state of each job once: first the unfinished ones, then the others, each by key."""
         # Jobs are listed before results, so that one that ends meanwhile is in both lists, not in neither.
         jobs, results, runs = (
-            await self._by_key(JOB_PREFIX),
-            await self._by_key(DONE_PREFIX),
-            await self._by_key(ATTEMPT_HISTORY_PREFIX),
+            await self._records_by_key(JOB_PREFIX),
+            await self._records_by_key(DONE_PREFIX),
+            await self._records_by_key(ATTEMPT_HISTORY_PREFIX),
         )
         reasons = await self._waiting_reasons() if jobs else []
         for key, item in (*(each for each in jobs.items() if each[0] not in results), *results.items()):
@@ -350,7 +350,7 @@ class Jobs(QueueRecords):
         )
 
     async def has_program(self) -> bool:
-        """Return whether `use` has set a program. Until then, jobs wait."""
+        """Return whether the queue's program has been set (with `Jobs.use`). Until then, jobs wait."""
         return bool(await self._get(QUEUE_CONFIG_KEY, PROGRAM_KEY))
 
     async def _waiting_reasons(self) -> list[WaitingReason]:
@@ -364,8 +364,8 @@ class Jobs(QueueRecords):
         Args:
             *keys: the keys of the jobs; by default, all failed jobs.
         """
-        wanted, again, runs = set(distinct_keys(keys)), 0, await self._by_key(ATTEMPT_HISTORY_PREFIX)
-        for key, item in (await self._by_key(DONE_PREFIX)).items():
+        wanted, again, runs = set(distinct_keys(keys)), 0, await self._records_by_key(ATTEMPT_HISTORY_PREFIX)
+        for key, item in (await self._records_by_key(DONE_PREFIX)).items():
             if (not wanted or key in wanted) and not (
                 done := read_result(item.key, item.version, item.value)
             ).ok:
@@ -450,7 +450,9 @@ class Jobs(QueueRecords):
             found = (await self._get(at)).get(at)
             content = times.content()
             with contextlib.suppress(LocalError):  # a record that cannot be read is replaced
-                content = times.carry_over_from(Timetable.read(found.value)).content() if found else content
+                content = (
+                    times.keeping_next_run_of(Timetable.read(found.value)).content() if found else content
+                )
             if found and found.value == content:
                 return
             expect = {at: found.version if found else 0}
@@ -460,7 +462,7 @@ class Jobs(QueueRecords):
     async def schedules(self) -> dict[str, Timetable]:
         """Return the schedules by key. Each schedule's `due` is its next run time, as a Unix timestamp."""
         found = {}
-        for key, item in (await self._by_key(SCHEDULE_PREFIX)).items():
+        for key, item in (await self._records_by_key(SCHEDULE_PREFIX)).items():
             try:
                 found[key] = Timetable.read(item.value)
             except LocalError as error:
@@ -483,7 +485,7 @@ class Jobs(QueueRecords):
         await self._send_request(lambda store: store.delete(QUEUE_CONFIG_KEY, PROGRAM_KEY, QUEUE_CLAIM_KEY))
         # Schedules create jobs, and jobs create the other records, so each stage is listed after the last.
         for kinds in ([SCHEDULE_PREFIX], _JOB_RECORD_KINDS[:1], _JOB_RECORD_KINDS[1:]):
-            listings = await asyncio.gather(*map(self._items, kinds))
+            listings = await asyncio.gather(*map(self._list_records, kinds))
             await self._delete([item.key for items in listings for item in items])
 
     async def _delete(self, keys: list[str]) -> None:

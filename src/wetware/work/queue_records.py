@@ -16,7 +16,7 @@ from wetware.kv.core.transaction import MAX_PAGE_ITEMS, MAX_TRANSACTION, Compact
 from wetware.work.core.records import ATTEMPT_HISTORY_PREFIX, DONE_PREFIX, JOB_PREFIX
 from wetware.work.core.waiting import WAITING_REASON_PREFIX, WaitingReason
 from wetware.work.job_records import read_attempts, read_result_and_blob
-from wetware.work.node.names import content_of
+from wetware.work.node.names import read_single_file_blob
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable
@@ -29,7 +29,7 @@ __all__ = ["QueueRecords"]
 
 T = TypeVar("T")
 
-_BATCH_ABOVE_UNFINISHED_JOBS: Final = 32
+_BATCHING_THRESHOLD_JOBS: Final = 32
 """The number of unfinished jobs above which `results` fetches changes in batches."""
 BATCHING_INTERVAL_SECONDS: Final = 0.05
 """The time between two requests for changes. One response per change would slow the node down."""
@@ -56,9 +56,9 @@ class QueueRecords:
         self._warned: set[str] = set()
 
     async def _send_request(self, request: Callable[[Store], Awaitable[T]]) -> T:
-        return await self._access.with_records(lambda work: request(work.narrowed(f"{self.name}/")))
+        return await self._access.call_with_record_store(lambda work: request(work.narrowed(f"{self.name}/")))
 
-    async def _items(self, prefix: str) -> list[Item]:
+    async def _list_records(self, prefix: str) -> list[Item]:
         async def listed(store: Store) -> list[Item]:
             return [item async for item in store.items(prefix)]
 
@@ -74,13 +74,13 @@ class QueueRecords:
 
         return await self._send_request(get)
 
-    async def _by_key(self, kind: str) -> dict[str, Item]:
-        return {item.key.removeprefix(kind): item for item in await self._items(kind)}
+    async def _records_by_key(self, kind: str) -> dict[str, Item]:
+        return {item.key.removeprefix(kind): item for item in await self._list_records(kind)}
 
     async def waiting(self) -> list[WaitingReason]:
         """Return the reasons that nodes have reported for not starting this queue's jobs or schedules."""
         found = []
-        for item in await self._items(WAITING_REASON_PREFIX):
+        for item in await self._list_records(WAITING_REASON_PREFIX):
             with contextlib.suppress(LocalError):
                 found.append(WaitingReason.read(item.value))
         return found
@@ -91,7 +91,7 @@ class QueueRecords:
             self.warn(str(each))
 
     def warn(self, reason: str) -> None:
-        """Log why work of this queue cannot start, once for each reason. An empty reason is ignored."""
+        """Log why this queue's work cannot start. Each reason is logged once, and an empty one is ignored."""
         if reason and reason not in self._warned:
             self._warned.add(reason)
             _log.warning("work in the queue %r has to wait or run elsewhere: %s", self.name, reason)
@@ -115,13 +115,15 @@ class QueueRecords:
         """
         loop, revision = asyncio.get_running_loop(), await self._send_request(Store.revision)
         while True:
-            unfinished = {item.key for item in await self._items(self._tasks)}
+            unfinished = {item.key for item in await self._list_records(self._tasks)}
             # A listing is not a snapshot: it could include a new result and miss an older one, which a caller
             # that resumes from the newer version would never see. So results after `since` are left to the
             # watch.
             since = await self._send_request(Store.revision)
-            listed = [item for item in await self._items(self._results) if after < item.version <= since]
-            runs = await self._by_key(self._attempts) if listed else {}
+            listed = [
+                item for item in await self._list_records(self._results) if after < item.version <= since
+            ]
+            runs = await self._records_by_key(self._attempts) if listed else {}
             for item in sorted(listed, key=lambda item: item.version):
                 after = item.version
                 yield await self._load_result_with_attempts(item, runs.get(item.key.partition("/")[2]))
@@ -147,7 +149,7 @@ class QueueRecords:
                             )
                         elif key.startswith(self._tasks):
                             (unfinished.discard if value is None else unfinished.add)(key)
-                    if len(unfinished) > _BATCH_ABOVE_UNFINISHED_JOBS and not _may_be_full_page(events):
+                    if len(unfinished) > _BATCHING_THRESHOLD_JOBS and not _may_be_full_page(events):
                         await asyncio.sleep(requested + BATCHING_INTERVAL_SECONDS - loop.time())
             # The caller may have added jobs while it handled a result, so list again after any change.
             watched, revision = revision, await self._send_request(Store.revision)
@@ -160,7 +162,7 @@ class QueueRecords:
         """Decode a result, and fetch its value, images and files if they are stored as a blob."""
         result, cid = read_result_and_blob(key, version, content, attempts)
         if cid:
-            found = plain_data.decode(await self._access.blobs(partial(content_of, cid)))
+            found = plain_data.decode(await self._access.blobs(partial(read_single_file_blob, cid)))
             return replace(
                 result, value=found["value"], display=found["display"], files=found.get("files", {})
             )

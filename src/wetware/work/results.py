@@ -74,7 +74,7 @@ def pack(
     seconds: float = 0.0,
     large: str = "",
 ) -> bytes:
-    """Encode a result. An oversized value or display is dropped, and the exit reason reports the limit.
+    """Encode a result. A value or rich output that is too large is dropped, and the exit reason says so.
 
     `large` is the CID of the blob from `encode_result_blob`. An item that is stored as a blob is passed as a
     `BlobCid`.

@@ -66,7 +66,7 @@ MAX_REPLICAS: Final = 100
 MAX_INLINE_PROGRAM_BYTES: Final = 64 * 1024
 """The maximum size of a program in the version's record. A larger program is stored as a blob."""
 MAX_NAME_LENGTH: Final = 200
-REFUSAL_TIMEOUT_SECONDS: Final = 5.0
+WAIT_AFTER_REFUSAL_SECONDS: Final = 5.0
 """How long `ready` waits for another node to start a replica after one node has refused it."""
 MAX_CONSECUTIVE_EXITS: Final = 3
 """The number of consecutive exits after which `ready` reports a replica as failing."""
@@ -197,7 +197,7 @@ class Service:
         return exported(ServiceObject(self))
 
     async def _with_service_records(self, request: Callable[[Store], Awaitable[T]]) -> T:
-        return await self._access.with_records(lambda work: request(work.narrowed(f"{self.name}/")))
+        return await self._access.call_with_record_store(lambda work: request(work.narrowed(f"{self.name}/")))
 
     @renamed_keywords(copies="replicas")
     async def run(
@@ -373,7 +373,7 @@ class Service:
                         raise RemoteError(f"{self.name}: {state}{_last_output_suffix(state)}")
                     if state.settled:
                         return state
-                    deadline = held.when() or asyncio.get_running_loop().time() + REFUSAL_TIMEOUT_SECONDS
+                    deadline = held.when() or asyncio.get_running_loop().time() + WAIT_AFTER_REFUSAL_SECONDS
                     held.reschedule(deadline if _is_replica_blocked(state) else None)
         except TimeoutError:
             if not held.expired():
@@ -523,7 +523,7 @@ def _last_output_suffix(state: ServiceState) -> str:
 async def services(access: Access) -> list[ServiceState]:
     """Return the states of an account's services."""
     states = []
-    for name in (await access.with_records(list_queues_and_services))[1]:
+    for name in (await access.call_with_record_store(list_queues_and_services))[1]:
         with contextlib.suppress(LocalError):  # it was removed meanwhile
             states.append(await Service(access, name).state())
     return states

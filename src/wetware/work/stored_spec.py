@@ -48,7 +48,7 @@ class CommonWorkSpec(TypedDict, total=False):
 
 
 def stored_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[str, Any]:
-    """Convert spawn arguments to plain data for the store, referring to a node's resources by name.
+    """Convert spawn arguments to storable plain data, in which a node's resources are replaced by names.
 
     Args:
         spec: the arguments.

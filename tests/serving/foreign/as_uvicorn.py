@@ -129,7 +129,7 @@ class Protocol(asyncio.Protocol):
 
     def run_later(self, with_delay):
         self.now += with_delay
-        self._connection.tick(self.now)
+        self._connection.check_deadlines(self.now)
 
     # --- the channel
     def receive(self, arrived, _ended):
@@ -146,13 +146,14 @@ class Protocol(asyncio.Protocol):
             self._arrived(content)
 
     # --- the site
-    def connected(self, _connection):
+    def on_client_connected(self, _connection):
         pass
 
-    disconnected = on_response_done = on_worker_free = started = lost = connected
+    on_client_disconnected = on_response_done = on_client_connected
+    on_worker_free = on_worker_started = on_worker_lost = on_client_connected
 
     def dispatch(self, asked):
-        self._worker.begin([asked])
+        self._worker.send_requests([asked])
 
 
 httptools_impl.HttpToolsProtocol = Protocol

@@ -17,7 +17,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, Protocol
 
-from wetware.base.loop_turns import TurnCallbacks
+from wetware.base.loop_turns import SameIterationCallbacks
 
 if TYPE_CHECKING:
     import asyncio
@@ -56,7 +56,7 @@ class WriteBatcher:
     def __init__(self, loop: asyncio.AbstractEventLoop, agenda: CallbackQueue) -> None:
         self._loop = loop
         self._agenda = agenda
-        self._callbacks = TurnCallbacks(loop, "unexpected error while processing a message")
+        self._callbacks = SameIterationCallbacks(loop, "unexpected error while processing a message")
         self._pending_writers: list[_Flushable] = []
         self._flush_due = False
         self.reading = False
@@ -90,7 +90,7 @@ class WriteBatcher:
                         break
                     callbacks.run_first_ready_callback()
                 elif pending:
-                    callbacks.call(pending.popleft())
+                    callbacks.run_callback(pending.popleft())
                 else:
                     break
         finally:
@@ -114,7 +114,7 @@ class WriteBatcher:
             self._agenda.run()  # capabilities that this turn's tasks dropped are released in the same write
         writing, self._pending_writers = self._pending_writers, []
         for connection in writing:
-            self._callbacks.call(connection.flush_pending_output)
+            self._callbacks.run_callback(connection.flush_pending_output)
 
     def flush_if_idle(self) -> None:
         """Flush if the loop has nothing else to run."""

@@ -106,13 +106,13 @@ class Discovery:
                 seen = now
                 if self._detect_address_change():
                     call = ExponentialBackoff(_MIN_RETRY_SECONDS, 30.0, self._random)
-            if self._local is not None and look.claim_attempt(now):
+            if self._local is not None and look.start_attempt_if_due(now):
                 self._greet_local_nodes(now)
-            if self._groups and call.claim_attempt(now):
+            if self._groups and call.start_attempt_if_due(now):
                 self._greet_multicast_groups()
             async with asyncio.TaskGroup() as calls:  # a slow DNS lookup must not delay the others
                 for address in self._static:
-                    if self._backoff(address).claim_attempt(now):
+                    if self._backoff(address).start_attempt_if_due(now):
                         calls.create_task(self._greet_static_address(address))
             waits = [self._backoff(address).next for address in self._static]
             waits += [look.next] if self._local is not None else []
@@ -172,7 +172,7 @@ class Discovery:
             del self._backoffs[gone]
         due = [entry for entry in absent if self._backoff(entry).is_due(now)]
         for entry in self._random.sample(due, min(len(due), _GREETINGS_PER_SCAN)):
-            self._backoff(entry).claim_attempt(now)
+            self._backoff(entry).start_attempt_if_due(now)
             self._membership.greet((entry.address.host, entry.address.port))
 
     async def _greet_static_address(self, address: Address) -> None:

@@ -167,7 +167,9 @@ class BackupReader:
     def pieces(self, cid: BlobCid, first: int, count: int) -> bytes:
         """Return `count` consecutive chunks of a blob. Their total size is at most `MAX_BATCH_BYTES`."""
         manifest = self.manifest(cid)
-        pieces = list(manifest.run(first, count)) if 0 < count <= manifest.count - first else []
+        pieces = (
+            list(manifest.consecutive_pieces(first, count)) if 0 < count <= manifest.count - first else []
+        )
         keys = [manifest.key(piece.entry) for piece in pieces]
         if (
             not pieces

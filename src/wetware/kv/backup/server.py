@@ -186,7 +186,7 @@ class _SnapshotServer(Snapshot_Server):
         if await asyncio.to_thread(fetcher.store.manifest, blob) is not None:
             return {"source": SourceServer(self._blobs)}
         if (peers := fetcher.peers) is not None:
-            for peer in list(peers.others()):
+            for peer in list(peers.peer_ids()):
                 with contextlib.suppress(WetwareError, TimeoutError):
                     async with asyncio.timeout(PEER_TIMEOUT_SECONDS):
                         source = await peers.blobs(peer)

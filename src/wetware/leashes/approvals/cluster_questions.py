@@ -68,7 +68,7 @@ class ClusterApprovals:
 
         def sources() -> dict[str, ApprovalSource]:
             peers = self._peers()
-            others = [] if peers is None else peers.others()
+            others = [] if peers is None else peers.peer_ids()
             for gone in known.keys() - set(others):
                 del known[gone]
             for peer in others:

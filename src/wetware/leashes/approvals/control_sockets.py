@@ -1,4 +1,4 @@
-"""Control sockets, through which `ww approve` and `ww ui` reach a user's local programs without a node.
+"""Control sockets, which connect `ww approve` and `ww ui` directly to a user's programs on this machine.
 
 Invariants:
 

@@ -34,7 +34,7 @@ from wetware.schema.program_capnp import Program_Server
 
 if TYPE_CHECKING:
     from wetware.leashes.approvals.question import Question
-    from wetware.leashes.visible_leashes import VisibleLeash
+    from wetware.leashes.visible_leashes import LeashStatus
 
 __all__ = ["local_approval_requests", "program_name", "register_leash"]
 
@@ -46,7 +46,7 @@ class _ControlServer(Program_Server):
 
     def __init__(self) -> None:
         self.open_questions = PendingApprovals(opened=self._on_new_request)
-        self.shown: list[VisibleLeash] = []
+        self.shown: list[LeashStatus] = []
         self._serve_task: asyncio.Task[None] | None = None
 
     async def questions(self, *, context: Any) -> Any:
@@ -78,7 +78,7 @@ class _ControlServer(Program_Server):
             ):  # a request may have arrived while the socket was closing
                 async with Vat(self) as vat, listen_on_control_socket(vat):
                     while await self._has_leashes_or_requests():
-                        await self.open_questions.changed()
+                        await self.open_questions.wait_for_change()
         except WetwareError as error:
             log.warning("`ww approve` and `ww ui` cannot reach this program: %s", error)
 
@@ -100,7 +100,7 @@ def local_approval_requests() -> PendingApprovals:
     return _control_server().open_questions
 
 
-def register_leash(leash: VisibleLeash) -> None:
+def register_leash(leash: LeashStatus) -> None:
     """List a revocable proxy (leash) in the user's `ww ui` until this program exits."""
     here = _control_server()
     here.shown.append(leash)
@@ -117,7 +117,7 @@ def program_name() -> str:
 
 
 def _is_current_user(name: str) -> bool:
-    """Return whether `name` addresses the user who runs this program."""
+    """Return whether the recipient `name` refers to the user who runs this program."""
     if not name:
         return True
     with contextlib.suppress(OSError, KeyError):  # a user without a name, as in a container

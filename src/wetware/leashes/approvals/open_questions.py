@@ -56,7 +56,7 @@ class PendingApprovals:
     def __init__(
         self, clock: Callable[[], float] = time.monotonic, opened: Callable[[Question], object] | None = None
     ) -> None:
-        self.silent: Sequence[str] = ()
+        self.unreachable_sources: Sequence[str] = ()
         self._clock = clock
         self._opened = opened
         self._open: dict[str, _PendingApproval] = {}
@@ -147,7 +147,7 @@ class PendingApprovals:
             self._open.pop(abandoned_at.question.id, None)
 
     def drop(self, requester: object) -> None:
-        """Remove all requests of a requester that can no longer use an answer."""
+        """Remove all approval requests that `requester` has made, because it no longer needs the answers."""
         self._open = {name: each for name, each in self._open.items() if each.requester != requester}
         self._notify_watchers()
 
@@ -168,7 +168,7 @@ class PendingApprovals:
         self._notify_watchers()
         return True
 
-    async def changed(self) -> None:
+    async def wait_for_change(self) -> None:
         """Wait until a request is opened or answered."""
         watcher = asyncio.get_running_loop().create_future()
         self._watchers.append(watcher)

@@ -67,11 +67,11 @@ class ApprovalSource(Protocol):
     """A collection of open approval requests.
 
     Attributes:
-        silent: The sources that the last `list` could not query, each with the reason.
+        unreachable_sources: The sources that the last `list` could not query, each with the reason.
     """
 
     @property
-    def silent(self) -> Sequence[str]: ...
+    def unreachable_sources(self) -> Sequence[str]: ...
 
     async def list(self) -> Sequence[Question]:
         """Return the open requests, oldest first."""
@@ -82,5 +82,5 @@ class ApprovalSource(Protocol):
         The answer is plain data; True approves and False denies.
         """
 
-    async def changed(self) -> None:
+    async def wait_for_change(self) -> None:
         """Wait until a request is opened or answered. May return spuriously."""

@@ -48,15 +48,19 @@ class QuestionsServer(Questions_Server):
         """Return the open requests, waiting until their version differs from `after` (a long poll)."""
         source, end = self._source, asyncio.get_running_loop().time() + LONG_POLL_SECONDS
         while True:
-            change = asyncio.ensure_future(source.changed()) if after else None
+            change = asyncio.ensure_future(source.wait_for_change()) if after else None
             try:
                 await asyncio.sleep(0)  # let the watcher register before listing, or a change could be missed
                 found = await source.list()
-                version = _version(found)
+                version = _hash_question_ids(found)
                 left = end - asyncio.get_running_loop().time()
                 if change is None or version != after or left <= 0:
-                    questions = [_fields(question) for question in found]
-                    return {"questions": questions, "version": version, "silent": list(source.silent)}
+                    questions = [_encode_question(question) for question in found]
+                    return {
+                        "questions": questions,
+                        "version": version,
+                        "silent": list(source.unreachable_sources),
+                    }
                 await asyncio.wait([change], timeout=left)
             finally:
                 if change is not None:
@@ -71,12 +75,12 @@ class QuestionsServer(Questions_Server):
         return {"known": await self._source.answer(id, answer)}
 
 
-def _version(questions: Sequence[Question]) -> int:
+def _hash_question_ids(questions: Sequence[Question]) -> int:
     names = "\n".join(question.id for question in questions)
     return int.from_bytes(hashlib.blake2b(names.encode(), digest_size=8).digest())
 
 
-def _fields(question: Question) -> dict[str, object]:
+def _encode_question(question: Question) -> dict[str, object]:
     return {
         "id": question.id,
         "to": question.to,
@@ -95,25 +99,25 @@ class RemoteQuestions:
         find: Returns the capability, reconnecting if necessary.
 
     Attributes:
-        silent: The sources that the last `list` could not query, each with the reason.
+        unreachable_sources: The sources that the last `list` could not query, each with the reason.
     """
 
     def __init__(self, find: Callable[[], Awaitable[Questions]]) -> None:
         self._find = find
         self._version = 0
-        self.silent: Sequence[str] = ()
+        self.unreachable_sources: Sequence[str] = ()
 
     async def list(self) -> Sequence[Question]:
         """Return the open requests for this account, oldest first."""
         return await self._read(0)
 
-    async def changed(self) -> None:
+    async def wait_for_change(self) -> None:
         """Wait until the requests differ from the last `list`, or the long poll times out."""
         await self._read(self._version)
 
     async def _read(self, after: int) -> Sequence[Question]:
         answer = await (await self._find()).list(after=after)
-        self._version, self.silent = answer.version, list(answer.silent)
+        self._version, self.unreachable_sources = answer.version, list(answer.silent)
         return [_decode_question(each) for each in answer.questions]
 
     async def answer(self, question: str, answer: object) -> bool:

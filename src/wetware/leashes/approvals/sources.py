@@ -3,7 +3,7 @@
 Invariants:
 
 1. An account can see and answer only the requests that are addressed to it.
-2. A failing source does not hide the others, and is reported in `silent`.
+2. A failing source does not hide the others, and is reported in `unreachable_sources`.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ class AddresseeFilter:
     def __init__(self, source: ApprovalSource, is_addressee: Callable[[str], bool]) -> None:
         self._source = source
         self._is_addressee = is_addressee
-        self.silent: Sequence[str] = ()
+        self.unreachable_sources: Sequence[str] = ()
 
     async def list(self) -> Sequence[Question]:
         """See `ApprovalSource.list`."""
@@ -47,9 +47,9 @@ class AddresseeFilter:
         mine = any(each.id == question for each in await self.list())
         return mine and await self._source.answer(question, answer)
 
-    async def changed(self) -> None:
-        """See `ApprovalSource.changed`."""
-        await self._source.changed()
+    async def wait_for_change(self) -> None:
+        """See `ApprovalSource.wait_for_change`."""
+        await self._source.wait_for_change()
 
 
 class MergedSource:
@@ -61,7 +61,7 @@ class MergedSource:
 
     def __init__(self, sources: Callable[[], Mapping[str, ApprovalSource]]) -> None:
         self._sources = sources
-        self.silent: Sequence[str] = ()
+        self.unreachable_sources: Sequence[str] = ()
 
     async def list(self) -> Sequence[Question]:
         """See `ApprovalSource.list`."""
@@ -80,9 +80,9 @@ class MergedSource:
             elif isinstance(answer, BaseException):
                 raise answer
             else:
-                silent += source.silent
+                silent += source.unreachable_sources
                 found |= {question.id: question for question in answer}
-        self.silent = silent
+        self.unreachable_sources = silent
         return sorted(found.values(), key=lambda question: question.since)
 
     async def answer(self, question: str, answer: object) -> bool:
@@ -100,9 +100,9 @@ class MergedSource:
             raise problem
         return False
 
-    async def changed(self) -> None:
-        """See `ApprovalSource.changed`."""
-        changes = [asyncio.ensure_future(source.changed()) for source in self._sources().values()]
+    async def wait_for_change(self) -> None:
+        """See `ApprovalSource.wait_for_change`."""
+        changes = [asyncio.ensure_future(source.wait_for_change()) for source in self._sources().values()]
         try:
             await asyncio.wait(changes, return_when=asyncio.FIRST_COMPLETED)
         finally:

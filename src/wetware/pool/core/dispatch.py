@@ -3,7 +3,7 @@
     queue = Dispatch()
     queue.seen(nodes, now)                          # periodically
     for order in queue.ask(run, now): ...           # Begin(run, peer): start it on that node
-    for order in queue.ended(run, now): ...         # or `lost`, or `refused`
+    for order in queue.on_run_ended(run, now): ...         # or `lost`, or `refused`
 
 Invariants:
 
@@ -104,17 +104,17 @@ class RunDispatcher:
         self._last_match_time: float | None = None  # when a matching node was last seen
 
     @property
-    def idle(self) -> bool:
+    def is_idle(self) -> bool:
         """Whether the pool has no active or queued runs."""
         return not (self._waiting or +self._running)
 
     @property
-    def waiting(self) -> int:
+    def queued_count(self) -> int:
         """The number of queued runs."""
         return len(self._waiting)
 
     @property
-    def running(self) -> int:
+    def running_count(self) -> int:
         """The number of runs that are currently assigned to nodes."""
         return self._running.total()
 
@@ -130,7 +130,7 @@ class RunDispatcher:
         return self._enqueue(run, now)
 
     def update_nodes(self, nodes: Sequence[Candidate], now: float) -> list[Instruction]:
-        """Update the list of matching nodes. Call this about once a second while not `idle`."""
+        """Update the list of matching nodes. Call this about once a second while not `is_idle`."""
         self._nodes = {node.peer: node for node in nodes}
         self._full_until = {peer: until for peer, until in self._full_until.items() if until > now}
         self._lost = {
@@ -146,7 +146,7 @@ class RunDispatcher:
             return [FailRun(run, "nowhere") for run in given_up]
         return self._start_queued_runs(now)
 
-    def ended(self, run: Run, now: float) -> list[Instruction]:
+    def on_run_ended(self, run: Run, now: float) -> list[Instruction]:
         """Report that a run has finished or was cancelled."""
         self._waiting.pop(run, None)
         if run.peer is not None:
@@ -154,7 +154,7 @@ class RunDispatcher:
             self._unassign(run)
         return self._start_queued_runs(now)
 
-    def lost(self, run: Run, now: float, *, begun: bool) -> list[Instruction]:
+    def on_node_lost(self, run: Run, now: float, *, begun: bool) -> list[Instruction]:
         """Report that a run's node was lost.
 
         Args:
@@ -175,7 +175,7 @@ class RunDispatcher:
             else [FailRun(run, "lost"), *self._start_queued_runs(now)]
         )
 
-    def refused(self, run: Run, now: float) -> list[Instruction]:
+    def on_run_refused(self, run: Run, now: float) -> list[Instruction]:
         """Report that a node refused a run for lack of capacity."""
         peer = self._unassign(run)
         self._full_until[peer] = now + FULL_NODE_BACKOFF_SECONDS

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from wetware.schema.store_capnp import Member
     from wetware.services.blobs.core.blob_cid import BlobCid
     from wetware.services.blobs.server import NodeBlobs
-    from wetware.services.blobs.transfer import Holder
+    from wetware.services.blobs.transfer import BlobProvider
 
 __all__ = ["SessionReplicator"]
 
@@ -103,7 +103,7 @@ class SessionReplicator:
             return True
         owners: list[str] = []
 
-        async def query(holder: Holder) -> None:
+        async def query(holder: BlobProvider) -> None:
             with contextlib.suppress(WetwareError):
                 owners.append((await (await holder.source()).held(cid=cid.binary)).owner)
 

@@ -105,7 +105,7 @@ def read_archive(store: BlobStore, source: Path) -> BlobCid:
                 content = archive.extractfile(member) if member.isreg() else None
                 if content is None:
                     raise InvalidSessionError(f"{source} is not a session archive")
-                upload.file(member.name)
+                upload.start_file(member.name)
                 while chunk := content.read(_READ_CHUNK_BYTES):
                     upload.write(chunk)
         cid = upload.finish()

@@ -118,7 +118,7 @@ class SessionIndex:
             if found["owner"] != self._owner or 0 < expires <= time.time():
                 return None
             cid = BlobCid.parse(found["cid"])
-            stored = self._store.stored(cid)
+            stored = self._store.blob_info(cid)
             if stored is None:
                 return None
             saved, forked = path.stat().st_mtime, bool(found.get("forked"))
@@ -183,7 +183,9 @@ class SessionIndex:
                 raise LocalError(
                     f"a session named {name!r} already exists: remove it, or choose another name"
                 )
-            self._store.hold(cid, Hold(self._owner, "session", private=True), self._max_bytes)
+            self._store.add_hold_within_limit(
+                cid, Hold(self._owner, "session", private=True), self._max_bytes
+            )
             content = {"name": name or str(cid), "owner": self._owner, "cid": str(cid), "expires": expires}
             if forked:
                 content["forked"] = True

@@ -190,9 +190,11 @@ class SessionStore:
         store, limit = (await self._blobs.ensure_open()).store, self._blobs.rights_of(account).limit
 
         def pin(cid: BlobCid) -> None:
-            old, new = store.stored(BlobCid.parse(previous)) if previous else None, store.stored(cid)
+            old, new = store.blob_info(BlobCid.parse(previous)) if previous else None, store.blob_info(cid)
             replaces = old and new and new.size <= old.size + MAX_GROWTH_OVER_LIMIT_BYTES
-            store.hold(cid, Hold(account, "named", private=True), None if replaces else limit)
+            store.add_hold_within_limit(
+                cid, Hold(account, "named", private=True), None if replaces else limit
+            )
 
         return (await self._store_and_pin_blob(saved, pin, account)).cid
 
@@ -205,7 +207,7 @@ class SessionStore:
             return hold == Hold(account, "named", private=True)
 
         def drop() -> None:
-            if store.session_owner(cid) is not None and any(map(is_offer, store.holds.of(cid.hex))):
+            if store.session_owner(cid) is not None and any(map(is_offer, store.holds.read(cid.hex))):
                 # The last session stays as a cache: removing it would remove the interpreter that all share.
                 (store.discard if store.session_count() > 1 else store.release)(cid, is_offer)
 

@@ -222,7 +222,7 @@ class Blobs:
         try:
             from wetware.services.blobs.fetch import fetch_manifest
             from wetware.services.blobs.local_download import LocalDownload
-            from wetware.services.blobs.transfer import Holder, Transfer
+            from wetware.services.blobs.transfer import BlobProvider, Transfer
         except ImportError:
             raise LocalError(
                 "guests cannot save blobs: read the blob instead, or have it mounted as a directory"
@@ -233,10 +233,10 @@ class Blobs:
         copy = await asyncio.to_thread(LocalDownload, name, manifest, path)
         transfer = Transfer(name, copy, on_progress=on_progress)
         transfer.search_finished = True
-        transfer.offer(Holder("the node", self.capability))
+        transfer.add_peer(BlobProvider("the node", self.capability))
         if not await transfer.run():
             raise WetwareError(
-                f"the blob {name} cannot be copied: " + "; ".join(transfer.drop_reasons().values())
+                f"the blob {name} cannot be copied: " + "; ".join(transfer.dropped_peers().values())
             )
         await asyncio.to_thread(copy.finish)
         return path

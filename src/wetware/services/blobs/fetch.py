@@ -25,12 +25,12 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import ClosedError, WetwareError
-from wetware.services.blobs.core.access import NODE_VIEWER, Access, Hold, Viewer
+from wetware.services.blobs.core.access import NODE_PRINCIPAL, BlobReadAccess, Hold, Principal
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.core.manifest import Manifest
 from wetware.services.blobs.incoming import BusyError, IncomingBlob, WrongPieceError
 from wetware.services.blobs.store import NoBlobError
-from wetware.services.blobs.transfer import REQUEST_TIMEOUT_SECONDS, Holder, Transfer
+from wetware.services.blobs.transfer import REQUEST_TIMEOUT_SECONDS, BlobProvider, Transfer
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable
@@ -54,7 +54,7 @@ MAX_HOLDERS_IN_ERROR: Final = 8
 class BlobPeers(Protocol):
     """The cluster operations that are needed to fetch blobs."""
 
-    def others(self) -> Iterable[PeerId]:
+    def peer_ids(self) -> Iterable[PeerId]:
         """Return the peer ids of the other nodes."""
 
     async def blobs(self, peer: PeerId) -> BlobSource:
@@ -74,7 +74,7 @@ class BlobFetcher:
     def __init__(self, store: BlobStore) -> None:
         self.store = store
         self.peers: BlobPeers | None = None
-        self._in_progress: dict[tuple[BlobCid, Viewer], _Fetch] = {}
+        self._in_progress: dict[tuple[BlobCid, Principal], _Fetch] = {}
         self._closed = False
 
     async def fetch(
@@ -86,7 +86,7 @@ class BlobFetcher:
         slots: asyncio.Semaphore | None = None,
         pin: Callable[[BlobCid], None] | None = None,
         private: bool = False,
-        viewer: Viewer = NODE_VIEWER,
+        viewer: Principal = NODE_PRINCIPAL,
     ) -> None:
         """Fetch a blob into the store, unless it is already there.
 
@@ -108,8 +108,8 @@ class BlobFetcher:
         while True:
             if self._closed:
                 raise ClosedError("cannot fetch the blob: this node is closing")
-            if not await asyncio.to_thread(self.has, cid, viewer, claim=source is not None):
-                await self._join(cid, source, on_progress, slots, viewer, private=private)
+            if not await asyncio.to_thread(self.has_local_blob, cid, viewer, claim=source is not None):
+                await self._join_or_start_fetch(cid, source, on_progress, slots, viewer, private=private)
             if pin is None:
                 return
             try:
@@ -118,7 +118,7 @@ class BlobFetcher:
                 continue  # the blob was evicted before it could be pinned
             return
 
-    def has(self, cid: BlobCid, viewer: Viewer, *, claim: bool = False) -> bool:
+    def has_local_blob(self, cid: BlobCid, viewer: Principal, *, claim: bool = False) -> bool:
         """Return True if this node stores the blob and the viewer may fetch it.
 
         With `claim`, also record the viewer as a user of the blob (see `Hold`). Blocks on disk I/O.
@@ -127,22 +127,22 @@ class BlobFetcher:
         if manifest is None or not viewer.account:
             return manifest is not None
         with self.store.locked():
-            access = self.store.access(cid)
+            access = self.store.access_rights(cid)
             if access is None or not viewer.can_fetch(access):
                 return False
             if claim and not access.unclaimed:
                 self.store.add_hold(cid, Hold(viewer.account, "cached", viewer.private), manifest.size)
             return True
 
-    async def readable(self, cid: BlobCid, viewer: Viewer) -> bool | None:
+    async def is_readable_on_any_node(self, cid: BlobCid, viewer: Principal) -> bool | None:
         """Return whether the viewer may read a blob on at least one node.
 
         Return None if no reachable node has the blob.
         """
-        here = await asyncio.to_thread(self.store.access, cid)
+        here = await asyncio.to_thread(self.store.access_rights, cid)
         found = [] if here is None else [viewer.can_read(here)]
 
-        async def query(holder: Holder) -> None:
+        async def query(holder: BlobProvider) -> None:
             with contextlib.suppress(WetwareError, TimeoutError):
                 async with asyncio.timeout(QUERY_TIMEOUT_SECONDS):
                     answer = await (await holder.source()).held(cid=cid.binary)
@@ -153,13 +153,13 @@ class BlobFetcher:
             await query_nodes(self.peers, query)
         return any(found) if found else None
 
-    async def _join(
+    async def _join_or_start_fetch(
         self,
         cid: BlobCid,
         source: BlobSource | None,
         on_progress: Callable[[int, int], None] | None,
         slots: asyncio.Semaphore | None,
-        viewer: Viewer,
+        viewer: Principal,
         *,
         private: bool,
     ) -> None:
@@ -173,7 +173,7 @@ class BlobFetcher:
                 cid, self, slots or asyncio.Semaphore(), viewer, private=private
             )
         if source is not None:
-            fetch.offer(Holder("the sender", source))
+            fetch.add_peer(BlobProvider("the sender", source))
         if on_progress is not None:
             fetch.progress_callbacks.append(on_progress)
         fetch.waiting += 1
@@ -202,7 +202,13 @@ class _Fetch:
     """The fetch of one blob, shared by all callers that wait for it."""
 
     def __init__(
-        self, cid: BlobCid, fetcher: BlobFetcher, slots: asyncio.Semaphore, viewer: Viewer, *, private: bool
+        self,
+        cid: BlobCid,
+        fetcher: BlobFetcher,
+        slots: asyncio.Semaphore,
+        viewer: Principal,
+        *,
+        private: bool,
     ) -> None:
         self._viewer = viewer
         self.cid = cid
@@ -211,18 +217,20 @@ class _Fetch:
         self.progress_callbacks: list[Callable[[int, int], None]] = []
         self._fetcher = fetcher
         self._slots = slots
-        self._holders: dict[Holder, bytes | None] = {}  # holder -> bitmap of its pieces, or None for all
+        self._holders: dict[
+            BlobProvider, bytes | None
+        ] = {}  # holder -> bitmap of its pieces, or None for all
         self._failures: dict[str, str] = {}  # holder name -> why it failed
         self._holders_changed = asyncio.Event()
         self._search_finished = False
         self._transfer: Transfer | None = None
         self.task = asyncio.get_running_loop().create_task(self._run(), name=f"fetch {cid}")
 
-    def offer(self, holder: Holder, pieces: bytes | None = None) -> None:
+    def add_peer(self, holder: BlobProvider, pieces: bytes | None = None) -> None:
         """Add a peer to download from, or update the bitmap of its pieces (None if it has all pieces)."""
         self._holders[holder] = pieces
         if self._transfer is not None:
-            self._transfer.offer(holder, pieces)
+            self._transfer.add_peer(holder, pieces)
         self._holders_changed.set()
 
     async def _run(self) -> None:
@@ -261,16 +269,16 @@ class _Fetch:
                 return await uninterrupted(claiming, IncomingBlob.close)
             except BusyError:
                 await asyncio.sleep(POLL_INTERVAL_SECONDS)
-            if await asyncio.to_thread(self._fetcher.has, self.cid, self._viewer, claim=True):
+            if await asyncio.to_thread(self._fetcher.has_local_blob, self.cid, self._viewer, claim=True):
                 return None
 
     async def _receive(self, incoming: IncomingBlob) -> None:
         transfer = self._transfer = Transfer(self.cid, incoming, on_progress=self._report_progress)
         transfer.search_finished = self._search_finished
         for holder, pieces in self._holders.items():
-            transfer.offer(holder, pieces)
+            transfer.add_peer(holder, pieces)
         if not await transfer.run():
-            self._failures |= transfer.drop_reasons()
+            self._failures |= transfer.dropped_peers()
             raise self._not_found_error()
 
     def _report_progress(self, done: int, total: int) -> None:
@@ -292,7 +300,7 @@ class _Fetch:
             for holder in [holder for holder, pieces in self._holders.items() if pieces is not None]:
                 await self._query_pieces(holder)
 
-    async def _query_pieces(self, holder: Holder) -> None:
+    async def _query_pieces(self, holder: BlobProvider) -> None:
         try:
             async with asyncio.timeout(QUERY_TIMEOUT_SECONDS):
                 answer = await (await holder.source()).held(cid=self.cid.binary)
@@ -305,13 +313,13 @@ class _Fetch:
             if (answer.all or len(answer.pieces)) and self._viewer.can_fetch(access):
                 if access.private and self._viewer.account:  # the copy must be as private as the original
                     self._viewer = self._viewer._replace(private=True)
-                self.offer(holder, None if answer.all else bytes(answer.pieces))
+                self.add_peer(holder, None if answer.all else bytes(answer.pieces))
             else:
                 self._failures[holder.name] = "does not have it"
 
     async def _fetch_first_valid_manifest(self) -> Manifest:
         """Return the manifest from the first peer that sends a valid one."""
-        asked: set[Holder] = set()
+        asked: set[BlobProvider] = set()
         while True:
             self._holders_changed.clear()
             sought = self._search_finished
@@ -340,18 +348,20 @@ class _Fetch:
         )
 
 
-def _parse_access(answer: Any) -> Access:
+def _parse_access(answer: Any) -> BlobReadAccess:
     """Read a blob's access rights from a node's response to the `held` RPC call."""
     if answer.owner:
-        return Access(frozenset((answer.owner,)), private=True, session=True)
+        return BlobReadAccess(frozenset((answer.owner,)), private=True, session=True)
     holders = frozenset(answer.holders)
     # Private without any holder: the saved session of a node.
-    return Access(holders, answer.private, answer.private and not holders, answer.unclaimed)
+    return BlobReadAccess(holders, answer.private, answer.private and not holders, answer.unclaimed)
 
 
-async def query_nodes(peers: BlobPeers, ask: Callable[[Holder], Awaitable[object]]) -> None:
+async def query_nodes(peers: BlobPeers, ask: Callable[[BlobProvider], Awaitable[object]]) -> None:
     """Call `ask` for every other node of the cluster, `MAX_CONCURRENT_QUERIES` at a time."""
-    rest = iter([Holder(f"node {peer}", connect=partial(peers.blobs, peer)) for peer in peers.others()])
+    rest = iter(
+        [BlobProvider(f"node {peer}", connect=partial(peers.blobs, peer)) for peer in peers.peer_ids()]
+    )
 
     async def worker() -> None:
         for holder in rest:  # the workers share this iterator

@@ -20,16 +20,16 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
     from pathlib import Path
 
-__all__ = ["STORE_REFERENCE_LABEL", "HoldFiles"]
+__all__ = ["STORE_REFERENCE_LABEL", "HoldRecordStore"]
 
 STORE_REFERENCE_LABEL: Final = "named by the store"
 """The name that listings show for a blob that the key-value store refers to (`kv/named_blobs.py`)."""
 _SESSION_HOLD_LABEL: Final = "sessions"
-_HOLD_FOLDERS: Final = ("pins", "cached")
+_HOLD_RECORD_FOLDERS: Final = ("pins", "cached")
 _HOLD_PRECEDENCE: Final = ("session", "pin", "named", "cached")
 
 
-class HoldFiles:
+class HoldRecordStore:
     """Stores which accounts use each blob (the `Hold` records) on disk.
 
     Callers of `write` and `all` must have acquired the blob store's lock. `write` calls `on_change` with the
@@ -38,22 +38,22 @@ class HoldFiles:
 
     def __init__(self, root: Path, on_change: Callable[[str], object]) -> None:
         self._on_change = on_change
-        self._folders = [root / name for name in _HOLD_FOLDERS]
+        self._folders = [root / name for name in _HOLD_RECORD_FOLDERS]
         self._index: dict[str, list[Hold]] = {}
         self._indexed_at: list[int] = []
 
-    def of(self, digest: str) -> list[Hold]:
+    def read(self, digest: str) -> list[Hold]:
         """Read a blob's `Hold` records from disk."""
         return [hold for folder in self._folders for hold in _read(folder / digest)]
 
     def all(self) -> Mapping[str, Sequence[Hold]]:
-        """Return the holds on all blobs, by digest.
+        """Return the `Hold` records of every blob, keyed by the blob's digest.
 
         The cache is reloaded if another process has changed a hold.
         """
         if (changed := self._folder_mtimes()) != self._indexed_at:
             names = {name for folder in self._folders for name in os.listdir(folder)}  # noqa: PTH208 - many
-            self._index = {name: self.of(name) for name in names if not name.startswith(".")}
+            self._index = {name: self.read(name) for name in names if not name.startswith(".")}
             self._indexed_at = changed
         return self._index
 

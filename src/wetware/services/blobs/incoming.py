@@ -30,7 +30,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.base.locks import lock
 from wetware.base.secret_files import write_private
 from wetware.errors import LimitError, RemoteError
-from wetware.services.blobs.core.access import NODE_VIEWER, Access, Hold, Viewer
+from wetware.services.blobs.core.access import NODE_PRINCIPAL, BlobReadAccess, Hold, Principal
 from wetware.services.blobs.core.blob_cid import DIGEST_SIZE, digest_of
 from wetware.services.blobs.core.manifest import PIECE_BYTES
 from wetware.services.blobs.space import RESERVATION_FILE, size_on_disk
@@ -46,7 +46,7 @@ if TYPE_CHECKING:
 __all__ = ["BusyError", "IncomingBlob", "WrongPieceError", "checked_pieces"]
 
 _ZERO_PIECE_DIGEST: Final = digest_of(bytes(PIECE_BYTES))
-_GLOBAL_SYNC_FILE_COUNT: Final = 64
+_MIN_FILES_FOR_GLOBAL_SYNC: Final = 64
 """With this many new files or more, one `sync` of all file systems replaces an `fsync` per file."""
 
 
@@ -69,7 +69,7 @@ class IncomingBlob:
         viewer: the account that sends or fetches the blob. It is recorded as a user of the blob (see `Hold`).
 
     Attributes:
-        here: one byte per piece: 1 if the piece need not be fetched.
+        present_pieces: one byte per piece: 1 if the piece need not be fetched.
         access: who can read the pieces during the transfer.
 
     Raises:
@@ -84,7 +84,7 @@ class IncomingBlob:
         manifest: Manifest,
         *,
         private: bool = False,
-        viewer: Viewer = NODE_VIEWER,
+        viewer: Principal = NODE_PRINCIPAL,
     ) -> None:
         self.manifest = manifest
         self._store = store
@@ -92,19 +92,19 @@ class IncomingBlob:
         self._viewer = viewer
         self._hidden: set[str] = set()
         holders = frozenset(() if manifest.session else (viewer.account,))
-        self.access = Access(holders, private or viewer.private or manifest.session, manifest.session)
+        self.access = BlobReadAccess(holders, private or viewer.private or manifest.session, manifest.session)
         self._cid = cid
         self._folder = store.root / "incoming" / cid.hex
         self._contents = manifest.contents()
         self._lock = threading.Lock()
-        self.here = bytearray(manifest.count)
+        self.present_pieces = bytearray(manifest.count)
         self._missing: dict[str, int] = {}  # content key -> number of missing pieces
         self._sparse: set[str] = set()  # contents with all-zero pieces, which are not written
         self._descriptor = -1
         with store.locked():
             self._lock_and_reserve_space()
         try:
-            self._prepare()
+            self._mark_available_pieces()
         except BaseException:
             self.close()
             raise
@@ -147,13 +147,13 @@ class IncomingBlob:
             file.truncate(size)
 
     # --- reusing local data ---
-    def _prepare(self) -> None:
+    def _mark_available_pieces(self) -> None:
         """Mark the pieces that need not be fetched."""
         for number, entry in enumerate(self.manifest.entries):
             pieces = self.manifest.pieces_of(number)
             key = self.manifest.key(number) if entry.size else ""
             if key not in self._missing or self._contents[key] != number:
-                self.here[pieces.start : pieces.stop] = b"\1" * len(pieces)
+                self.present_pieces[pieces.start : pieces.stop] = b"\1" * len(pieces)
         begun = set(os.listdir(self._folder))  # noqa: PTH208 - as above
         for key in self._missing:
             number = self._contents[key]
@@ -170,11 +170,11 @@ class IncomingBlob:
         entry = self.manifest.entries[self._contents[key]]
         numbers = self.manifest.pieces_of(self._contents[key])
         with (self._folder / key).open("rb") as file:
-            for piece in self.manifest.run(numbers.start, len(numbers)):
+            for piece in self.manifest.consecutive_pieces(numbers.start, len(numbers)):
                 number = numbers.start + piece.number
-                if not self.here[number] and digest_of(file.read(piece.size)) == entry.content.digest(
-                    piece.number
-                ):
+                if not self.present_pieces[number] and digest_of(
+                    file.read(piece.size)
+                ) == entry.content.digest(piece.number):
                     self._mark_piece_written(key, number)
                 file.seek(piece.offset + piece.size)
 
@@ -185,8 +185,8 @@ class IncomingBlob:
             numbers = self.manifest.pieces_of(self._contents[key])
             content = self.manifest.entries[self._contents[key]].content
             if len(numbers) > 1:
-                for piece in self.manifest.run(numbers.start, len(numbers)):
-                    if not self.here[numbers.start + piece.number]:
+                for piece in self.manifest.consecutive_pieces(numbers.start, len(numbers)):
+                    if not self.present_pieces[numbers.start + piece.number]:
                         wanted[content.digest(piece.number)] = numbers.start + piece.number
         if not wanted:
             return
@@ -214,11 +214,11 @@ class IncomingBlob:
                             del wanted[digest]
 
     # --- receiving ---
-    def has(self, piece: Piece) -> bool:
+    def has_piece(self, piece: Piece) -> bool:
         """Return whether a piece has been received."""
         key = self.manifest.key(piece.entry)
         first = self.manifest.pieces_of(self._contents[key]).start
-        return bool(self.here[first + piece.number])
+        return bool(self.present_pieces[first + piece.number])
 
     def path(self, key: str) -> Path:
         """Return the temporary path of a file's content. The path is valid until the blob is complete."""
@@ -235,7 +235,7 @@ class IncomingBlob:
         try:
             for number, piece, part in checked_pieces(self.manifest, first, count, content):
                 key = self.manifest.key(piece.entry)
-                if self.here[number]:
+                if self.present_pieces[number]:
                     continue
                 if key != opened:
                     if descriptor >= 0:
@@ -261,23 +261,23 @@ class IncomingBlob:
 
     def _mark_piece_written(self, key: str, number: int) -> None:
         with self._lock:  # two threads that write the same piece must count it once
-            if not self.here[number]:
-                self.here[number] = 1
+            if not self.present_pieces[number]:
+                self.present_pieces[number] = 1
                 self._missing[key] -= 1
 
     # --- finishing ---
     def finish(self) -> None:
         """Move the blob into the store. All its pieces must be present."""
-        assert all(self.here)
+        assert all(self.present_pieces)
         for key in self._sparse:
             with (self._folder / key).open("ab") as file:  # trailing zeros were not written
                 file.truncate(self.manifest.entries[self._contents[key]].size)
         folder, contents = str(self._folder), str(self._store.root / "contents")
         # Sync the contents before writing the manifest. Otherwise a power failure could leave a manifest
         # without its contents: a blob that counts as complete but cannot be read.
-        for key in self._missing if len(self._missing) < _GLOBAL_SYNC_FILE_COUNT else ():
+        for key in self._missing if len(self._missing) < _MIN_FILES_FOR_GLOBAL_SYNC else ():
             _flush_to_disk(f"{folder}/{key}")
-        if len(self._missing) >= _GLOBAL_SYNC_FILE_COUNT:
+        if len(self._missing) >= _MIN_FILES_FOR_GLOBAL_SYNC:
             os.sync()
         manifest = self._store.root / "manifests" / self._cid.hex
         with self._store.locked():
@@ -316,7 +316,7 @@ def checked_pieces(
         WrongPieceError: a piece is corrupt. The pieces before it were yielded.
     """
     view, at = memoryview(content), 0
-    for number, piece in enumerate(manifest.run(first, count), first):
+    for number, piece in enumerate(manifest.consecutive_pieces(first, count), first):
         part = view[at : at + piece.size]
         at += piece.size
         if digest_of(part) != manifest.entries[piece.entry].content.digest(piece.number):

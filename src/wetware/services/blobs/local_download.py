@@ -39,7 +39,7 @@ class LocalDownload:
 
     Attributes:
         manifest: the blob's manifest.
-        here: one byte per piece: 1 if the piece has been written.
+        present_pieces: one byte per piece: 1 if the piece has been written.
 
     Raises:
         LocalError: the target exists, or cannot be created.
@@ -47,7 +47,7 @@ class LocalDownload:
 
     def __init__(self, cid: BlobCid, manifest: Manifest, target: Path) -> None:
         self.manifest = manifest
-        self.here = bytearray(manifest.count)
+        self.present_pieces = bytearray(manifest.count)
         self._target = target
         if os.path.lexists(target):
             raise LocalError(f"{target} already exists: choose another path, or remove it")
@@ -78,9 +78,9 @@ class LocalDownload:
                     f"{entry.path!r} collides with another of the blob's paths on this file system"
                 ) from None
             with path.open("rb") as file:
-                for piece in self.manifest.run(numbers.start, len(numbers)):
+                for piece in self.manifest.consecutive_pieces(numbers.start, len(numbers)):
                     if digest_of(file.read(piece.size)) == entry.content.digest(piece.number):
-                        self.here[numbers.start + piece.number] = 1
+                        self.present_pieces[numbers.start + piece.number] = 1
 
     def write(self, first: int, count: int, content: bytes | memoryview) -> None:
         """Verify and write consecutive pieces. Raises `WrongPieceError` if one is corrupt."""
@@ -90,7 +90,7 @@ class LocalDownload:
                 rest = part
                 while rest:
                     rest = rest[file.write(rest) :]
-            self.here[number] = 1
+            self.present_pieces[number] = 1
 
     def finish(self) -> None:
         """Move the finished download to its target. Raises `LocalError` if the target now exists."""

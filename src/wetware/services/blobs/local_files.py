@@ -72,7 +72,7 @@ class LocalBlob:
         """
         if not 0 < count <= self.manifest.count - first:
             raise LocalError("the requested chunks are out of range for this blob")
-        pieces = list(self.manifest.run(first, count))
+        pieces = list(self.manifest.consecutive_pieces(first, count))
         if sum(piece.size for piece in pieces) > MAX_BATCH_BYTES:
             raise LocalError("the requested chunks do not fit in one message: request fewer")
         read = []

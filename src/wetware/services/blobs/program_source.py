@@ -28,7 +28,7 @@ class ProgramPieces:
         self.manifest = Manifest([Entry("", len(content), pieces)], directory=False)
 
     @classmethod
-    async def of(cls, content: bytes) -> Self:
+    async def from_content(cls, content: bytes) -> Self:
         """Hash a program's pieces.
 
         A large program is hashed in a thread, so that the event loop is not blocked.
@@ -80,7 +80,7 @@ class ProgramSource(BytecodeCache_Server, BlobSource_Server):
             return {}
         async with self._hashing:
             if self._program is None:
-                self._program = await ProgramPieces.of(self._content)
+                self._program = await ProgramPieces.from_content(self._content)
         return {"manifest": self._program.manifest.encode()}
 
     async def held(self, *, cid: Any, context: Any) -> Any:

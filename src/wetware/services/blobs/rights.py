@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.base.units import format_size
 from wetware.errors import LimitError, LocalError
-from wetware.services.blobs.core.access import Hold, Viewer
+from wetware.services.blobs.core.access import Hold, Principal
 from wetware.services.blobs.store import NoBlobError
 
 if TYPE_CHECKING:
@@ -25,21 +25,21 @@ BLOBS_GRANT: Final = "blobs"
 class BlobRights(NamedTuple):
     """An account's access rights to blobs, its storage limit in bytes, and whether it may write."""
 
-    viewer: Viewer
+    viewer: Principal
     limit: int | None = None
     write: bool = True
 
     @classmethod
-    def shared(cls, account: str) -> BlobRights:
+    def for_shared_blobs(cls, account: str) -> BlobRights:
         """Return the rights of an account that was granted `blobs` and has no storage limit."""
-        return cls(Viewer(account, shared=True, private=False))
+        return cls(Principal(account, shared=True, private=False))
 
     @classmethod
-    def of(cls, account: str, grant: Grant) -> BlobRights:
+    def from_grant(cls, account: str, grant: Grant) -> BlobRights:
         """Return the blob access rights that an account's policy grant allows."""
         publishes = BLOBS_GRANT in grant
         reads_shared = publishes or f"{BLOBS_GRANT}:read" in grant or not grant.tenant
-        viewer = Viewer(account, reads_shared, grant.tenant and not publishes, grant.everything)
+        viewer = Principal(account, reads_shared, grant.tenant and not publishes, grant.everything)
         return cls(viewer, grant.limits.blobs, publishes or grant.tenant)
 
 
@@ -79,7 +79,7 @@ class InFlightBytes:
         """Subtract `size` bytes from the account's total."""
         self._size -= size
 
-    def add_while_alive(self, user: object, cid: BlobCid, size: int, limit: int) -> None:
+    def add_for_lifetime_of(self, user: object, cid: BlobCid, size: int, limit: int) -> None:
         """Count a blob's size toward the account's total for as long as the object `user` is alive.
 
         The size is subtracted once all objects that use the blob have been garbage-collected.
@@ -98,7 +98,7 @@ class InFlightBytes:
             self.remove(size)
 
 
-def release_blob(store: BlobStore, cid: BlobCid, viewer: Viewer, *, remove: bool) -> bool:
+def release_blob(store: BlobStore, cid: BlobCid, viewer: Principal, *, remove: bool) -> bool:
     """Unpin or remove a blob for an account. Return False if there was nothing to do. Blocks on disk I/O.
 
     The content is kept while another account or a value in the key-value store still refers to it.
@@ -107,7 +107,7 @@ def release_blob(store: BlobStore, cid: BlobCid, viewer: Viewer, *, remove: bool
         LocalError: the account may not remove any of the blob's `Hold` records, or a program is using the
             blob.
     """
-    access, holds = store.access(cid), store.holds.of(cid.hex)
+    access, holds = store.access_rights(cid), store.holds.read(cid.hex)
     if access is None:
         return False
     if access.session and not viewer.account:

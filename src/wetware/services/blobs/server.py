@@ -27,7 +27,7 @@ from wetware.base.uninterrupted import uninterrupted
 from wetware.capnp.rpc.exceptions import FailedError
 from wetware.errors import LimitError, WetwareError
 from wetware.schema.blobs_capnp import Blobs_Server, Upload_Server
-from wetware.services.blobs.core.access import NODE_VIEWER, Hold, Viewer
+from wetware.services.blobs.core.access import NODE_PRINCIPAL, Hold, Principal
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.core.manifest import Manifest
 from wetware.services.blobs.fetch import BlobFetcher, fetch_manifest
@@ -74,7 +74,7 @@ class NodeBlobs(Generic[K]):
 
     def __init__(self, open_store: Callable[[], BlobStore]) -> None:
         self._open = open_store
-        self.rights_of: Callable[[str], BlobRights] = BlobRights.shared
+        self.rights_of: Callable[[str], BlobRights] = BlobRights.for_shared_blobs
         self._in_flight: weakref.WeakValueDictionary[K | None, InFlightBytes] = weakref.WeakValueDictionary()
         self._open_task: asyncio.Task[BlobFetcher] | None = None
         self._peers: BlobPeers | None = None
@@ -95,19 +95,21 @@ class NodeBlobs(Generic[K]):
         fetcher.peers = self._peers
         return fetcher
 
-    def join(self, peers: BlobPeers | None) -> None:
+    def set_peers(self, peers: BlobPeers | None) -> None:
         """Set the other nodes of the cluster; None outside a cluster."""
         self._peers = peers
         if self._open_task is not None and self._open_task.done() and self._open_task.exception() is None:
             self._open_task.result().peers = peers
 
-    def handle(self, account: K | None = None, rights: BlobRights | None = None) -> BlobsServer:
+    def create_handle(self, account: K | None = None, rights: BlobRights | None = None) -> BlobsServer:
         """Return a blob handle for an account, or for the node itself if `account` is None.
 
         Unless `rights` is given, an account's handle can access the shared blobs.
         """
         if rights is None:
-            rights = BlobRights(NODE_VIEWER) if account is None else BlobRights.shared(str(account))
+            rights = (
+                BlobRights(NODE_PRINCIPAL) if account is None else BlobRights.for_shared_blobs(str(account))
+            )
         transfers = self._transfers.get(account)
         if transfers is None:
             transfers = self._transfers[account] = asyncio.Semaphore(MAX_TRANSFERS_PER_ACCOUNT)
@@ -118,10 +120,10 @@ class NodeBlobs(Generic[K]):
         self._handles.add(holder)
         return BlobsServer(self, holder, write=rights.write)
 
-    def handle_for_grant(self, account: K, grant: Grant) -> BlobsServer | None:
+    def create_handle_for_grant(self, account: K, grant: Grant) -> BlobsServer | None:
         """Return an account's blob handle, or None if the account's grant does not include blobs."""
         granted = grant.tenant or BLOBS_GRANT in grant or f"{BLOBS_GRANT}:read" in grant
-        return self.handle(account, BlobRights.of(str(account), grant)) if granted else None
+        return self.create_handle(account, BlobRights.from_grant(str(account), grant)) if granted else None
 
     def revoke(self, account: K, why: str) -> None:
         """Reject all further calls on an account's handles. The account's blobs are not removed."""
@@ -176,7 +178,7 @@ class BlobsServer(SourceServer, Blobs_Server):
         self._write = write
         self._only_cid = only
 
-    def _check(self, cid: BlobCid | None, *, write: bool = False) -> None:
+    def _check_access(self, cid: BlobCid | None, *, write: bool = False) -> None:
         if self._holder.revoked:
             raise FailedError(self._holder.revoked)
         if write and not self._write:
@@ -185,20 +187,20 @@ class BlobsServer(SourceServer, Blobs_Server):
             raise FailedError(f"this handle is restricted to the blob {self._only_cid}")
 
     @property
-    def _viewer(self) -> Viewer:
+    def _principal(self) -> Principal:
         return self._holder.viewer
 
     async def fetch(
         self, *, cid: Any, source: BlobSource, progress: Progress, pin: bool, name: str, context: Any
     ) -> None:
         blob = BlobCid(bytes(cid))
-        self._check(blob, write=True)
+        self._check_access(blob, write=True)
         store = (await self._blobs.ensure_open()).store
         await self._fetch(blob, source, progress, self._pin_callback(store, name) if pin else None)
 
     def _pin_callback(self, store: BlobStore, name: str) -> Callable[[BlobCid], None]:
-        hold = Hold(self._viewer.account, "pin", self._viewer.private, name)
-        return partial(store.hold, hold=hold, limit=self._holder.limit)
+        hold = Hold(self._principal.account, "pin", self._principal.private, name)
+        return partial(store.add_hold_within_limit, hold=hold, limit=self._holder.limit)
 
     async def _fetch(
         self,
@@ -207,40 +209,40 @@ class BlobsServer(SourceServer, Blobs_Server):
         progress: Progress,
         pin: Callable[[BlobCid], None] | None = None,
     ) -> None:
-        self._check(cid, write=True)
+        self._check_access(cid, write=True)
         fetcher = await self._blobs.ensure_open()
         reporter = _ProgressReporter(progress) if progress else None
         holder, size = self._holder, 0
         if source and holder.limit is not None:  # refuse before the transfer, not after it
             manifest = await fetch_manifest(source, cid)
             await asyncio.to_thread(
-                fetcher.store.check_limit, self._viewer.account, cid, manifest, holder.limit
+                fetcher.store.check_limit, self._principal.account, cid, manifest, holder.limit
             )
             size = manifest.size
         holder.in_flight.add(size, holder.limit)
         try:
             await fetcher.fetch(
-                cid, source or None, reporter, slots=holder.transfers, pin=pin, viewer=self._viewer
+                cid, source or None, reporter, slots=holder.transfers, pin=pin, viewer=self._principal
             )
         finally:
             holder.in_flight.remove(size)
 
     async def list(self, *, after: Any, limit: int, context: Any) -> Any:
-        self._check(self._only_cid)
+        self._check_access(self._only_cid)
         store = (await self._blobs.ensure_open()).store
         start_after, page_size = bytes(after), min(limit or PAGE_SIZE, PAGE_SIZE)
 
         def read_page() -> tuple[list[Any], bool]:
-            hidden, holds = store.sessions(), dict(store.all_holds())
+            hidden, holds = store.saved_session_digests(), dict(store.all_holds())
             cids = [
                 cid
                 for cid in store.cids()
                 if cid.binary > start_after
                 and self._only_cid in (None, cid)
                 and cid.hex not in hidden
-                and self._viewer.can_list(holds.get(cid, ()))
+                and self._principal.can_list(holds.get(cid, ()))
             ]
-            found = (store.stored(cid, self._viewer) for cid in cids[:page_size])
+            found = (store.blob_info(cid, self._principal) for cid in cids[:page_size])
             return [blob for blob in found if blob is not None], len(cids) > page_size
 
         blobs, more = await asyncio.to_thread(read_page)
@@ -262,7 +264,7 @@ class BlobsServer(SourceServer, Blobs_Server):
 
     async def pin(self, *, cid: Any, name: str, context: Any) -> None:
         blob = BlobCid(bytes(cid))
-        self._check(blob, write=True)
+        self._check_access(blob, write=True)
         store = (await self._blobs.ensure_open()).store
         await self._check_readable(store, blob)
         await asyncio.to_thread(self._pin_callback(store, name), blob)
@@ -274,23 +276,23 @@ class BlobsServer(SourceServer, Blobs_Server):
         return {"removed": await self._release(BlobCid(bytes(cid)), remove=True)}
 
     async def _release(self, cid: BlobCid, *, remove: bool) -> bool:
-        self._check(cid, write=True)
+        self._check_access(cid, write=True)
         store = (await self._blobs.ensure_open()).store
-        return await asyncio.to_thread(release_blob, store, cid, self._viewer, remove=remove)
+        return await asyncio.to_thread(release_blob, store, cid, self._principal, remove=remove)
 
     async def read(self, *, cid: Any, path: str, offset: int, limit: int, context: Any) -> Any:
         blob = BlobCid(bytes(cid))
-        self._check(blob)
+        self._check_access(blob)
         store = (await self._blobs.ensure_open()).store
         await self._check_readable(store, blob)
         size = min(limit or MAX_READ_BYTES, MAX_READ_BYTES)
         return {"content": await self._reads.run(partial(store.read, blob, path, offset, size))}
 
     async def upload(self, *, context: Any) -> Any:
-        self._check(None, write=True)
+        self._check_access(None, write=True)
         fetcher = await self._blobs.ensure_open()
         upload = await uninterrupted(
-            asyncio.to_thread(Upload, fetcher.store, self._viewer, self._holder.limit), Upload.close
+            asyncio.to_thread(Upload, fetcher.store, self._principal, self._holder.limit), Upload.close
         )
         try:
             self._holder.acquire_quota(_UPLOAD_QUOTA, upload)
@@ -301,7 +303,7 @@ class BlobsServer(SourceServer, Blobs_Server):
 
     async def directory(self, *, cid: Any, source: BlobSource, progress: Progress, context: Any) -> Any:
         blob = BlobCid(bytes(cid))
-        self._check(blob)
+        self._check_access(blob)
         store = (await self._blobs.ensure_open()).store
         for _ in range(3):
             try:
@@ -325,21 +327,25 @@ class BlobsServer(SourceServer, Blobs_Server):
         An open directory cannot be evicted, so it occupies space just as a pinned blob does.
         """
         if self._holder.limit is not None:
-            stored = await asyncio.to_thread(store.stored, cid, self._viewer)
+            stored = await asyncio.to_thread(store.blob_info, cid, self._principal)
             if stored is not None and not stored.pinned:
-                self._holder.in_flight.add_while_alive(tree, cid, stored.size, self._holder.limit)
+                self._holder.in_flight.add_for_lifetime_of(tree, cid, stored.size, self._holder.limit)
 
     async def missing(self, *, manifest: Any, context: Any) -> Any:
-        self._check(self._only_cid)
+        self._check_access(self._only_cid)
         store, content = (await self._blobs.ensure_open()).store, bytes(manifest)
-        return {"size": await self._reads.run(lambda: store.missing(Manifest.parse(content), self._viewer))}
+        return {
+            "size": await self._reads.run(
+                lambda: store.missing_bytes(Manifest.parse(content), self._principal)
+            )
+        }
 
     async def read_only(self, *, context: Any) -> Any:
         return {"blobs": BlobsServer(self._blobs, self._holder, write=False, only=self._only_cid)}
 
     async def only(self, *, cid: Any, context: Any) -> Any:
         blob = BlobCid(bytes(cid))
-        self._check(blob)
+        self._check_access(blob)
         return {"blobs": BlobsServer(self._blobs, self._holder, write=False, only=blob)}
 
 
@@ -364,17 +370,17 @@ class UploadServer(Upload_Server):
         self._size = 0
 
     async def file(self, *, path: str, executable: bool, context: Any) -> None:
-        self._handle._check(None, write=True)  # noqa: SLF001 - a part of the handle
-        await asyncio.to_thread(self._upload.file, path, executable=executable)
+        self._handle._check_access(None, write=True)  # noqa: SLF001 - a part of the handle
+        await asyncio.to_thread(self._upload.start_file, path, executable=executable)
 
     async def write(self, *, content: Any, context: Any) -> None:
-        self._handle._check(None, write=True)  # noqa: SLF001 - as above
+        self._handle._check_access(None, write=True)  # noqa: SLF001 - as above
         self._holder.in_flight.add(len(content), self._holder.limit, strict=True)
         self._size += len(content)
         await asyncio.to_thread(self._upload.write, content)
 
     async def finish(self, *, context: Any) -> Any:
-        self._handle._check(None, write=True)  # noqa: SLF001 - as above
+        self._handle._check_access(None, write=True)  # noqa: SLF001 - as above
         try:
             return {"cid": (await asyncio.to_thread(self._upload.finish)).binary}
         finally:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.schema.blobs_capnp import BlobSource_Server
 from wetware.services.blobs.batched_thread import BatchedThreadRunner
-from wetware.services.blobs.core.access import NODE_VIEWER, Access, Viewer
+from wetware.services.blobs.core.access import NODE_PRINCIPAL, BlobReadAccess, Principal
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.store import NoBlobError
 
@@ -30,37 +30,37 @@ class SourceServer(BlobSource_Server):
         self._reads = BatchedThreadRunner()
 
     @property
-    def _viewer(self) -> Viewer:
-        return NODE_VIEWER  # nodes trust each other
+    def _principal(self) -> Principal:
+        return NODE_PRINCIPAL  # nodes trust each other
 
-    def _check(self, cid: BlobCid, *, write: bool = False) -> None:
+    def _check_access(self, cid: BlobCid, *, write: bool = False) -> None:
         """Raise `FailedError` if this handle may not read the blob or, with `write`, may not write it."""
 
     async def _check_readable(self, store: BlobStore, cid: BlobCid) -> None:
         """Raise `NoBlobError` unless the blob is complete and the account can read it."""
-        if self._viewer.account:
-            access = await asyncio.to_thread(store.access, cid)
-            if access is None or not self._viewer.can_read(access):
+        if self._principal.account:
+            access = await asyncio.to_thread(store.access_rights, cid)
+            if access is None or not self._principal.can_read(access):
                 raise NoBlobError(f"the blob {cid} is not on this node")
 
-    async def _find_readable_blob(self, cid: Any) -> tuple[Manifest, Access, bytes | None] | None:
+    async def _find_readable_blob(self, cid: Any) -> tuple[Manifest, BlobReadAccess, bytes | None] | None:
         """Look up a blob, and return None if it is absent or the account cannot read it.
 
         Otherwise return its manifest, its access rights, and flags for the pieces that this node has. The
         flags are None if the blob is complete.
         """
         name = BlobCid(bytes(cid))
-        self._check(name)
+        self._check_access(name)
         store = (await self._blobs.ensure_open()).store
         arriving = store.incoming.get(name)
-        manifest, access = await asyncio.to_thread(lambda: (store.manifest(name), store.access(name)))
+        manifest, access = await asyncio.to_thread(lambda: (store.manifest(name), store.access_rights(name)))
         if manifest is None or access is None:
-            if arriving is None or self._viewer.account:
+            if arriving is None or self._principal.account:
                 return None
-            return arriving.manifest, arriving.access, bytes(arriving.here)
-        if self._viewer.can_read(access):
+            return arriving.manifest, arriving.access, bytes(arriving.present_pieces)
+        if self._principal.can_read(access):
             return manifest, access, None
-        if self._viewer.can_fetch(access):
+        if self._principal.can_fetch(access):
             raise NoBlobError(f"the blob {name} is not on this node")
         return None
 
@@ -76,7 +76,7 @@ class SourceServer(BlobSource_Server):
         answer: dict[str, Any] = {"all": True} if here is None else {"pieces": _pack_bitmap(here)}
         if access.session:
             return {**answer, "owner": max(access.holders, default=""), "private": True}
-        if self._viewer.account:  # it must not learn which other accounts have the same content
+        if self._principal.account:  # it must not learn which other accounts have the same content
             return answer
         return {
             **answer,
@@ -87,7 +87,7 @@ class SourceServer(BlobSource_Server):
 
     async def pieces(self, *, cid: Any, first: int, count: int, context: Any) -> Any:
         name = BlobCid(bytes(cid))
-        self._check(name)
+        self._check_access(name)
         store = (await self._blobs.ensure_open()).store
         await self._check_readable(store, name)
         return {"content": await self._reads.run(partial(store.read_pieces, name, first, count))}

@@ -51,10 +51,10 @@ DISK_BLOCK_BYTES: Final = 4096
 
 _USED_BYTES_FILE: Final = "used"
 """The file that caches the used bytes, with the modification times of the counted folders."""
-_COUNTED_FOLDERS: Final = ("contents", "manifests")
+_DISK_USAGE_FOLDERS: Final = ("contents", "manifests")
 _MAX_INDEXED_CONTENTS: Final = 1 << 18
 """The maximum number of contents in the in-memory index, which then takes about 60 MB."""
-_MAX_VERSION_MTIME_NS: Final = 1_000_000_000 * 1_000_000_000
+_MAX_SYNTHETIC_MTIME_NS: Final = 1_000_000_000 * 1_000_000_000
 """A time in 2001. Earlier modification times of the manifests' folder are versions (invariant 7)."""
 _MAX_REUSED_SESSIONS: Final = 8
 
@@ -95,7 +95,7 @@ class SpaceManager:
         self._indexed_at: int | None = None  # the version of the manifests' folder that the index describes
 
     # --- accounting ---
-    def used(self) -> int:
+    def used_bytes(self) -> int:
         """Return the number of bytes that are stored or reserved by transfers."""
         return self._stored_bytes() + self._reserved_bytes()
 
@@ -109,7 +109,7 @@ class SpaceManager:
             if changed == self._folder_mtimes():
                 return size
         total = 0
-        for part in _COUNTED_FOLDERS:
+        for part in _DISK_USAGE_FOLDERS:
             with os.scandir(self._root / part) as found:
                 for entry in found:
                     with contextlib.suppress(FileNotFoundError):
@@ -118,7 +118,7 @@ class SpaceManager:
         return total
 
     def _folder_mtimes(self) -> list[int]:
-        return [(self._root / part).stat().st_mtime_ns for part in _COUNTED_FOLDERS]
+        return [(self._root / part).stat().st_mtime_ns for part in _DISK_USAGE_FOLDERS]
 
     def _manifests_mtime(self) -> int:
         return (self._root / "manifests").stat().st_mtime_ns
@@ -138,7 +138,7 @@ class SpaceManager:
         is_indexed, self._indexed_at = self._manifests_mtime() == self._indexed_at, None
         yield changes
         with contextlib.suppress(OSError):  # the folder is then listed again
-            version = secrets.randbelow(_MAX_VERSION_MTIME_NS)
+            version = secrets.randbelow(_MAX_SYNTHETIC_MTIME_NS)
             os.utime(self._root / "manifests", ns=(version, version))
             self._indexed_at = self._manifests_mtime() if is_indexed else None
         self._save_used_bytes(before + sum(changes))
@@ -155,7 +155,7 @@ class SpaceManager:
         return shutil.disk_usage(self._root).free - DISK_RESERVE_BYTES - self._reserved_bytes()
 
     def _shortfall_bytes(self, needed: int) -> int:
-        return max(self.used() + needed - self.max_bytes, needed - self._free_disk_bytes())
+        return max(self.used_bytes() + needed - self.max_bytes, needed - self._free_disk_bytes())
 
     # --- eviction ---
     def ensure_free_space(self, needed: int) -> None:
@@ -181,7 +181,7 @@ class SpaceManager:
         for cid in self._least_recently_used():
             if freed >= missing:
                 break
-            if self._store.pin_name(cid) is not None or self._is_blob_in_use(cid):
+            if self._store.name_of_pinned_blob(cid) is not None or self._is_blob_in_use(cid):
                 continue
             chosen.append(cid)
             for key, size in self._content_sizes[cid.hex].items():
@@ -254,7 +254,7 @@ class SpaceManager:
                 continue
             self.index_manifest(name, manifest)
         changed = self._manifests_mtime()
-        self._indexed_at = changed if changed < _MAX_VERSION_MTIME_NS else None
+        self._indexed_at = changed if changed < _MAX_SYNTHETIC_MTIME_NS else None
 
     def _incoming_content_keys(self) -> set[str]:
         """Return the content keys of the files that the transfers in progress need."""
@@ -289,7 +289,7 @@ class SpaceManager:
                 self._with_large_files.add(name)
             self._store.accounts.note_change(name)
 
-    def sessions(self) -> frozenset[str]:
+    def session_manifest_names(self) -> frozenset[str]:
         """Return the file names of the manifests that describe saved sessions."""
         self.refresh_index()
         return frozenset(self._sessions)
@@ -299,11 +299,11 @@ class SpaceManager:
         self.refresh_index()
         return len(self._sessions)
 
-    def names(self) -> Collection[str]:
+    def manifest_names(self) -> Collection[str]:
         """Return the names of all manifests in the index. Call `refresh_index` first to update it."""
         return self._content_sizes.keys()
 
-    def sizes(self, name: str) -> Mapping[str, int]:
+    def content_sizes(self, name: str) -> Mapping[str, int]:
         """Return the bytes that a blob adds to a quota, by content key (see `charged_sizes`).
 
         The result reflects the last call of `refresh_index`.

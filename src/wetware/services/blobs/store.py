@@ -37,10 +37,10 @@ from wetware.base.private_directory import private_directory
 from wetware.base.secret_files import write_private
 from wetware.base.units import format_size
 from wetware.errors import LimitError, LocalError, WetwareError
-from wetware.services.blobs.core.access import LEGACY_HOLD, NODE_VIEWER, Access, Hold, Viewer
+from wetware.services.blobs.core.access import LEGACY_HOLD, NODE_PRINCIPAL, BlobReadAccess, Hold, Principal
 from wetware.services.blobs.core.blob_cid import DIGEST_SIZE, BlobCid
 from wetware.services.blobs.core.manifest import MAX_BATCH_BYTES, Manifest
-from wetware.services.blobs.holds import STORE_REFERENCE_LABEL, HoldFiles
+from wetware.services.blobs.holds import STORE_REFERENCE_LABEL, HoldRecordStore
 from wetware.services.blobs.space import DISK_BLOCK_BYTES, SpaceManager, charged_sizes
 from wetware.services.blobs.usage import UsageCounter
 
@@ -58,7 +58,7 @@ _SUBFOLDERS: Final = ("manifests", "contents", "pins", "cached", "incoming", "tr
 _MANIFEST_CACHE_SIZE: Final = 16
 """The number of parsed manifests that are cached in memory."""
 _MAX_NAME_LENGTH: Final = 255
-_MIN_BLOB_COUNT_LIMIT: Final = 1024
+_MIN_BLOBS_ALLOWED_PER_ACCOUNT: Final = 1024
 """The lower bound on the number of blobs that an account may keep.
 
 An account with a larger storage limit may keep one blob per disk block of that limit.
@@ -114,7 +114,7 @@ class BlobStore:
         self.incoming: dict[BlobCid, IncomingBlob] = {}
         self._manifest_cache: OrderedDict[BlobCid, Manifest] = OrderedDict()
         self.accounts = UsageCounter(self)
-        self.holds = HoldFiles(self.root, self.accounts.note_change)
+        self.holds = HoldRecordStore(self.root, self.accounts.note_change)
         with self.locked():
             self._check_format()
         self.space = SpaceManager(self, max_bytes)
@@ -187,11 +187,11 @@ class BlobStore:
             manifest = arriving.manifest
         if manifest is None or not 0 < count <= manifest.count - first:
             raise NoBlobError(f"this node does not have chunk {first} and later chunks of the blob {cid}")
-        pieces = list(manifest.run(first, count))
+        pieces = list(manifest.consecutive_pieces(first, count))
         total = sum(piece.size for piece in pieces)
         if total > MAX_BATCH_BYTES:
             raise LocalError("the requested chunks do not fit in one message: request fewer")
-        if arriving is not None and not all(map(arriving.has, pieces)):
+        if arriving is not None and not all(map(arriving.has_piece, pieces)):
             raise NoBlobError(f"a requested chunk of the blob {cid} has not arrived on this node yet")
         read = []
         for entry, within in groupby(pieces, key=lambda piece: piece.entry):
@@ -224,7 +224,7 @@ class BlobStore:
             raise NoBlobError(f"the blob {cid} is no longer on this node")
         return content
 
-    def missing(self, manifest: Manifest, viewer: Viewer = NODE_VIEWER) -> int:
+    def missing_bytes(self, manifest: Manifest, viewer: Principal = NODE_PRINCIPAL) -> int:
         """Return how many bytes of a manifest's files are absent from this store or hidden from `viewer`."""
         with self.locked():
             hidden = self.space.contents_unique_to(self.digests_hidden_from(viewer))
@@ -234,21 +234,21 @@ class BlobStore:
             if key in hidden or not self.content_path(key).exists()
         )
 
-    def digests_hidden_from(self, viewer: Viewer) -> set[str]:
+    def digests_hidden_from(self, viewer: Principal) -> set[str]:
         """Return the digests of the blobs that are hidden from the viewer. The caller must hold the lock."""
-        hidden = set(self.space.sessions())
+        hidden = set(self.space.session_manifest_names())
         if viewer.account:
             holds = self.holds.all()
-            for name in holds if viewer.shared else self.space.names():
-                access = Access.of(holds.get(name, ()), session=False)
+            for name in holds if viewer.shared else self.space.manifest_names():
+                access = BlobReadAccess.from_holds(holds.get(name, ()), session=False)
                 if not viewer.can_read(access._replace(unclaimed=False)):
                     hidden.add(name)
         return hidden
 
-    def sessions(self) -> frozenset[str]:
+    def saved_session_digests(self) -> frozenset[str]:
         """Return the hexadecimal digests of the blobs that are saved sessions."""
         with self.locked():
-            return self.space.sessions()
+            return self.space.session_manifest_names()
 
     def session_count(self) -> int:
         """Return the number of blobs that are saved sessions."""
@@ -263,7 +263,7 @@ class BlobStore:
                 found.append(BlobCid.from_hex(name))
         return found
 
-    def stored(self, cid: BlobCid, viewer: Viewer = NODE_VIEWER) -> BlobInfo | None:
+    def blob_info(self, cid: BlobCid, viewer: Principal = NODE_PRINCIPAL) -> BlobInfo | None:
         """Describe a blob, or return None if it is absent. The blob's last-use time is not updated."""
         path = self.root / "manifests" / cid.hex
         manifest = self._manifest_cache.get(cid) or self.read_manifest(cid, path)
@@ -273,42 +273,42 @@ class BlobStore:
             used = path.stat().st_mtime
         except OSError:
             return None
-        name = self.pin_name(cid, viewer)
+        name = self.name_of_pinned_blob(cid, viewer)
         return BlobInfo(
             cid, manifest.size, manifest.files, manifest.directory, name is not None, name or "", used
         )
 
     # --- ownership ---
-    def pin_name(self, cid: BlobCid, viewer: Viewer = NODE_VIEWER) -> str | None:
+    def name_of_pinned_blob(self, cid: BlobCid, viewer: Principal = NODE_PRINCIPAL) -> str | None:
         """Return a pinned blob's name as the viewing account sees it, or None if the blob is not pinned."""
-        holds = [hold for hold in self.holds.of(cid.hex) if hold.kind != "cached"]
+        holds = [hold for hold in self.holds.read(cid.hex) if hold.kind != "cached"]
         seen = [hold for hold in holds if hold.owner == viewer.account]
         seen += [hold for hold in holds if not viewer.account or (viewer.shared and not hold.private)]
         if not seen:
             return None
         return next((hold.name for hold in seen if hold.kind != "named"), STORE_REFERENCE_LABEL)
 
-    def access(self, cid: BlobCid) -> Access | None:
+    def access_rights(self, cid: BlobCid) -> BlobReadAccess | None:
         """Return the access rights of a blob, or None if the store does not have the complete blob."""
         path = self.root / "manifests" / cid.hex
-        holds = self.holds.of(cid.hex)  # first: removal drops the holds after the manifest
+        holds = self.holds.read(cid.hex)  # first: removal drops the holds after the manifest
         manifest = self._manifest_cache.get(cid) if path.exists() else None
         manifest = manifest or self.read_manifest(cid, path)
-        return None if manifest is None else Access.of(holds, session=manifest.session)
+        return None if manifest is None else BlobReadAccess.from_holds(holds, session=manifest.session)
 
     def session_owner(self, cid: BlobCid) -> str | None:
         """Return the account that owns a saved session.
 
         Return "" if the node itself owns the session, and None if the blob is not a saved session.
         """
-        access = self.access(cid)
+        access = self.access_rights(cid)
         return max(access.holders, default="") if access is not None and access.session else None
 
     def pin(self, cid: BlobCid, name: str = "") -> None:
         """Pin a blob for the node itself. Raises `NoBlobError` if the store does not have the blob."""
-        self.hold(cid, Hold("", "pin", name=name))
+        self.add_hold_within_limit(cid, Hold("", "pin", name=name))
 
-    def hold(self, cid: BlobCid, hold: Hold, limit: int | None = None) -> None:
+    def add_hold_within_limit(self, cid: BlobCid, hold: Hold, limit: int | None = None) -> None:
         """Add a `Hold` record, which states that an account uses a blob.
 
         It replaces the account's earlier record of the same kind for that blob.
@@ -327,7 +327,7 @@ class BlobStore:
 
     def add_hold(self, cid: BlobCid, hold: Hold, size: int) -> None:
         """Add a `Hold` record to a blob without checking limits. The caller must have the store's lock."""
-        holds = self.holds.of(cid.hex)
+        holds = self.holds.read(cid.hex)
         if hold in holds or (hold.kind == "cached" and any(each.owner == hold.owner for each in holds)):
             return
 
@@ -348,9 +348,9 @@ class BlobStore:
             LocalError: the blob would be removed, but a program is using it.
         """
         with self.locked():
-            holds = self.holds.of(cid.hex)
+            holds = self.holds.read(cid.hex)
             gone, rest = [hold for hold in holds if chosen(hold)], [h for h in holds if not chosen(h)]
-            stored = self.stored(cid)
+            stored = self.blob_info(cid)
             if remove and not rest and stored is not None:
                 self.space.remove(cid)
                 self._manifest_cache.pop(cid, None)
@@ -385,7 +385,7 @@ class BlobStore:
         """Return the bytes that each account stores. Content shared by an account's blobs is counted once."""
         with self.locked():
             owners = {hold.owner for holds in self.holds.all().values() for hold in holds}
-            return {owner: self.accounts.of(owner).size for owner in owners}
+            return {owner: self.accounts.for_account(owner).size for owner in owners}
 
     def check_limit(self, owner: str, cid: BlobCid, manifest: Manifest, limit: int) -> None:
         """Raise `LimitError` if storing this blob would raise the owner's usage above `limit` bytes."""
@@ -393,11 +393,11 @@ class BlobStore:
             self._check_storage_limit(owner, cid, manifest, limit)
 
     def _check_storage_limit(self, owner: str, cid: BlobCid, manifest: Manifest, limit: int) -> None:
-        account = self.accounts.of(owner)
+        account = self.accounts.for_account(owner)
         kept, used = account.blobs, account.size
         if cid.hex in kept:  # not an addition, even if the account is over its limit
             return
-        added = account.growth(charged_sizes(cid.hex, manifest))
+        added = account.additional_bytes(charged_sizes(cid.hex, manifest))
         if used + added > limit:
             raise LimitError(
                 f"an account may keep {format_size(limit)} of blobs on this node; your account uses "
@@ -407,7 +407,7 @@ class BlobStore:
                 used=used + added,
                 allowed=limit,
             )
-        if len(kept) >= (count := max(limit // DISK_BLOCK_BYTES, _MIN_BLOB_COUNT_LIMIT)):
+        if len(kept) >= (count := max(limit // DISK_BLOCK_BYTES, _MIN_BLOBS_ALLOWED_PER_ACCOUNT)):
             raise LimitError(
                 f"too many blobs on this node: a limit of {format_size(limit)} allows {count} blobs; remove "
                 "some",

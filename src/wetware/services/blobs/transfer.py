@@ -1,7 +1,7 @@
 """Downloads a blob's chunks (pieces) from several peers (holders) in parallel.
 
     transfer = Transfer(cid, destination)
-    transfer.offer(holder)
+    transfer.add_peer(holder)
     await transfer.run()
 
 `core/download.py` decides which pieces to request from which holder. The destination verifies each piece
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from wetware.services.blobs.core.manifest import Manifest
     from wetware.wasm.loading.cid import Cid
 
-__all__ = ["REQUEST_TIMEOUT_SECONDS", "Destination", "Holder", "Transfer"]
+__all__ = ["REQUEST_TIMEOUT_SECONDS", "BlobProvider", "Destination", "Transfer"]
 
 MAX_REQUESTS_PER_HOLDER: Final = 8
 """The maximum number of in-flight requests per holder."""
@@ -49,14 +49,14 @@ class Destination(Protocol):
         """The blob's manifest."""
 
     @property
-    def here(self) -> bytearray:
+    def present_pieces(self) -> bytearray:
         """A flag for each chunk of the blob: 1 if the chunk is already present, else 0."""
 
     def write(self, first: int, count: int, content: bytes | memoryview) -> None:
         """Verify and write pieces. Raises `WrongPieceError` if one is corrupt."""
 
 
-class Holder:
+class BlobProvider:
     """A node or client that may have a blob.
 
     Args:
@@ -84,7 +84,7 @@ class Holder:
             self._source = await self._connect()
         return self._source
 
-    def failed(self) -> None:
+    def reset_connection(self) -> None:
         """Forget the connection after a failure, so that the next request reconnects."""
         if self._connect is not None:
             self._source = None
@@ -116,25 +116,26 @@ class Transfer:
         manifest = destination.manifest
         sizes = list(manifest.sizes())
         start = random.randrange(manifest.count) if manifest.count else 0  # noqa: S311 - no secret
-        self._download = Download(sizes, destination.here, start)
-        missing = sum(size for size, here in zip(sizes, destination.here, strict=True) if not here)
+        self._download = Download(sizes, destination.present_pieces, start)
+        missing = sum(size for size, here in zip(sizes, destination.present_pieces, strict=True) if not here)
         self._initial_bytes, self._size = manifest.size - missing, manifest.size
-        self._holders: dict[Holder, int] = {}  # holder -> number of in-flight requests
+        self._holders: dict[BlobProvider, int] = {}  # holder -> number of in-flight requests
         self._requests: set[asyncio.Task[None]] = set()
         self._writes = BatchedThreadRunner()
         self.wakeup = asyncio.Event()
         self.search_finished = False
 
-    def offer(self, holder: Holder, pieces: bytes | None = None) -> None:
+    def add_peer(self, holder: BlobProvider, pieces: bytes | None = None) -> None:
         """Add a peer to download from, or update the bitmap of its pieces (None if it has all pieces)."""
         self._holders.setdefault(holder, 0)
-        self._download.offer(holder, pieces)
+        self._download.add_peer(holder, pieces)
         self.wakeup.set()
 
-    def drop_reasons(self) -> dict[str, str]:
+    def dropped_peers(self) -> dict[str, str]:
         """Return the peers that were dropped from the transfer, as a mapping from name to reason."""
         return {
-            str(getattr(holder, "name", holder)): why for holder, why in self._download.drop_reasons().items()
+            str(getattr(holder, "name", holder)): why
+            for holder, why in self._download.dropped_peers().items()
         }
 
     async def run(self) -> bool:
@@ -180,7 +181,7 @@ class Transfer:
             for holder, in_flight in self._holders.items():
                 if in_flight >= MAX_REQUESTS_PER_HOLDER or len(self._requests) >= MAX_REQUESTS_PER_BLOB:
                     continue
-                ask = self._download.next(holder, loop.time())
+                ask = self._download.next_request(holder, loop.time())
                 if ask is not None:
                     self._holders[holder] += 1
                     task = loop.create_task(self._request(holder, ask))
@@ -188,20 +189,20 @@ class Transfer:
                     self._requests.add(task)
                     asked = True
 
-    async def _request(self, holder: Holder, ask: PieceRequest) -> None:
+    async def _request(self, holder: BlobProvider, ask: PieceRequest) -> None:
         download = self._download
         try:
             async with asyncio.timeout(REQUEST_TIMEOUT_SECONDS):
                 source = await holder.source()
                 answer = await source.pieces(cid=self._cid.binary, first=ask.first, count=ask.count)
         except TimeoutError:
-            download.failed(ask, f"did not send a chunk within {REQUEST_TIMEOUT_SECONDS:g} s")
+            download.on_request_failed(ask, f"did not send a chunk within {REQUEST_TIMEOUT_SECONDS:g} s")
         except WetwareError as error:
-            holder.failed()
-            download.failed(ask, f"failed ({error})")
+            holder.reset_connection()
+            download.on_request_failed(ask, f"failed ({error})")
         else:
             try:
-                if download.is_needed(ask):
+                if download.is_request_needed(ask):
                     await self._writes.run(
                         partial(self._destination.write, ask.first, ask.count, answer.content)
                     )

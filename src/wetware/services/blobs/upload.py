@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.locks import lock
 from wetware.errors import ClosedError, LimitError, LocalError
-from wetware.services.blobs.core.access import NODE_VIEWER, Hold, Viewer
+from wetware.services.blobs.core.access import NODE_PRINCIPAL, Hold, Principal
 from wetware.services.blobs.core.blob_cid import DIGEST_SIZE, digest_of
 from wetware.services.blobs.core.manifest import MAX_FILES, PIECE_BYTES, Entry, Manifest
 from wetware.services.blobs.incoming import IncomingBlob
@@ -39,7 +39,9 @@ class Upload:
         limit: the maximum bytes that the account may store; None for no limit.
     """
 
-    def __init__(self, store: BlobStore, viewer: Viewer = NODE_VIEWER, limit: int | None = None) -> None:
+    def __init__(
+        self, store: BlobStore, viewer: Principal = NODE_PRINCIPAL, limit: int | None = None
+    ) -> None:
         self._viewer = viewer
         self._limit = limit
         self._store = store
@@ -57,7 +59,7 @@ class Upload:
             self._descriptor = os.open(self._folder, os.O_RDONLY | os.O_CLOEXEC)
             lock(self._descriptor)
 
-    def file(self, path: str, *, executable: bool = False) -> None:
+    def start_file(self, path: str, *, executable: bool = False) -> None:
         """Start the next file of a directory. Subsequent calls of `write` append to this file.
 
         Raises:
@@ -114,7 +116,7 @@ class Upload:
                     self._descriptor = -1
                 incoming = IncomingBlob(self._store, cid, manifest, viewer=self._viewer)
                 try:
-                    if not all(incoming.here):
+                    if not all(incoming.present_pieces):
                         raise LimitError(
                             "the uploaded data was evicted to make room for other transfers: "
                             "the store is too full"

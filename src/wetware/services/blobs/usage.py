@@ -43,7 +43,7 @@ class AccountUsage:
     def add(self, name: str, sizes: Mapping[str, int]) -> None:
         """Add a blob to the account's usage. `name` is its digest, and `sizes` comes from `charged_sizes`."""
         self.blobs.add(name)
-        self.size += self.growth(sizes)
+        self.size += self.additional_bytes(sizes)
         self.contents.update(sizes.keys())
 
     def remove(self, name: str, sizes: Mapping[str, int]) -> None:
@@ -53,9 +53,9 @@ class AccountUsage:
             self.contents[key] -= 1
             if not self.contents[key]:
                 del self.contents[key]
-        self.size -= self.growth(sizes)
+        self.size -= self.additional_bytes(sizes)
 
-    def growth(self, sizes: Mapping[str, int]) -> int:
+    def additional_bytes(self, sizes: Mapping[str, int]) -> int:
         """Return by how many bytes a blob would increase the usage. `sizes` comes from `charged_sizes`."""
         return sum(size for key, size in sizes.items() if key not in self.contents)
 
@@ -65,7 +65,9 @@ class UsageCounter:
 
     def __init__(self, store: BlobStore) -> None:
         self._store = store
-        self._holds: Mapping[str, Sequence[Hold]] | None = None  # `HoldFiles` replaces it when it reloads
+        self._holds: Mapping[str, Sequence[Hold]] | None = (
+            None  # `HoldRecordStore` replaces it when it reloads
+        )
         self._pending: set[str] = set()
         self._accounts: dict[str, AccountUsage] = {}
         self._counted: dict[str, tuple[set[str], Mapping[str, int]]] = {}  # owners and sizes, by digest
@@ -77,7 +79,7 @@ class UsageCounter:
             self._holds = None
         self._pending.add(name)
 
-    def of(self, owner: str) -> AccountUsage:
+    def for_account(self, owner: str) -> AccountUsage:
         """Return an account's usage. The caller must not change it."""
         self._store.space.refresh_index()
         if (holds := self._store.holds.all()) is not self._holds:
@@ -94,7 +96,7 @@ class UsageCounter:
             if not self._accounts[owner].blobs:
                 del self._accounts[owner]
         if owners:
-            sizes = self._store.space.sizes(name)
+            sizes = self._store.space.content_sizes(name)
             self._counted[name] = owners, sizes
             for owner in owners:
                 self._accounts.setdefault(owner, AccountUsage()).add(name, sizes)

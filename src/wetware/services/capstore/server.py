@@ -45,7 +45,7 @@ if TYPE_CHECKING:
     from wetware.schema.capstore_capnp import VersionedStore_Entry_Fields
     from wetware.services.capstore.shared_names import SharedNames
 
-__all__ = ["CAP_STORE_GRANT", "CapStoreServer", "NodeStore"]
+__all__ = ["CAP_STORE_GRANT", "CapStoreServer", "NodeCapStore"]
 
 K = TypeVar("K")
 
@@ -91,7 +91,7 @@ class _AccountState:
         self.revoked = ""
 
 
-class NodeStore(Generic[K]):
+class NodeCapStore(Generic[K]):
     """The capability store of one node. `K` is the type of accounts.
 
     Args:
@@ -114,26 +114,26 @@ class NodeStore(Generic[K]):
         self._sweeps = 0
         self._sweep_cursor = ""
 
-    def handle(self, account: K | None = None) -> CapStoreServer:
+    def create_handle(self, account: K | None = None) -> CapStoreServer:
         """Return a handle with all rights for an account. None means the node itself."""
         quota = self.quotas.node if account is None else self.quotas.for_account(account)
         holder = _AccountState(account, quota)
         self._holders.add(holder)
         return CapStoreServer(self, holder)
 
-    def client(self) -> VersionedStore:
+    def local_client(self) -> VersionedStore:
         """Return a client of the store for the node itself."""
-        return VersionedStore(hook_of(self.handle()))
+        return VersionedStore(hook_of(self.create_handle()))
 
-    def handle_for_grant(self, account: K, grant: Any) -> CapStoreServer | None:
+    def create_handle_for_grant(self, account: K, grant: Any) -> CapStoreServer | None:
         """Return an account's store handle, or None if the account's grant does not include the store."""
         if CAP_STORE_GRANT in grant:
-            return self.handle(account)
+            return self.create_handle(account)
         named = [rights for name, rights in _RIGHTS.items() if f"{CAP_STORE_GRANT}:{name}" in grant]
         if not named:
-            return self.handle(account).narrowed(f"tenants/{account}/") if grant.tenant else None
+            return self.create_handle(account).narrowed(f"tenants/{account}/") if grant.tenant else None
         rights = set.union(*named)
-        return self.handle(account).narrowed(
+        return self.create_handle(account).narrowed(
             read="read" in rights, write="write" in rights, cluster="cluster" in rights
         )
 
@@ -142,12 +142,12 @@ class NodeStore(Generic[K]):
         for holder in list(self._holders):
             if holder.account == account:
                 holder.revoked = why
-        self.forget(account)
+        self.delete_account_entries(account)
 
-    def forget(self, account: K) -> None:
+    def delete_account_entries(self, account: K) -> None:
         """Delete the entries of an account."""
-        for name in self.table.forget(self.quotas.for_account(account)):
-            self.changed(name)
+        for name in self.table.delete_account_entries(self.quotas.for_account(account)):
+            self.on_local_change(name)
 
     def shared_names_for(self, name: str) -> SharedNames | None:
         """Return the `SharedNames` that manages a cluster-wide name or prefix, or None for a local name."""
@@ -156,20 +156,20 @@ class NodeStore(Generic[K]):
         return self._shared if is_shared(name) else None
 
     def set_shared_names_provider(self, shared: Callable[[], SharedNames]) -> None:
-        """Set the function that provides the cluster-wide names; it is called at their first use."""
+        """Set the factory of `SharedNames`. It is called when a cluster-wide name is first used."""
         self._make_shared = shared
 
-    async def leave(self) -> None:
+    async def stop_sharing_names(self) -> None:
         """Stop sharing cluster-wide capability names with the other nodes."""
         shared, self._shared, self._make_shared = self._shared, None, None
         if shared is not None:
             await shared.close()
 
     # --- changes ---
-    def changed(self, name: str) -> None:
+    def on_local_change(self, name: str) -> None:
         """Handle a local change: propagate it to the cluster if the name is shared, and wake the watchers."""
         if self._shared is not None and is_shared(name):
-            self._shared.changed(name)
+            self._shared.announce_change(name)
         self.notify_watchers(name)
 
     def notify_watchers(self, name: str) -> None:
@@ -226,9 +226,9 @@ class NodeStore(Generic[K]):
                 self.mark_lost(name, held)
 
     def mark_lost(self, name: str, held: Client | RemoteLocation) -> None:
-        """Mark an entry as lost, but only if its capability is still `held`."""
+        """Mark an entry as lost, unless it now stores a capability other than the `held` argument."""
         if self.table.mark_lost(name, held):
-            self.changed(name)
+            self.on_local_change(name)
 
     def close(self) -> None:
         """Stop the liveness checks."""
@@ -246,7 +246,7 @@ class CapStoreServer(VersionedStore_Server):
 
     def __init__(
         self,
-        store: NodeStore[Any],
+        store: NodeCapStore[Any],
         holder: _AccountState,
         prefix: str = "",
         *,
@@ -362,7 +362,7 @@ class CapStoreServer(VersionedStore_Server):
         if (shared := self._store.shared_names_for(name)) is not None:
             return await shared.set(name, capability, self._holder.quota, expected)
         version = self._store.table.set(name, capability, self._holder.quota)
-        self._store.changed(name)
+        self._store.on_local_change(name)
         return version
 
     async def compare_and_set(self, *, id: str, cap: Client, version: int, context: Any) -> Any:  # noqa: A002
@@ -383,7 +383,7 @@ class CapStoreServer(VersionedStore_Server):
             return {"deleted": await shared.delete(name, version)}
         deleted = self._store.table.delete(name, version)
         if deleted:
-            self._store.changed(name)
+            self._store.on_local_change(name)
         return {"deleted": deleted}
 
     # --- restricted handles ---

@@ -61,7 +61,7 @@ class SharedNames(Protocol):
     async def fetch(self, location: RemoteLocation) -> Client:
         """Get a capability from the node that holds it. Raises a `BrokenError` if it is gone."""
 
-    def changed(self, name: str) -> None:
+    def announce_change(self, name: str) -> None:
         """Notify the other nodes that one of this node's own entries was lost or deleted."""
 
     async def close(self) -> None:

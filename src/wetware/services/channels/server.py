@@ -44,8 +44,8 @@ from wetware.services.channels.core.channel import (
     Case,
     Channel,
     Operation,
-    start,
-    withdraw,
+    cancel_operation,
+    start_operation,
 )
 
 if TYPE_CHECKING:
@@ -199,11 +199,11 @@ def _immediate_outcome(operation: Operation, outcomes: Sequence[Outcome]) -> Out
 
 
 @overload
-async def run(*cases: Case[Any]) -> Outcome: ...
+async def run_select(*cases: Case[Any]) -> Outcome: ...
 @overload
-async def run(*cases: Case[Any], poll: bool) -> Outcome | None: ...
-async def run(*cases: Case[Any], poll: bool = False) -> Outcome | None:
-    """Wait until one of the cases can proceed, and perform it. Values are received provisionally.
+async def run_select(*cases: Case[Any], poll: bool) -> Outcome | None: ...
+async def run_select(*cases: Case[Any], poll: bool = False) -> Outcome | None:
+    """Wait until one of the cases can proceed, and perform it. A received value must be confirmed later.
 
     If several cases can proceed, the first one is performed. With `poll`, return None if none can proceed
     immediately.
@@ -213,16 +213,16 @@ async def run(*cases: Case[Any], poll: bool = False) -> Outcome | None:
         DisconnectedError: no handle to the other end of the channel is left.
     """
     operation = Operation(cases, provisional=True)
-    outcome = _immediate_outcome(operation, start(operation))
+    outcome = _immediate_outcome(operation, start_operation(operation))
     if outcome is None:
         if poll:
-            resolve_outcomes(withdraw(operation))
+            resolve_outcomes(cancel_operation(operation))
             return None
         answer = operation.answer = asyncio.get_running_loop().create_future()
         try:
             outcome = await answer
         except asyncio.CancelledError:
-            resolve_outcomes(withdraw(operation))
+            resolve_outcomes(cancel_operation(operation))
             if answer.done() and not answer.cancelled() and (item := answer.result().item) is not None:
                 resolve_outcomes(item.channel.requeue(item))
             raise
@@ -247,7 +247,7 @@ def _make_send_case(host: _SharedChannel, value: AnyPointerReader) -> Case[Recei
 
 
 class _Delivery(Delivery_Server):
-    """A value that a receiver has provisionally taken."""
+    """A value that was handed to a receiver, which has yet to accept or reject it."""
 
     __slots__ = ("_item",)
 
@@ -255,7 +255,7 @@ class _Delivery(Delivery_Server):
         self._item = item
 
     async def accept(self, *, context: Any) -> Any:
-        resolve_outcomes(self._item.channel.accept(self._item))
+        resolve_outcomes(self._item.channel.confirm_receipt(self._item))
 
     async def reject(self, *, context: Any) -> Any:
         resolve_outcomes(self._item.channel.requeue(self._item))
@@ -281,7 +281,7 @@ class _ReceivingServer(Receiving_Server):
                 f"the id {number} is in use by an earlier receive call: accept or reject the value from "
                 "that call first"
             )
-        item = (await run(Case(self._channel))).item
+        item = (await run_select(Case(self._channel))).item
         if item is None:
             return {}
         if number in self._items:  # two concurrent calls have chosen the same number
@@ -299,7 +299,7 @@ class _ReceivingServer(Receiving_Server):
     def _accept(self, numbers: Sequence[int]) -> None:
         for number in numbers:
             if (item := self._items.pop(number, None)) is not None:
-                resolve_outcomes(self._channel.accept(item))
+                resolve_outcomes(self._channel.confirm_receipt(item))
 
     def released(self) -> None:
         """Put back all unacknowledged values, because the receiver is gone."""
@@ -342,7 +342,7 @@ class _SelectMixin:
                     f"a channel handle in this select is not allowed to {'send' if sends else 'receive'}"
                 )
             wanted.append(_make_send_case(handle.host, case.value) if sends else Case(handle.host.channel))
-        outcome = await run(*random.sample(wanted, len(wanted)), poll=poll)
+        outcome = await run_select(*random.sample(wanted, len(wanted)), poll=poll)
         if outcome is None:
             return {"none": True}
         index = next(index for index, case in enumerate(wanted) if case is outcome.case)
@@ -356,21 +356,21 @@ class _SendMixin(_SelectMixin):
     host: _SharedChannel
 
     async def send(self, *, value: AnyPointerReader, context: Any) -> Any:
-        await run(_make_send_case(self.host, value))
+        await run_select(_make_send_case(self.host, value))
 
 
 class _ReceiveMixin(_SelectMixin):
     host: _SharedChannel
 
     async def recv(self, *, context: Any) -> Any:
-        outcome = await run(Case(self.host.channel))
+        outcome = await run_select(Case(self.host.channel))
         if outcome.item is None:
             raise FailedError(CLOSED_MESSAGE)
-        resolve_outcomes(outcome.item.channel.accept(outcome.item))
+        resolve_outcomes(outcome.item.channel.confirm_receipt(outcome.item))
         return {"value": outcome.item.value.value}
 
     async def take(self, *, context: Any) -> Any:
-        item = (await run(Case(self.host.channel))).item
+        item = (await run_select(Case(self.host.channel))).item
         return {} if item is None else {"value": item.value.value, "open": True, "delivery": _Delivery(item)}
 
     async def receiving(self, *, context: Any) -> Any:
@@ -409,7 +409,7 @@ class _SenderHandle(_Handle, _SendMixin, Sender_Server):
     METHODS: ClassVar = {**Sender_Server.METHODS, **Selectable_Server.METHODS}
 
 
-class _CloserHandle(_Handle, _CloseMixin, Closer_Server):
+class _CloseOnlyHandle(_Handle, _CloseMixin, Closer_Server):
     rights = frozenset({"close"})
 
 
@@ -418,27 +418,27 @@ class _ReceiverHandle(_Handle, _ReceiveMixin, Recver_Server):
     METHODS: ClassVar = {**Recver_Server.METHODS, **Receivable_Server.METHODS, **Selectable_Server.METHODS}
 
 
-class _SendCloseMixin(_SendMixin, _CloseMixin):
+class _SendAndCloseMixin(_SendMixin, _CloseMixin):
     async def new_sender(self, *, context: Any) -> Any:
         return {"sender": _SenderHandle(self.host)}
 
     async def new_closer(self, *, context: Any) -> Any:
-        return {"closer": _CloserHandle(self.host)}
+        return {"closer": _CloseOnlyHandle(self.host)}
 
 
-class _SendCloserHandle(_Handle, _SendCloseMixin, SendCloser_Server):
+class _SendAndCloseHandle(_Handle, _SendAndCloseMixin, SendCloser_Server):
     rights = frozenset({"send", "close"})
     METHODS: ClassVar = {**SendCloser_Server.METHODS, **Selectable_Server.METHODS}
 
 
-class ChanHandle(_Handle, _SendCloseMixin, _ReceiveMixin, Chan_Server):
+class ChanHandle(_Handle, _SendAndCloseMixin, _ReceiveMixin, Chan_Server):
     """A channel handle that can send, receive and close."""
 
     rights = frozenset({"send", "close", "receive"})
     METHODS: ClassVar = {**Chan_Server.METHODS, **Receivable_Server.METHODS, **Selectable_Server.METHODS}
 
     async def new_send_closer(self, *, context: Any) -> Any:
-        return {"send_closer": _SendCloserHandle(self.host)}
+        return {"send_closer": _SendAndCloseHandle(self.host)}
 
     async def new_recver(self, *, context: Any) -> Any:
         return {"recver": _ReceiverHandle(self.host)}

@@ -29,7 +29,7 @@ from wetware.services.http.permission import Permission, http_status_for_error
 from wetware.services.outbound.byte_source import SourceServer
 from wetware.services.outbound.core.destinations import AllowList, Destination
 from wetware.services.outbound.dialer import Dialer
-from wetware.services.outbound.scope import Revoker, Scope
+from wetware.services.outbound.scope import NetworkScope, Revoker
 
 if TYPE_CHECKING:
     import ssl
@@ -77,9 +77,9 @@ class RequesterServer(Requester_Server):
         )
 
     async def _fetch_whole_response(self, request: Request) -> Any:
-        exchange = self._sender().begin(self._permission, request, DEFAULT_MAX_REDIRECTS)
+        exchange = self._sender().start_request(self._permission, request, DEFAULT_MAX_REDIRECTS)
         try:
-            head = await exchange.head()
+            head = await exchange.wait_for_headers()
             pieces, size = [], 0
             while piece := await exchange.body.get(MAX_INLINE_BODY_BYTES):
                 pieces.append(piece)
@@ -117,14 +117,14 @@ class RequesterServer(Requester_Server):
             bytes(request.body),
             streamed=source is not None,
         )
-        exchange = self._sender().begin(
+        exchange = self._sender().start_request(
             self._permission,
             asked,
             min(request.redirects, MAX_REDIRECTS),
             seconds=request.seconds,
             source=source,
         )
-        head = await exchange.head()
+        head = await exchange.wait_for_headers()
         body = exchange.body
         response = {**_response_fields(head), "body": body.take(MAX_INLINE_BODY_BYTES)}
         if len(body) or not body.is_complete:
@@ -185,9 +185,9 @@ class Http(RequesterServer):
             tuple(Destination.parse(host, DEFAULT_PORTS.values()) for host in hosts)
         )
         added = Secrets(secrets or {})
-        added.check(granted)
+        added.check_hosts_granted(granted)
         allowance = UsageLimiter(requests, "requests")
-        scope = Scope(granted)
+        scope = NetworkScope(granted)
         self._cached_sender: Sender | None = None
 
         def make() -> Sender:
@@ -226,7 +226,7 @@ class _RevocableRequester(RequesterServer):
         """Add secret headers to this copy of the capability only. Raises `LocalError` if they are invalid."""
         current = self._permission
         added = Secrets(secrets, current.secrets)
-        added.check(self._parent_grant.granted)
+        added.check_hosts_granted(self._parent_grant.granted)
         self._permission = Permission(current.scope, current.methods, added)
 
     def released(self) -> None:

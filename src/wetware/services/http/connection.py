@@ -85,7 +85,7 @@ class Connection(asyncio.Protocol):
         return self.is_open and not self.response.complete
 
     # --- the answer ---
-    async def head(self) -> ResponseParser:
+    async def read_response_head(self) -> ResponseParser:
         """Wait for the response's status line and headers.
 
         Raises:
@@ -97,13 +97,16 @@ class Connection(asyncio.Protocol):
         return self.response
 
     async def read(self) -> bytes:
-        """Return the next chunk of the response body, or b"" at the end. Raises the same errors as `head`."""
+        """Return the next chunk of the response body, or b"" at the end.
+
+        Raises the same errors as `read_response_head`.
+        """
         response = self.response
         while not response.size:
             if response.complete:
                 return b""
             await self._wait_for_data()
-        content = response.take()
+        content = response.take_body()
         if self._paused:
             self._paused = False
             cast("asyncio.Transport", self._transport).resume_reading()

@@ -105,9 +105,9 @@ class Exchange:
         self._head: asyncio.Future[ResponseHeaders] = loop.create_future()
         self.body = ByteBuffer()
         self._task: asyncio.Task[None] | None = loop.create_task(self._run(request, redirects))
-        self._task.add_done_callback(lambda _: self._ended(ended))
+        self._task.add_done_callback(lambda _: self._on_task_done(ended))
 
-    async def head(self) -> ResponseHeaders:
+    async def wait_for_headers(self) -> ResponseHeaders:
         """Wait for the response's status and headers. Raises the request's error if it failed."""
         try:
             return await asyncio.shield(self._head)
@@ -120,7 +120,7 @@ class Exchange:
         if self._task is not None:
             self._task.cancel()
 
-    def _ended(self, ended: Callable[[Exchange], object]) -> None:
+    def _on_task_done(self, ended: Callable[[Exchange], object]) -> None:
         self._task = None
         ended(self)
 
@@ -169,7 +169,7 @@ class Exchange:
             try:
                 connection.send(head + request.body, has_body=request.method != "HEAD")
                 if request.streamed and not await self._upload(connection, promised):
-                    await connection.head()
+                    await connection.read_response_head()
                     # The upload was cut short, so the server would take the next request for the rest of the
                     # body.
                     connection.response.persistent = False
@@ -186,7 +186,7 @@ class Exchange:
         self, connection: Connection, request: Request, redirects: int, *, decompress: bool
     ) -> Request | None:
         """Deliver the response. If it is a redirect to follow, return the next request instead."""
-        response = await connection.head()
+        response = await connection.read_response_head()
         received = tuple((name.decode("latin-1"), as_text(value)) for name, value in response.headers)
         if redirects > 0:
             location = next((value for name, value in received if name.lower() == "location"), None)

@@ -11,7 +11,7 @@ from wetware.services.outbound.core.destinations import NotPermittedError
 
 if TYPE_CHECKING:
     from wetware.services.http.core.requests import Headers, Request, Secrets
-    from wetware.services.outbound.scope import Scope
+    from wetware.services.outbound.scope import NetworkScope
 
 __all__ = ["Permission", "http_status_for_error"]
 
@@ -46,7 +46,7 @@ class Permission:
         secrets: the headers that are added for each host.
     """
 
-    scope: Scope
+    scope: NetworkScope
     methods: frozenset[str]
     secrets: Secrets
 
@@ -56,4 +56,4 @@ class Permission:
         if request.method not in self.methods:
             granted = ", ".join(sorted(self.methods)) or "none"
             raise NotPermittedError(f"the method {request.method[:40]!r} was not granted; granted: {granted}")
-        return self.secrets.of(url, self.scope.find(url.host, url.port))
+        return self.secrets.headers_for(url, self.scope.find_route(url.host, url.port))

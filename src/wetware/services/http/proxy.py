@@ -69,7 +69,7 @@ class _GuestConnection:
         self._stream = stream
         self.state = h11.Connection(h11.SERVER, MAX_HEAD_BYTES)
 
-    async def event(self) -> Any:
+    async def next_event(self) -> Any:
         """Return the next h11 event, reading from the socket as needed."""
         while (event := self.state.next_event()) is h11.NEED_DATA:
             if self.state.they_are_waiting_for_100_continue:
@@ -79,12 +79,12 @@ class _GuestConnection:
 
     async def body(self) -> bytes:
         """Return the next chunk of the request body, or b"" at the end."""
-        event = await self.event()
+        event = await self.next_event()
         return bytes(event.data) if isinstance(event, h11.Data) else b""
 
     async def upgrade(self) -> None:
-        """Accept a TLS upgrade request, but continue in plain text."""
-        await self.event()  # the end of that request
+        """Accept the guest's request to upgrade to TLS. The guest's socket stays unencrypted."""
+        await self.next_event()  # the end of that request
         await self.send(
             h11.InformationalResponse(
                 status_code=101, headers=[("Connection", "Upgrade"), ("Upgrade", "TLS/1.3, HTTP/1.1")]
@@ -123,7 +123,7 @@ async def serve(
 
     scheme = "http"
     try:
-        while isinstance(request := await guest.event(), h11.Request):
+        while isinstance(request := await guest.next_event(), h11.Request):
             if _wants_tls(request):
                 await guest.upgrade()
                 scheme = "https"

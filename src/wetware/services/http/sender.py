@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from wetware.services.http.core.requests import Request
     from wetware.services.http.permission import Permission
     from wetware.services.outbound.dialer import Dialer
-    from wetware.services.outbound.scope import Scope
+    from wetware.services.outbound.scope import NetworkScope
 
 __all__ = ["MAX_PENDING_REQUESTS", "Sender"]
 
@@ -40,7 +40,7 @@ class Sender:
 
     def __init__(
         self,
-        scope: Scope,
+        scope: NetworkScope,
         bounds: RequestLimits,
         connections: int,
         dialer: Dialer,
@@ -48,12 +48,12 @@ class Sender:
         allowance: UsageLimiter,
     ) -> None:
         self._allowance = allowance
-        self._pool = Pool(dialer, scope.find, connections, tls)
+        self._pool = Pool(dialer, scope.find_route, connections, tls)
         self._exchanges: set[Exchange] = set()
         self._close_when_idle = False
         self.bounds = bounds
 
-    def begin(
+    def start_request(
         self,
         permission: Permission,
         request: Request,

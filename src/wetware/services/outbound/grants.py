@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "HTTP_GRANT",
-    "NETWORK",
+    "NETWORK_GRANT_NAMES",
     "TCP_GRANT",
     "AccountNetwork",
     "guest_network_for",
@@ -34,7 +34,7 @@ K = TypeVar("K")
 
 HTTP_GRANT: Final = "http"
 TCP_GRANT: Final = "tcp"
-NETWORK: Final = frozenset({HTTP_GRANT, TCP_GRANT})
+NETWORK_GRANT_NAMES: Final = frozenset({HTTP_GRANT, TCP_GRANT})
 """The names of the network capabilities in a session, and in a policy's grants."""
 
 
@@ -43,7 +43,7 @@ def with_network_capabilities(
     http: HttpGrant,
     tcp: TcpGrant,
 ) -> dict[str, Client | Server]:
-    """Return a spawn's capabilities by name, including those granted by `http` and `tcp`.
+    """Return a new process's capabilities by name, including those from the `http` and `tcp` arguments.
 
     Raises `LocalError` for an object that cannot be passed as a capability.
     """
@@ -84,7 +84,7 @@ def guest_network_for(held: Mapping[str, Client | Server], usages: Sequence[Usag
 
     Traffic is counted in `usages`.
     """
-    if held.keys().isdisjoint(NETWORK):
+    if held.keys().isdisjoint(NETWORK_GRANT_NAMES):
         return None
     from wetware.services.tcp.guest_network import GuestNetwork
 

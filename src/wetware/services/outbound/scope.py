@@ -24,10 +24,10 @@ if TYPE_CHECKING:
 
     from wetware.services.outbound.core.destinations import Route
 
-__all__ = ["Revoker", "Scope"]
+__all__ = ["NetworkScope", "Revoker"]
 
 
-class Scope:
+class NetworkScope:
     """The hosts and ports that may be reached.
 
     Args:
@@ -37,7 +37,7 @@ class Scope:
 
     __slots__ = ("_allowed", "_close_callbacks", "_parent", "_revoked")
 
-    def __init__(self, allowed: AllowList | None, parent: Scope | None = None) -> None:
+    def __init__(self, allowed: AllowList | None, parent: NetworkScope | None = None) -> None:
         self._allowed = allowed
         self._parent = parent
         self._close_callbacks: set[Callable[[], object]] = set()
@@ -58,27 +58,27 @@ class Scope:
             raise LocalError("cannot override the address of a granted host: list hosts without =ADDRESS")
         return type(self)(AllowList(entries) if entries else None, self)
 
-    def find(self, host: str, port: int) -> Route:
+    def find_route(self, host: str, port: int) -> Route:
         """Return the route for a connection to a host and port.
 
         Raises:
             NotPermittedError: the host and port are not permitted.
             FailedError: the scope was revoked.
         """
-        self.check()
-        route = None if self._parent is None else self._parent.find(host, port)
+        self.check_not_revoked()
+        route = None if self._parent is None else self._parent.find_route(host, port)
         if self._allowed is not None:
             own = self._allowed.find(host, port)
             route = route or own
         assert route is not None, "the first scope has a list"
         return route
 
-    def check(self) -> None:
+    def check_not_revoked(self) -> None:
         """Raise `FailedError` if this scope or one of its ancestors was revoked."""
         if self._revoked:
             raise FailedError(self._revoked)
         if self._parent is not None:
-            self._parent.check()
+            self._parent.check_not_revoked()
 
     def track_connection(self, close: Callable[[], object]) -> None:
         """Register a function that closes a connection when the scope is revoked."""
@@ -104,7 +104,7 @@ class Revoker(Revoker_Server):
 
     __slots__ = ("_scope",)
 
-    def __init__(self, scope: Scope) -> None:
+    def __init__(self, scope: NetworkScope) -> None:
         self._scope = scope
 
     async def revoke(self, *, context: Any) -> None:

@@ -103,7 +103,7 @@ class PubSub:
     @contextlib.contextmanager
     def subscription(self, name: str, capacity: int, holder: _AccountState) -> Iterator[Subscription]:
         """Subscribe to a topic for the duration of the block. Raises `LimitError` if a limit is reached."""
-        holder.check()
+        holder.check_not_revoked()
         hold = self.topics.join(name, holder.quota, "subscriptions")
         some = asyncio.Event()
         mailbox = Mailbox(min(max(capacity, 1), MAX_BUFFERED_MESSAGES), holder.quota, some.set)
@@ -135,7 +135,7 @@ class _AccountState:
         self.waiting: set[asyncio.Event] = set()
         self.revoked = ""
 
-    def check(self) -> None:
+    def check_not_revoked(self) -> None:
         """Raise `FailedError` if the account was revoked."""
         if self.revoked:
             raise FailedError(self.revoked)
@@ -162,7 +162,7 @@ class Subscription:
         if self.mailbox.is_empty and not self._holder.revoked:
             self._not_empty.clear()
             await self._not_empty.wait()
-        self._holder.check()
+        self._holder.check_not_revoked()
 
 
 class RouterServer(Router_Server):
@@ -175,7 +175,7 @@ class RouterServer(Router_Server):
         self._holder = holder
 
     async def join(self, *, name: str, context: Any) -> Any:
-        self._holder.check()
+        self._holder.check_not_revoked()
         hold = self._pubsub.topics.join(name, self._holder.quota)
         return {"topic": TopicServer(self._pubsub, self._holder, hold)}
 
@@ -200,7 +200,7 @@ class TopicServer(Topic_Server):
     # --- for callers in this process ---
     def publish_locally(self, messages: Sequence[bytes]) -> None:
         """Publish without RPC. Raises `LimitError`, or `FailedError` if the account was revoked."""
-        self._holder.check()
+        self._holder.check_not_revoked()
         self._pubsub.publish(self._hold, messages)
 
     def subscription(self, buffer: int) -> contextlib.AbstractContextManager[Subscription]:

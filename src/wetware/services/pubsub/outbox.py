@@ -89,7 +89,7 @@ class OutboxOwner(Protocol):
     def on_receiver_lost(self, outbox: Outbox) -> None:
         """Handle a node that no longer accepts batches."""
 
-    def position_marker(self, name: str) -> Delivery | None:
+    def sequence_number_batch(self, name: str) -> Delivery | None:
         """Return an empty batch that tells another node how many messages this node has sent on a topic.
 
         The batch carries the next sequence number, from which the receiver detects lost messages. Return None
@@ -197,7 +197,7 @@ class Outbox:
         """
         behind, self._topics_with_drops = self._topics_with_drops, set()
         for name in behind:
-            position = self._owner.position_marker(name)
+            position = self._owner.sequence_number_batch(name)
             if position is not None:
                 self.put(position)
 

@@ -2,9 +2,9 @@
 
 Invariants:
 
-1. Messages published in one event loop iteration (a *turn*) are sent to the node together, in publishing
+1. Messages published in one event loop iteration are sent to the node together, in publishing
    order, whatever their topics.
-2. They are sent by the end of that turn, without a timer.
+2. They are sent by the end of that iteration, without a timer.
 3. If the node is in this process, there is no RPC, and errors are raised directly. A program that publishes
    in a tight loop still yields after every `YIELD_AFTER_BYTES`.
 
@@ -108,10 +108,10 @@ class Publisher:
         self._local_server = local_topic_server(capability)
         self._send_capacity = window_waiter(capability)
         self._bytes_since_yield = 0
-        turn = _pending_by_runner.get(runner)
-        if turn is None:
-            turn = _pending_by_runner[runner] = _PendingMessages(runner)
-        self._pending = turn
+        pending = _pending_by_runner.get(runner)
+        if pending is None:
+            pending = _pending_by_runner[runner] = _PendingMessages(runner)
+        self._pending = pending
 
     async def publish(self, messages: Sequence[bytes]) -> None:
         """Implement `Topic.publish`."""

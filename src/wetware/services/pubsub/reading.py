@@ -128,7 +128,7 @@ class RemoteReader(Topic_Reader_Server):
         self._has_messages.clear()
         await self._has_messages.wait()
 
-    def ended(self, call: asyncio.Future[Any]) -> None:
+    def on_stream_ended(self, call: asyncio.Future[Any]) -> None:
         """Record the error that ended the `follow` RPC call, so that later reads raise that error."""
         error = None if call.cancelled() else call.exception()
         self._error = error or ClosedError("this subscription has ended")

@@ -54,7 +54,7 @@ BATCH_DELAY_SECONDS: Final = 0.005
 class RelayPeers(Protocol):
     """The cluster operations that a relay needs."""
 
-    def others(self) -> Sequence[PeerId]:
+    def peer_ids(self) -> Sequence[PeerId]:
         """Return the peer ids of the other nodes."""
 
     async def relay(self, peer: PeerId) -> Relay:
@@ -120,7 +120,7 @@ class Relays:
             announcer.request_announcement()
 
     def _start_announcers(self) -> None:
-        for peer in self._cluster_peers.others():
+        for peer in self._cluster_peers.peer_ids():
             if peer not in self._announcers:
                 self._announcers[peer] = _Announcer(self, peer)
 
@@ -154,7 +154,7 @@ class Relays:
     async def _expire_subscriptions(self) -> None:
         while True:
             await asyncio.sleep(RENEW_INTERVAL_SECONDS / 4)
-            for peer in self._topics.expire(self._loop.time()):
+            for peer in self._topics.expire_peer_subscriptions(self._loop.time()):
                 self._forget_peer(peer)
 
     # --- other nodes' subscriptions ---
@@ -162,7 +162,7 @@ class Relays:
         self, peer: PeerId, names: Sequence[str], receiver: Relay_Receiver, *, rows: bool
     ) -> None:
         """Record the topics that another node subscribes to, and the receiver for their messages."""
-        if peer not in self._cluster_peers.others():
+        if peer not in self._cluster_peers.peer_ids():
             raise FailedError("only nodes of this cluster can subscribe through the relay")
         if not receiver:
             raise BatchError("cannot subscribe through the relay: the receiver capability is null")
@@ -175,7 +175,7 @@ class Relays:
         outbox.set_receiver(receiver, rows=rows)
 
     def _forget_peer(self, peer: PeerId) -> None:
-        self._topics.forget(peer)
+        self._topics.remove_peer_subscriptions(peer)
         outbox = self._outboxes.pop(peer, None)
         if outbox is not None:
             outbox.close()
@@ -223,19 +223,19 @@ class Relays:
         outbox.close()
         if self._outboxes.get(outbox.peer) is outbox:
             del self._outboxes[outbox.peer]
-            self._topics.forget(outbox.peer)
+            self._topics.remove_peer_subscriptions(outbox.peer)
 
-    def position_marker(self, name: str) -> Delivery | None:
+    def sequence_number_batch(self, name: str) -> Delivery | None:
         """Return an empty batch that tells another node how many messages this node has sent on a topic.
 
         The batch carries the next sequence number, from which the receiver detects lost messages. Return None
         if the topic is unknown.
         """
-        position = self._topics.position_marker(name)
+        position = self._topics.sequence_number_batch(name)
         return None if position is None else Delivery(self._key, position)
 
     # --- receiving ---
-    def received(self, peer: PeerId, batch: Batch | None) -> None:
+    def on_batch_received(self, peer: PeerId, batch: Batch | None) -> None:
         """Deliver another node's batch to the local subscribers.
 
         `batch` is None if the received data was invalid. In that case, only the `refused` counter changes.
@@ -243,7 +243,7 @@ class Relays:
         if batch is None:
             self.refused += 1
         else:
-            self._topics.received(peer, batch)
+            self._topics.on_batch_received(peer, batch)
 
 
 class _Announcer:
@@ -272,7 +272,9 @@ class _Announcer:
             try:
                 async with asyncio.timeout(ANNOUNCE_TIMEOUT_SECONDS):
                     relay = await relays._cluster_peers.relay(self.peer)  # noqa: SLF001
-                    await relay.wants(topics=names, receiver=Receiver(relays.received, self.peer), rows=True)
+                    await relay.wants(
+                        topics=names, receiver=Receiver(relays.on_batch_received, self.peer), rows=True
+                    )
             except (WetwareError, TimeoutError):
                 # Either the node is dead, which the membership will report, or it has no relay for us yet.
                 await asyncio.sleep(backoff.wait())

@@ -98,7 +98,7 @@ class Topic:
             return
         reader = RemoteReader()
         call = asyncio.ensure_future(self.capability.follow(reader=reader, buffer=buffer))
-        call.add_done_callback(reader.ended)
+        call.add_done_callback(reader.on_stream_ended)
         try:
             await reader.started
             yield Subscription(reader)

@@ -23,7 +23,7 @@ from wetware.errors import BrokenError, ClosedError, LimitError, LocalError
 from wetware.schema.tcp_capnp import Connection_Server, Dialer_Server
 from wetware.services.outbound.core.destinations import AllowList, Destination
 from wetware.services.outbound.dialer import Dialer
-from wetware.services.outbound.scope import Revoker, Scope
+from wetware.services.outbound.scope import NetworkScope, Revoker
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -45,7 +45,7 @@ class TcpConnection(Connection_Server):
     def __init__(
         self,
         streams: tuple[asyncio.StreamReader, asyncio.StreamWriter],
-        scope: Scope,
+        scope: NetworkScope,
         counted: set[TcpConnection],
     ) -> None:
         self._reader, self._writer = streams
@@ -67,7 +67,7 @@ class TcpConnection(Connection_Server):
 
     released = close
 
-    def _check(self) -> None:
+    def _check_open(self) -> None:
         if self._closed:
             raise ClosedError("this connection is closed")
 
@@ -75,18 +75,18 @@ class TcpConnection(Connection_Server):
         if not limit:
             raise LocalError("cannot pull 0 bytes: request at least one")
         async with self._read_lock:
-            self._check()
+            self._check_open()
             try:
                 content = await self._reader.read(min(limit, MAX_CHUNK_BYTES))
             except OSError as error:
                 raise _connection_lost_error(error) from None
             if not content:  # otherwise a locally closed connection would look like a clean EOF
-                self._scope.check()
-                self._check()
+                self._scope.check_not_revoked()
+                self._check_open()
             return {"content": content}
 
     async def write(self, *, content: memoryview, context: Any) -> None:
-        self._check()
+        self._check_open()
         if self._ended:
             raise LocalError("cannot write after the stream was ended")
         if len(content) > MAX_CHUNK_BYTES:
@@ -103,7 +103,7 @@ class TcpConnection(Connection_Server):
             raise _connection_lost_error(error) from None
 
     async def end(self, *, context: Any) -> None:
-        self._check()
+        self._check_open()
         self._ended = True
         try:
             await self._writer.drain()
@@ -131,7 +131,7 @@ class DialerServer(Dialer_Server):
 
     def __init__(
         self,
-        scope: Scope,
+        scope: NetworkScope,
         only: tuple[str, int] | None,
         max_connections: int,
         dialer: Dialer,
@@ -164,7 +164,7 @@ class DialerServer(Dialer_Server):
                     "specify a host and a port: they are optional only if exactly one destination was granted"
                 )
             host, port = self._default_destination
-        route = self._scope.find(host, port)
+        route = self._scope.find_route(host, port)
         if len(self._open) >= self._max_connections:
             raise LimitError(
                 f"too many open connections (maximum {self._max_connections}): close one first",
@@ -175,7 +175,7 @@ class DialerServer(Dialer_Server):
         opened = await self._dialer.open(route)
         streams = await asyncio.open_connection(sock=opened)
         try:
-            self._scope.check()  # the scope may have been revoked meanwhile
+            self._scope.check_not_revoked()  # the scope may have been revoked meanwhile
         except BaseException:
             streams[1].transport.abort()
             raise
@@ -211,7 +211,11 @@ class Tcp(DialerServer):
     ) -> None:
         entries = tuple(Destination.parse(place) for place in places)
         super().__init__(
-            Scope(AllowList(entries)), _single_destination(entries), connections, dialer or Dialer(), set()
+            NetworkScope(AllowList(entries)),
+            _single_destination(entries),
+            connections,
+            dialer or Dialer(),
+            set(),
         )
 
 

@@ -66,7 +66,7 @@ class ChannelStream:
         if not has_capacity:
             await self._channel.drain()
 
-    def end(self) -> None:
+    def write_eof(self) -> None:
         """Send EOF to the guest, after any buffered bytes."""
         self._channel.end()
         self._wake_guest()

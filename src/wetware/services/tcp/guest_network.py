@@ -79,7 +79,7 @@ class _GuestSocket:
             self._network.loop.call_soon_threadsafe(self._on_closed_by_guest)
 
     # --- on the loop
-    def begin(self, host: str, port: int) -> None:
+    def start_connecting(self, host: str, port: int) -> None:
         if not self.closed_by_guest:
             self._task = self._network.loop.create_task(self._run(host, port))
 
@@ -134,7 +134,7 @@ class _GuestSocket:
         async def relay_to_guest() -> None:
             while content := bytes((await connection.pull(limit=CHUNK_BYTES)).content):
                 await stream.write(content)
-            stream.end()
+            stream.write_eof()
 
         async def relay_from_guest() -> None:
             while content := await stream.read(CHUNK_BYTES):
@@ -220,7 +220,7 @@ class GuestNetwork:
         if self.open >= MAX_SOCKETS:
             link.problem = "new-socket-limit"
             return link
-        self.loop.call_soon_threadsafe(link.begin, host, port)
+        self.loop.call_soon_threadsafe(link.start_connecting, host, port)
         return link
 
     def poll_activity(self, waker: Waker) -> bool:
@@ -249,7 +249,7 @@ class GuestNetwork:
             usage.requests += 1
 
     async def dial(self, host: str, port: int) -> tuple[Connection | None, str]:
-        """Open a TCP connection. Return it and "", or None and a WASI error code.
+        """Open a TCP connection. Return `(connection, "")`, or `(None, WASI error code)` on failure.
 
         The code is `access-denied` if the capability is missing or refuses the connection.
         """

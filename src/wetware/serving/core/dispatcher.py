@@ -69,7 +69,7 @@ class Dispatcher(Generic[P, R]):
         self.slots: list[P] = []
         self.waiting: deque[R] = deque()
 
-    def offer(self, request: R) -> P | None:
+    def assign_or_enqueue(self, request: R) -> P | None:
         """Return the process for a new request, or queue the request and return None."""
         best = None
         if not self.waiting:
@@ -100,7 +100,7 @@ class Dispatcher(Generic[P, R]):
         if self._once:
             self.slots.remove(slot)
 
-    def withdraw(self, request: R) -> bool:
+    def remove_queued_request(self, request: R) -> bool:
         """Remove a request whose client has disconnected. Return whether the request was still queued."""
         try:
             self.waiting.remove(request)

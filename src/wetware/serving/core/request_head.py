@@ -87,7 +87,9 @@ def read_head(method: str, url: bytes, version: str, headers: list[tuple[bytes, 
         raise RefusedError(400, "a request must have exactly one Host header")
     if b"#" in url:
         raise RefusedError(400, "the request target must not contain a fragment")
-    raw_path, _, query = (url if url.startswith(b"/") else _target(method, url, headers)).partition(b"?")
+    raw_path, _, query = (url if url.startswith(b"/") else _path_and_query(method, url, headers)).partition(
+        b"?"
+    )
     path = raw_path.decode("ascii")  # the parser accepts only ASCII here
     return unquote(path) if "%" in path else path, raw_path, query, length, chunked, expects
 
@@ -112,7 +114,7 @@ def headers_too_long_error(target: int) -> RefusedError:
     return RefusedError(431, f"the request headers are too large (maximum {MAX_HEADER_BYTES} bytes)")
 
 
-def _target(method: str, url: bytes, headers: list[tuple[bytes, bytes]]) -> bytes:
+def _path_and_query(method: str, url: bytes, headers: list[tuple[bytes, bytes]]) -> bytes:
     """Return the path and query of a target that is an absolute URL or `*`."""
     if method == "CONNECT":
         raise RefusedError(501, "CONNECT is not supported: this server is not a proxy")

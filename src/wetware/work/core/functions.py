@@ -1,34 +1,35 @@
-"""The stored records of durable functions, and their updates after each turn. No I/O.
+"""The stored records of durable functions, and their updates after each step. No I/O.
 
-A turn is one period of execution, which lasts until the function is suspended or returns.
+A step is one period of execution, which lasts until the function is suspended or returns. The stored field
+`turn`, the guest and the documentation call it a "turn".
 
     work/ACCOUNT/functions/function/KEY     the function: a task (`records.py`)
     work/ACCOUNT/functions/given/KEY        its source and arguments
     work/ACCOUNT/functions/state/KEY        its saved session, and its output so far
     work/ACCOUNT/functions/answer/KEY/N     the answer to its wait N
     work/ACCOUNT/functions/ended/KEY        its result (`results.py`)
-    work/ACCOUNT/functions/attempts/KEY     the latest attempts at its turns
+    work/ACCOUNT/functions/attempts/KEY     the latest attempts at its steps
     work/ACCOUNT/functions/early/KEY/ID/N   an answer to wait N of start ID that arrived before the wait
     work/ACCOUNT/functions/early/KEY/ID/timers-T
-                                            how many timers expired in turn T while saving failed
+                                            how many timers expired in step T while saving failed
     work/ACCOUNT/functions/cancel/KEY/ID    a request to cancel start ID
     work/ACCOUNT/functions/digest/KEY       a hash of `given`, which identifies a repeated start after the end
     work/ACCOUNT/functions/registered/NAME  a function that guests may start: `given` without arguments
 
-A *turn* is the execution between two suspensions. Invariants:
+Invariants:
 
 1. The node that claims a function resumes it from its saved state. It then writes the next state and the new
-   waits, and deletes the consumed answers, in one transaction. So a turn either commits entirely or is
+   waits, and deletes the consumed answers, in one transaction. So a step either commits entirely or is
    repeated from the previous state.
 2. An answer is written only if the function exists and this wait has no answer yet. It is deleted only
    together with the state that consumed it, so it is delivered exactly once.
 3. A function is due when its timer expires, one of its waits has an answer, or it is cancelled.
 4. An account has at most `MAX_FUNCTIONS` functions. Results are retained for `RESULT_RETENTION_SECONDS`.
 5. An early answer is never delivered to a question for a person: a program could approve its own request.
-6. A person's answer counts only for the question that the person saw. If a repeated turn asks another
+6. A person's answer counts only for the question that the person saw. If a repeated step asks another
    question under the same number, the stored answer is deleted.
-7. A repeated turn is not suspended for a wait that an earlier attempt passed without saving. Otherwise it
-   would repeat the calls after that wait with the idempotency keys of the next turn.
+7. A repeated step is not suspended for a wait that an earlier attempt passed without saving. Otherwise it
+   would repeat the calls after that wait with the idempotency keys of the next step.
 
 Tests: `tests/work/test_functions_simulation.py`.
 """
@@ -61,12 +62,12 @@ __all__ += [
     "CANCEL_PREFIX",
     "DIGEST_PREFIX",
     "EARLY_ANSWER_PREFIX",
-    "REGISTERED_PREFIX",
+    "REGISTERED_FUNCTION_PREFIX",
     "RUNTIME_VERSION",
     "UNSAVED_TIMERS_PREFIX",
 ]
-__all__ += ["Function", "FunctionDefinition", "FunctionOutcome", "Report", "State", "Wait"]
-__all__ += ["functions_prefix", "idempotency_key_of", "open_waits", "wait_number"]
+__all__ += ["AwaitedAnswer", "Function", "FunctionDefinition", "FunctionOutcome", "PendingWaitsReport"]
+__all__ += ["State", "awaited_answers", "functions_prefix", "idempotency_key_of", "parse_wait_number"]
 
 FUNCTIONS_QUEUE: Final = "functions"
 """The name of the queue that holds an account's functions."""
@@ -81,7 +82,7 @@ UNSAVED_TIMERS_PREFIX: Final = "timers-"
 CANCEL_PREFIX: Final = "cancel/"
 DIGEST_PREFIX: Final = "digest/"
 ATTEMPTS_PREFIX: Final = "attempts/"
-REGISTERED_PREFIX: Final = "registered/"
+REGISTERED_FUNCTION_PREFIX: Final = "registered/"
 BUILT_IN_NAMES: Final = ("approve", "ask", "expect", "sleep")
 """The helper functions that a durable function can call without importing them."""
 RUNTIME_VERSION: Final = 3
@@ -94,13 +95,13 @@ _NO_LEASE: Final = -1
 _HIDDEN_FIELDS_MARKER: Final = "a newer version of wetware "
 
 
-def wait_number(text: str) -> int:
-    """Parse the sequence number of a durable function's wait. Return 0 if the text is invalid."""
+def parse_wait_number(text: str) -> int:
+    """Parse the sequence number of an answer that a durable function awaits; 0 if the text is invalid."""
     return int(text) if text.isascii() and text.isdecimal() and len(text) < 10 and text[0] != "0" else 0
 
 
 @dataclass(frozen=True, slots=True)
-class Report:
+class PendingWaitsReport:
     """A durable function's report of the timers and answers that it waits for (`guest/functions.py`).
 
     Attributes:
@@ -119,7 +120,7 @@ class Report:
     warnings: Sequence[str] = ()
 
     @classmethod
-    def parse(cls, sent: Any) -> Report:
+    def parse(cls, sent: Any) -> PendingWaitsReport:
         """Validate a report, which comes from untrusted code. Raises `LocalError`."""
         try:
             report = cls(
@@ -132,7 +133,7 @@ class Report:
             )
         except (AttributeError, LookupError, OverflowError, TypeError, ValueError):
             report = None
-        if report is None or math.isnan(report.until) or not all(map(wait_number, report.asks)):
+        if report is None or math.isnan(report.until) or not all(map(parse_wait_number, report.asks)):
             raise LocalError("the function reported an invalid list of pending waits")
         return report
 
@@ -151,7 +152,7 @@ class Function(Task):
         named: see `needs_newer_node`.
         runtime: `RUNTIME_VERSION` if older nodes (data format 4) cannot run it, else 0. The following fields
             are set only together with this one.
-        unique: True if its idempotency keys and addresses include `start_id`.
+        unique: True if its idempotency keys and addresses include `instance_id`.
         waits: the highest wait number that the saved state has reached.
         approvals: the sequence numbers of the waits that need a yes-or-no answer.
         warnings: why some of its questions may never be answered.
@@ -198,27 +199,27 @@ class Function(Task):
         return Record.content(replace(visible, approvals=[], warnings=[], closed={}))
 
     @property
-    def start_id(self) -> str:
+    def instance_id(self) -> str:
         """An id that distinguishes this function instance from other instances with the same name."""
         return blake2b(repr(self.started).encode(), digest_size=6).hexdigest()
 
     @property
     def last_wait(self) -> int:
-        """The highest sequence number among the waits that the function is known to have started."""
-        return max([self.waits, *(wait_number(str(number)) for number in self.asks)])
+        """The sequence number of the latest answer that the function is known to have waited for."""
+        return max([self.waits, *(parse_wait_number(str(number)) for number in self.asks)])
 
     def answer_address_prefix(self, name: str) -> str:
-        """Return the prefix of the addresses to which answers for this function are sent.
+        """Return the prefix shared by the addresses at which this function receives answers.
 
         The function's idempotency keys are also derived from this prefix.
         """
-        return f"{name}/{self.start_id}" if self.unique else name
+        return f"{name}/{self.instance_id}" if self.unique else name
 
-    def upgraded(self) -> Function:
-        """Return the record, set to the current `RUNTIME_VERSION` unless the function has saved state."""
+    def with_current_runtime(self) -> Function:
+        """Return the record with the current `RUNTIME_VERSION`, or as it is if it has a saved state."""
         if self.turn or self.runtime:
             return self
-        # If an older node has attempted the first turn, repeated calls must keep the keys that it gave them.
+        # If an older node has attempted the first step, repeated calls must keep the keys that it gave them.
         return replace(self, runtime=RUNTIME_VERSION, unique=not self.begun)
 
     def is_answered(self, number: str, answers: Collection[str], early: Collection[str]) -> bool:
@@ -228,8 +229,8 @@ class Function(Task):
         """
         return number in self.asks and (number in answers or (number in early and not self.asks[number][0]))
 
-    def with_report(self, report: Report, now: float) -> Function:
-        """Return a copy of the record, updated with the waits that the function lists in `report`."""
+    def with_pending_waits(self, report: PendingWaitsReport, now: float) -> Function:
+        """Return a copy of the record, updated with what the function reports that it is waiting for."""
         asks = {
             number: [to, what, self.asks[number][2] if number in self.asks else now]
             for number, (to, what) in report.asks.items()
@@ -243,7 +244,7 @@ class Function(Task):
         )
 
     def _question_digests(self) -> dict[str, Any]:
-        """Return the hashes of the function's open and closed questions, keyed by wait number.
+        """Return a hash of each open or closed question of the function, keyed by its sequence number.
 
         A stored answer may refer to any of these questions.
         """
@@ -252,8 +253,8 @@ class Function(Task):
             **{number: _question_digest(to, what) for number, (to, what, _) in self.asks.items()},
         }
 
-    def changed_questions(self, report: Report) -> list[str]:
-        """Return the numbers of the waits whose question or addressee differs from an earlier attempt."""
+    def changed_questions(self, report: PendingWaitsReport) -> list[str]:
+        """Return the sequence numbers of the questions whose text or recipient changed on a repeated step."""
         published = self._question_digests()
         return [
             number
@@ -261,9 +262,9 @@ class Function(Task):
             if number in published and published[number] != _question_digest(to, what)
         ]
 
-    def suspended(self, report: Report, now: float, last_wait: int) -> Function:
+    def as_suspended(self, report: PendingWaitsReport, now: float, last_wait: int) -> Function:
         """Return the record for the suspended function, which is idle until a timer or an answer wakes it."""
-        function = self.with_report(report, now)
+        function = self.with_pending_waits(report, now)
         return replace(
             function,
             turn=self.turn + 1,
@@ -276,7 +277,7 @@ class Function(Task):
             closed={
                 number: digest
                 for number, digest in function.closed.items()
-                if wait_number(number) > last_wait
+                if parse_wait_number(number) > last_wait
             },
         )
 
@@ -361,7 +362,7 @@ class FunctionOutcome(Record):
 
 
 @dataclass(frozen=True, slots=True)
-class Wait:
+class AwaitedAnswer:
     """An answer that a durable function is waiting for.
 
     Attributes:
@@ -385,7 +386,7 @@ class Wait:
     @property
     def id(self) -> str:
         """A short identifier that is unique among all questions."""
-        # A repeated turn may ask something else at the same address, which must not have the same id.
+        # A repeated step may ask something else at the same address, which must not have the same id.
         question = f"{self.place.queue}{FUNCTION_PREFIX}{self.address}/{_question_digest(self.to, self.what)}"
         return blake2b(question.encode(), digest_size=5).hexdigest()
 
@@ -403,11 +404,11 @@ def functions_prefix(account: str) -> str:
     return f"{WORK_PREFIX}{account}/{FUNCTIONS_QUEUE}/"
 
 
-def open_waits(place: RecordKey, function: Function) -> list[Wait]:
-    """Return a `Wait` for each answer that the durable function is waiting for."""
+def awaited_answers(place: RecordKey, function: Function) -> list[AwaitedAnswer]:
+    """Return a `AwaitedAnswer` for each answer that the durable function is waiting for."""
     prefix = function.answer_address_prefix(place.key)
     return [
-        Wait(
+        AwaitedAnswer(
             place, str(number), str(to), str(what), since, f"{prefix}/{number}", number in function.approvals
         )
         for number, (to, what, since) in function.asks.items()
@@ -415,7 +416,7 @@ def open_waits(place: RecordKey, function: Function) -> list[Wait]:
 
 
 def idempotency_key_of(
-    place: RecordKey, turn: int, name: str, method: str, arguments: bytes, repeated: int
+    place: RecordKey, step: int, name: str, method: str, arguments: bytes, repeated: int
 ) -> str:
     """Return the idempotency key for a call that a durable function makes.
 
@@ -423,5 +424,5 @@ def idempotency_key_of(
     function last resumed. If that execution is retried, its calls get the same keys, even in a different
     order. `place.key` must be the function's `identity`.
     """
-    encoded = plain_data.encode([str(place), turn, name, method, arguments, repeated])
+    encoded = plain_data.encode([str(place), step, name, method, arguments, repeated])
     return blake2b(encoded, digest_size=16).hexdigest()

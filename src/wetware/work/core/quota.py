@@ -55,7 +55,7 @@ class WorkQuota:
             usage = self._usage[account] = _Usage(self._limit(account))
         return usage
 
-    def forget(self) -> None:
+    def reset_usage(self) -> None:
         """Reset all counts, before the records are loaded again."""
         self._usage.clear()
 
@@ -74,7 +74,7 @@ class WorkQuota:
         return uncounted
 
     def record_change(self, place: RecordKey, value: bytes | None) -> None:
-        """Count a changed record. A value of None means that it was deleted."""
+        """Update an account's usage after a record has changed. `value` is None if it was deleted."""
         usage = self._account_usage(place.account)
         if usage.quota is None:
             return

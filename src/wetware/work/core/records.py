@@ -91,7 +91,7 @@ class Record:
             raise DamagedRecordError(
                 f"a stored job, service or function record is damaged: {error}"
             ) from None
-        allowed = _types(cls)  # type: ignore[arg-type]  # as above
+        allowed = _allowed_field_types(cls)  # type: ignore[arg-type]  # as above
         if (
             not isinstance(found, dict)
             or found.pop("form", None) != RECORD_FORMAT
@@ -118,7 +118,7 @@ def _field_defaults(kind: type) -> dict[str, Any]:
 
 
 @cache
-def _types(kind: type) -> dict[str, tuple[type, ...]]:
+def _allowed_field_types(kind: type) -> dict[str, tuple[type, ...]]:
     """Return the permitted types of each field."""
     usual = {name: type(default) for name, default in _field_defaults(kind).items()}
     return {
@@ -267,11 +267,11 @@ class RecordKey(NamedTuple):
         return f"{self.queue}{self.kind}{self.key}"
 
     def sibling(self, kind: str) -> str:
-        """Return the store key of the record of another kind that belongs to the same task."""
+        """Return the store key of the same task's record of type `kind`, such as its result or its input."""
         return f"{self.queue}{kind}{self.key}"
 
     @property
-    def number(self) -> int:
+    def key_as_int(self) -> int:
         """The key as an integer. Raises `LocalError` if it is not one."""
         if not (self.key.isascii() and self.key.isdecimal() and len(self.key) < 10):
             raise LocalError(f"invalid record number {self.key!r}")

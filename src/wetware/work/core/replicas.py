@@ -16,7 +16,8 @@ Invariants:
 3. A replica that exits is restarted with exponential backoff. The backoff resets once the replica has run for
    `STABLE_AFTER_SECONDS`.
 4. A replica stops for an update only after a node has accepted its successor. With `max_surge`, the successor
-   gets the replica's second slot (`other_slot`), and the replica stops only when the successor is ready.
+   gets the replica's second slot (`alternate_replica_slot`), and the replica stops only when the successor
+   is ready.
 
 Tests: `tests/work/test_replicas.py`.
 """
@@ -52,7 +53,7 @@ __all__ += [
     "replica_of",
     "with_previous_version",
 ]
-__all__ += ["other_slot", "surplus_slot"]
+__all__ += ["alternate_replica_slot", "find_leftover_replica_slot"]
 
 SERVICE_KEY: Final = "service"
 VERSION_PREFIX: Final = "version/"
@@ -113,7 +114,7 @@ class Version(Record):
 
 @dataclass(frozen=True, slots=True)
 class Placement(Record):
-    """A record of a node's agreement to replace the replica in `slot` with one that runs `version`."""
+    """A node's stored agreement to run the new `version` of a service in place of the replica in `slot`."""
 
     version: int = 0
     slot: int = 0
@@ -141,7 +142,7 @@ class Replica(Task):
     why: str = ""
     said: str = ""
 
-    def unassigned(self) -> Replica:
+    def without_node(self) -> Replica:
         """Return a copy of the record with no node assigned."""
         return replace(self, holder=0, fence=0, ready=False, process="", address="", due=0.0)
 
@@ -167,12 +168,12 @@ def replica_of(slot: int) -> int:
     return slot % SURGE_SLOT_OFFSET
 
 
-def other_slot(slot: int) -> int:
+def alternate_replica_slot(slot: int) -> int:
     """Return the replica's other record slot. Each replica has two slots, for rolling updates."""
     return slot + SURGE_SLOT_OFFSET if slot < SURGE_SLOT_OFFSET else replica_of(slot)
 
 
-def surplus_slot(service: Service, copies: Mapping[int, Replica]) -> int | None:
+def find_leftover_replica_slot(service: Service, copies: Mapping[int, Replica]) -> int | None:
     """Return the slot of a replica record that is left over from a scale-down or an update, or None."""
 
     def rank(slot: int) -> tuple[bool, bool, bool, int]:
@@ -180,7 +181,7 @@ def surplus_slot(service: Service, copies: Mapping[int, Replica]) -> int | None:
         return copy.version == service.version, copy.ready, bool(copy.holder), -slot
 
     for slot, copy in copies.items():
-        twin = other_slot(slot)
+        twin = alternate_replica_slot(slot)
         if replica_of(slot) >= service.copies:
             return slot
         if twin in copies and rank(twin) > rank(slot) and (copies[twin].ready or not copy.ready):
@@ -191,18 +192,22 @@ def surplus_slot(service: Service, copies: Mapping[int, Replica]) -> int | None:
 def is_updating(service: Service, copies: Mapping[int, Replica]) -> bool:
     """Return True while an update or a rollback is under way."""
     outdated = any(copy.version != service.version for copy in copies.values())
-    return bool(service.before and copies) or outdated or surplus_slot(service, copies) is not None
+    return (
+        bool(service.before and copies) or outdated or find_leftover_replica_slot(service, copies) is not None
+    )
 
 
-def _is_no_replacement_pending(service: Service, copies: Mapping[int, Replica]) -> bool:
+def _are_started_replacements_done(service: Service, copies: Mapping[int, Replica]) -> bool:
     new = [copy for copy in copies.values() if copy.version == service.version]
-    return all(copy.ready for copy in new) and not any(other_slot(slot) in copies for slot in copies)
+    return all(copy.ready for copy in new) and not any(
+        alternate_replica_slot(slot) in copies for slot in copies
+    )
 
 
 def next_to_replace(service: Service, copies: Mapping[int, Replica]) -> int | None:
     """Return the record slot of the next replica to replace, preferring replicas that are not ready."""
     old = [(copy.ready, slot) for slot, copy in copies.items() if copy.version != service.version]
-    return min(old)[1] if old and _is_no_replacement_pending(service, copies) else None
+    return min(old)[1] if old and _are_started_replacements_done(service, copies) else None
 
 
 def with_previous_version(service: Service, why: str) -> Service:
@@ -220,7 +225,7 @@ def next_step(service: Service, copies: Mapping[int, Replica], versions: int, nu
         versions: the number of stored versions.
         number: the slot of the replica that this node runs.
     """
-    if not _is_no_replacement_pending(service, copies):
+    if not _are_started_replacements_done(service, copies):
         return Step.NOTHING
     if (slot := next_to_replace(service, copies)) is not None:
         return Step.REPLACE if slot == number else Step.NOTHING
@@ -242,7 +247,7 @@ def records_after_exit(
     """
     ends = 1 if lasted >= STABLE_AFTER_SECONDS else copy.ends + 1
     due = now + exponential_delay(ends - 1, FIRST_RESTART_DELAY_SECONDS, MAX_RESTART_DELAY_SECONDS)
-    after = replace(copy.unassigned(), ends=ends, why=why, said=said, due=due)
+    after = replace(copy.without_node(), ends=ends, why=why, said=said, due=due)
     if service.before and copy.version == service.version:
         service = with_previous_version(service, why)
         after = replace(after, version=service.version, due=0.0)

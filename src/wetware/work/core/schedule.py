@@ -4,7 +4,7 @@
     schedule.use(queue, Bounds(tries=2))
     schedule.put(place, task, version)         # for each change in the store, in version order
     schedule.lost(number)                      # a lease has expired
-    for choice in schedule.next(now, room, pick): ...
+    for choice in schedule.choose_tasks(now, room, pick): ...
     schedule.release_chosen_task(choice)                # the claim failed
 
 Every node has one scheduler for each kind of task, and all of them see the same records. A node claims a task
@@ -41,14 +41,14 @@ if TYPE_CHECKING:
 
     from wetware.work.core.records import RecordKey, Task
 
-__all__ = ["ClaimCandidate", "QueueClaimUpdate", "QueueLimits", "Schedule"]
+__all__ = ["ClaimCandidate", "QueueClaimUpdate", "QueueLimits", "TaskScheduler"]
 
 CANDIDATE_TASKS_PER_NODE: Final = 16
 """A node chooses at random among the first tasks of a queue: this many for each competing node."""
 RATE_LIMIT_BURST_SECONDS: Final = 0.1
 """The burst allowance of a rate limit. Without bursts, a high rate would cost one claim per task."""
 
-MAX_SPREAD_DELAY_FACTOR: Final = 3
+MAX_BALANCING_DELAY_FACTOR: Final = 3
 """The maximum multiple of `spread_delay` that a node waits.
 
 The wait is capped because the less loaded nodes may be unable to take the task.
@@ -93,14 +93,14 @@ class ClaimCandidate(NamedTuple):
         version: the expected version of its record.
         holder: the lease of the task's previous node, which must have expired; 0 if there is none.
         last: True if the task has no attempts left, and must be marked as failed.
-        turn: the update of its queue's `QueueClaim` record; None if the queue has no limit.
+        queue_claim: the update of its queue's `QueueClaim` record; None if the queue has no limit.
     """
 
     place: RecordKey
     version: int
     holder: int = 0
     last: bool = False
-    turn: QueueClaimUpdate | None = None
+    queue_claim: QueueClaimUpdate | None = None
 
 
 class _TaskState(NamedTuple):
@@ -117,7 +117,7 @@ class _QueueClaimState(NamedTuple):
     until: float = 0.0
 
 
-class Schedule:
+class TaskScheduler:
     """Chooses the tasks that this node should claim, among the cluster's tasks of one kind.
 
     Attributes:
@@ -128,8 +128,8 @@ class Schedule:
         self.me = 0
         self._tasks: dict[RecordKey, _TaskState] = {}
         self._bounds: dict[str, QueueLimits] = {}  # of each queue that has a program
-        self._turn_records: dict[str, _QueueClaimState] = {}
-        self._pending_turn_writes: set[str] = set()  # queues whose `QueueClaim` record this node is writing
+        self._queue_claims: dict[str, _QueueClaimState] = {}
+        self._pending_queue_claims: set[str] = set()  # queues whose `QueueClaim` record this node is writing
         self._ready: dict[str, dict[int, SortedSet[tuple[tuple[int, float], RecordKey]]]] = {}  # by priority
         self._paused: set[RecordKey] = set()
         self._paused_queues: set[str] = set()
@@ -172,18 +172,18 @@ class Schedule:
 
     def on_queue_claim(self, queue: str, until: float, version: int) -> None:
         """Handle a change to a queue's `QueueClaim` record. Version 0 means that the record was deleted."""
-        self._turn_records[queue] = _QueueClaimState(version, until)
-        self._pending_turn_writes.discard(queue)
+        self._queue_claims[queue] = _QueueClaimState(version, until)
+        self._pending_queue_claims.discard(queue)
 
-    def set_created_version(self, place: RecordKey, version: int) -> None:
-        """Record the store version at which a task was created, if the task was modified later.
+    def set_creation_version(self, place: RecordKey, version: int) -> None:
+        """Record the store version at which a task was created. Needed only if it has changed since.
 
         Call this before `put`.
         """
         self._created[place] = version
 
-    def has(self, target: RecordKey) -> bool:
-        """Return whether the task `target` exists, or, if `target` names a whole queue, any task in it."""
+    def has_task(self, target: RecordKey) -> bool:
+        """Return whether a task exists. If `target` names a queue, return whether it has any tasks."""
         return target in self._tasks if target.key else target.queue in self._sizes
 
     def pause(self, target: RecordKey) -> None:
@@ -256,7 +256,7 @@ class Schedule:
                 self._yielding_since.pop(place.queue, None)
 
     # --- choosing
-    def next(
+    def choose_tasks(
         self, now: float, room: int, pick: Callable[[int], int], spare: Callable[[str], int] = lambda _: 0
     ) -> list[ClaimCandidate]:
         """Return the tasks to claim now.
@@ -267,7 +267,7 @@ class Schedule:
             pick: given `n`, returns a random integer in `range(n)`.
             spare: returns the number of tasks that an account may start even if no slot is free.
         """
-        self._wake(now)
+        self._make_due_tasks_ready(now)
         self._limit_lifts_at = math.inf
         chosen: list[ClaimCandidate] = []
         counts = Counter[str]()
@@ -288,12 +288,12 @@ class Schedule:
             self._chosen_tasks.add(place)
             last = known.begun >= bounds.tries
             counts[queue] += 1
-            turn = self._queue_claim_update(queue, now, counts[queue])
-            chosen.append(ClaimCandidate(place, known.version, known.holder, last, turn))
-        self._pending_turn_writes.update(choice.place.queue for choice in chosen if choice.turn)
+            queue_claim = self._queue_claim_update(queue, now, counts[queue])
+            chosen.append(ClaimCandidate(place, known.version, known.holder, last, queue_claim))
+        self._pending_queue_claims.update(choice.place.queue for choice in chosen if choice.queue_claim)
         return chosen
 
-    def _wake(self, now: float) -> None:
+    def _make_due_tasks_ready(self, now: float) -> None:
         while self._timers and self._timers[0][0] <= now:
             _, place, version = heappop(self._timers)
             known = self._tasks.get(place)
@@ -320,16 +320,16 @@ class Schedule:
         return None
 
     def _allows_another_task(self, queue: str, now: float, chosen: int) -> bool:
-        """Return whether a queue's limits allow one more task in addition to the `chosen` number of tasks."""
+        """Return whether a queue's limits allow one more task. `chosen` counts the tasks picked so far."""
         if queue in self._paused_queues:
             return False
         bounds = self._bounds[queue]
-        if bounds.spread_delay and (waits := self._load_imbalance(queue)):
+        if bounds.spread_delay and (waits := self._tasks_above_least_loaded_node(queue)):
             until = self._yielding_since.setdefault(queue, now) + waits * bounds.spread_delay
             if until > now:
                 self._limit_lifts_at = min(self._limit_lifts_at, until)
                 return False
-        if queue in self._pending_turn_writes:
+        if queue in self._pending_queue_claims:
             return False
         if bounds.at_once:
             running = sum(place.queue == queue for held in self._held.values() for place in held)
@@ -342,8 +342,8 @@ class Schedule:
                 return False
         return True
 
-    def _load_imbalance(self, queue: str) -> int:
-        """Return how many more of a queue's tasks this node would run than the least loaded node.
+    def _tasks_above_least_loaded_node(self, queue: str) -> int:
+        """Return the number of a queue's tasks on this node, minus the number on the least loaded node.
 
         The count assumes that this node claims one more task. It is 0 if this node runs no task of the queue
         yet.
@@ -351,15 +351,15 @@ class Schedule:
         counts = {number: sum(place.queue == queue for place in held) for number, held in self._held.items()}
         mine = counts.pop(self.me, 0) + sum(place.queue == queue for place in self._chosen_tasks)
         least = min((counts.get(number, 0) for number in self._holders if number != self.me), default=mine)
-        return min(max(mine + 1 - least, 1), MAX_SPREAD_DELAY_FACTOR) if mine else 0
+        return min(max(mine + 1 - least, 1), MAX_BALANCING_DELAY_FACTOR) if mine else 0
 
     def _queue_claim_update(self, queue: str, now: float, count: int) -> QueueClaimUpdate | None:
-        """Return the `QueueClaim` update needed to claim `count` tasks, or None if the queue has no limit."""
+        """Return the write that counts `count` claimed tasks toward a queue's limits; None if it has none."""
         bounds = self._bounds[queue]
         if not bounds.at_once and not bounds.rate:
             return None
         return QueueClaimUpdate(
-            self._turn_records.get(queue, _QueueClaimState()).version,
+            self._queue_claims.get(queue, _QueueClaimState()).version,
             self._next_allowed_start(queue, now, count),
         )
 
@@ -368,32 +368,32 @@ class Schedule:
         rate = self._bounds[queue].rate
         if not rate:
             return 0.0
-        turn, latest = (
-            self._turn_records.get(queue, _QueueClaimState()),
+        queue_claim, latest = (
+            self._queue_claims.get(queue, _QueueClaimState()),
             now + RATE_LIMIT_BURST_SECONDS + 1 / rate,
         )
-        if turn.until > latest:  # it was written under a lower rate, which must no longer delay tasks
-            turn = self._turn_records[queue] = turn._replace(until=latest)
-        return max(now, turn.until) + count / rate
+        if queue_claim.until > latest:  # it was written under a lower rate, which must no longer delay tasks
+            queue_claim = self._queue_claims[queue] = queue_claim._replace(until=latest)
+        return max(now, queue_claim.until) + count / rate
 
     def release_chosen_task(self, choice: ClaimCandidate, *, changed: bool = False) -> None:
         """Make a task available again after this node failed to claim it.
 
         If `changed` is true, the task is not chosen again until its updated record has arrived.
         """
-        self._pending_turn_writes.discard(choice.place.queue)
+        self._pending_queue_claims.discard(choice.place.queue)
         self._chosen_tasks.discard(choice.place)
         known = self._tasks.get(choice.place)
         if not changed and known is not None and known.version == choice.version:
             self._make_ready(choice.place)
 
     @property
-    def has_ready(self) -> bool:
+    def has_ready_tasks(self) -> bool:
         """Whether any task is due and has not been claimed by a node."""
         return bool(self._ready)
 
     @property
     def next_deadline(self) -> float | None:
-        """When to call `next` again even if no record changes; None if no such call is needed."""
+        """When to call `choose_tasks` again even if no record changes; None if no such call is needed."""
         first = min(self._timers[0][0] if self._timers else math.inf, self._limit_lifts_at)
         return None if first == math.inf else first

@@ -112,8 +112,8 @@ class Timetable(Task):
         for minute in CronSim(" ".join(fields[1:]), start, reverse=reverse):
             yield from (minute.timestamp() + second for second in seconds)
 
-    def carry_over_from(self, before: Timetable) -> Timetable:
-        """Return this schedule as a replacement for the schedule `before`.
+    def keeping_next_run_of(self, before: Timetable) -> Timetable:
+        """Return this schedule, with the progress of the schedule that it replaces (`before`) copied over.
 
         If both have the same interval, cron expression and time zone, the next run time is kept.
         """

@@ -21,7 +21,7 @@ __all__ = [
     "RefusedError",
     "StartError",
     "WaitingReason",
-    "classify",
+    "classify_start_error",
     "waiting_reason_key",
 ]
 
@@ -43,7 +43,7 @@ class StartError(Enum):
     """No node can start the task, so it fails."""
 
 
-def classify(error: BaseException) -> StartError:
+def classify_start_error(error: BaseException) -> StartError:
     """Classify an error that was raised before the program started."""
     from wetware.services.blobs.store import NoBlobError  # clients read these records, and need no blob store
 
@@ -73,7 +73,7 @@ class WaitingReason(Record):
     reason: str = ""
     since: float = 0.0
 
-    def covers(self, kind: str, key: str) -> bool:
+    def applies_to(self, kind: str, key: str) -> bool:
         """Return whether this reason for waiting applies to the task with the given kind and key."""
         return self.task in (kind, f"{kind}{key}")
 

@@ -23,7 +23,7 @@ from wetware.work.core.functions import (
     RESULT_PREFIX,
     Function,
     FunctionOutcome,
-    open_waits,
+    awaited_answers,
 )
 from wetware.work.core.records import (
     ATTEMPT_HISTORY_PREFIX,
@@ -52,9 +52,9 @@ from wetware.work.job_records import read_result
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from wetware.work.core.functions import Wait
+    from wetware.work.core.functions import AwaitedAnswer
 
-__all__ = ["FUNCTION_STATES", "JOB_STATES", "Counters", "Entry", "Group", "Table", "WorkIndex"]
+__all__ = ["FUNCTION_STATES", "JOB_STATES", "Counters", "Entry", "Table", "WorkGroup", "WorkIndex"]
 __all__ += ["last_line", "schedule_of"]
 
 OUTCOMES: Final = ("done", "failed", "cancelled")
@@ -143,7 +143,7 @@ class Table:
         return self._waiting[0] if self._waiting and self._waiting[0][0] <= now else None
 
 
-class Group:
+class WorkGroup:
     """The records of one queue, of one service, or of all durable functions of one account."""
 
     def __init__(self, account: str, name: str) -> None:
@@ -157,7 +157,7 @@ class Group:
         self.schedules: dict[str, Timetable] = {}
         self.last_runs: dict[str, str] = {}  # the key of each schedule's latest job
         self.reasons: dict[str, WaitingReason] = {}
-        self.waits: dict[str, list[Wait]] = {}  # the requests of each function to people
+        self.waits: dict[str, list[AwaitedAnswer]] = {}  # the requests of each function to people
         self.warnings: dict[str, list[str]] = {}  # why a function's requests may never be answered
         self.service: Service | None = None
         self.service_changed = 0.0
@@ -189,7 +189,7 @@ class Group:
             )
         return "", 0.0, ""
 
-    def approvals(self) -> Iterator[Wait]:
+    def approvals(self) -> Iterator[AwaitedAnswer]:
         """Yield the questions that durable functions have asked people, and that have no answer yet."""
         for name, waits in self.waits.items():
             yield from (
@@ -221,16 +221,16 @@ class WorkIndex:
     """
 
     def __init__(self) -> None:
-        self.accounts: dict[str, dict[str, Group]] = {}
+        self.accounts: dict[str, dict[str, WorkGroup]] = {}
         self.holders: dict[int, str] = {}
         self.counters: Counters | None = None
 
-    def groups(self, account: str | None) -> list[Group]:
-        """Return the `Group` objects of one account, or of all accounts if `account` is None."""
+    def groups(self, account: str | None) -> list[WorkGroup]:
+        """Return the `WorkGroup` objects of one account, or of all accounts if `account` is None."""
         accounts = self.accounts.values() if account is None else [self.accounts.get(account, {})]
         return [group for groups in accounts for group in groups.values()]
 
-    def count_ready_replicas(self, group: Group) -> int:
+    def count_ready_replicas(self, group: WorkGroup) -> int:
         """Return the number of a service's replicas that are ready on a live node."""
         return sum(replica.ready and replica.holder in self.holders for replica in group.replicas.values())
 
@@ -247,7 +247,7 @@ class WorkIndex:
             return
         groups = self.accounts.setdefault(place.account, {})
         if (group := groups.get(place.name)) is None:
-            group = groups[place.name] = Group(place.account, place.name)
+            group = groups[place.name] = WorkGroup(place.account, place.name)
         if place.kind in (JOB_PREFIX, DONE_PREFIX, FUNCTION_PREFIX, RESULT_PREFIX):
             self._apply_task_record(group, place, value, version, now)
         elif place.kind == ATTEMPT_HISTORY_PREFIX:
@@ -271,7 +271,7 @@ class WorkIndex:
                 del self.accounts[place.account]
 
     def _apply_task_record(
-        self, group: Group, place: RecordKey, value: bytes | None, version: int, now: float
+        self, group: WorkGroup, place: RecordKey, value: bytes | None, version: int, now: float
     ) -> None:
         table = group.jobs if place.kind in (JOB_PREFIX, DONE_PREFIX) else group.functions
         is_result, old = place.kind in (DONE_PREFIX, RESULT_PREFIX), table.entries.get(place.key)
@@ -314,7 +314,9 @@ class WorkIndex:
             detail = (result.exit_code and last_line(result.stderr)) or str(result.reason)[:MAX_DETAIL_LENGTH]
         return Entry(state, version, int(result.begun), _finite_or_zero(ended.at), detail)
 
-    def _apply_non_task_record(self, group: Group, place: RecordKey, value: bytes | None, now: float) -> None:
+    def _apply_non_task_record(
+        self, group: WorkGroup, place: RecordKey, value: bytes | None, now: float
+    ) -> None:
         if place.kind == SERVICE_KEY:
             service = None if value is None else Service.read(value)
             # The numbers of all accounts are added up, so an absurd one would break everybody's metrics.
@@ -322,17 +324,17 @@ class WorkIndex:
             group.service, group.service_changed = service if valid else None, now
         elif place.kind == VERSION_PREFIX:
             where = None if value is None else [str(each) for each in Version.read(value).where]
-            _set_or_remove(group.placement, place.number, where)
+            _set_or_remove(group.placement, place.key_as_int, where)
         elif place.kind == WAITING_REASON_PREFIX:
             _set_or_remove(group.reasons, place.key, None if value is None else WaitingReason.read(value))
         elif place.kind == REPLICA_PREFIX:
-            old, new = group.replicas.get(place.number), None if value is None else Replica.read(value)
-            _set_or_remove(group.replicas, place.number, new)
+            old, new = group.replicas.get(place.key_as_int), None if value is None else Replica.read(value)
+            _set_or_remove(group.replicas, place.key_as_int, new)
             if new is None:
-                group.exit_times.pop(place.number, None)
+                group.exit_times.pop(place.key_as_int, None)
             # A replica that exits is released with a backoff; one that is handed over is due at once.
             elif old is not None and old.holder and not new.holder and new.ends and new.due:
-                group.exit_times[place.number] = now
+                group.exit_times[place.key_as_int] = now
                 if self.counters is not None:
                     self.counters.restarts += 1
         elif place.kind == SCHEDULE_PREFIX:
@@ -345,7 +347,7 @@ class WorkIndex:
                 self.counters.missed_runs += _count_missed_runs(before, after)
 
     def finish_loading(self, counters: Counters) -> None:
-        """Start counting events. Call this once all existing records have been applied."""
+        """Start counting outcomes, restarts and missed runs. Call this once all records are loaded."""
         self.counters = counters
         for group in self.groups(None):
             # Results sort before schedules, so they were loaded while their schedule was unknown.
@@ -374,8 +376,10 @@ def _job_entry(job: Job, old: Entry | None, version: int, now: float) -> Entry:
     return Entry("waiting", version, job.begun, max(since, _finite_or_zero(job.due)))
 
 
-def _function_entry(group: Group, place: RecordKey, function: Function, version: int, now: float) -> Entry:
-    waits = open_waits(place, function)
+def _function_entry(
+    group: WorkGroup, place: RecordKey, function: Function, version: int, now: float
+) -> Entry:
+    waits = awaited_answers(place, function)
     if to_people := [wait for wait in waits if wait.to and math.isfinite(wait.since)]:
         group.waits[place.key] = to_people
         if function.warnings:

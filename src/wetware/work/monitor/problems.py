@@ -13,8 +13,8 @@ from wetware.work.monitor.index import last_line
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from wetware.work.core.functions import Wait
-    from wetware.work.monitor.index import Group, WorkIndex
+    from wetware.work.core.functions import AwaitedAnswer
+    from wetware.work.monitor.index import WorkGroup, WorkIndex
 
 __all__ = ["PROBLEM_KINDS", "Problem", "find_problems", "waiting_reason"]
 
@@ -32,7 +32,7 @@ OVERDUE_AFTER_SECONDS: Final = 60.0
 
 
 class Problem(NamedTuple):
-    """Something that needs attention.
+    """A problem with a job, service or function that needs an operator's attention.
 
     Attributes:
         kind: one of `PROBLEM_KINDS`.
@@ -70,11 +70,11 @@ def find_problems(index: WorkIndex, account: str | None, now: float) -> list[Pro
     return sorted(problems, key=lambda problem: PROBLEM_KINDS.index(problem.kind))
 
 
-def _refusal_reason(group: Group, kind: str, key: str) -> str:
-    return next((str(each) for each in group.reasons.values() if each.covers(kind, key)), "")
+def _refusal_reason(group: WorkGroup, kind: str, key: str) -> str:
+    return next((str(each) for each in group.reasons.values() if each.applies_to(kind, key)), "")
 
 
-def waiting_reason(group: Group, kind: str, key: str) -> str:
+def waiting_reason(group: WorkGroup, kind: str, key: str) -> str:
     """Return why a waiting job or function does not start, or "" if no reason is known."""
     if kind == JOB_PREFIX and not group.has_program:
         return "the queue has no program: set one with `ww job use`"
@@ -85,7 +85,7 @@ def _plural(count: int, noun: str) -> str:
     return f"{count:,} {noun}{'' if count == 1 else 's'}"
 
 
-def _service_problems(index: WorkIndex, group: Group, now: float) -> Iterator[Problem]:
+def _service_problems(index: WorkIndex, group: WorkGroup, now: float) -> Iterator[Problem]:
     service, target = group.service, ("service", group.account, group.name)
     assert service is not None
     ready = index.count_ready_replicas(group)
@@ -113,7 +113,7 @@ def _service_problems(index: WorkIndex, group: Group, now: float) -> Iterator[Pr
         yield Problem("rollback", f"An update of service {group.name} failed", service.trouble, target)
 
 
-def _queue_problems(group: Group, now: float) -> Iterator[Problem]:
+def _queue_problems(group: WorkGroup, now: float) -> Iterator[Problem]:
     jobs, prefix = group.jobs, ("job", group.account, group.name)
     if failed := jobs.count("failed"):
         (key,) = jobs.keys("failed", 0, 1)
@@ -131,7 +131,7 @@ def _queue_problems(group: Group, now: float) -> Iterator[Problem]:
             yield Problem("blocked", title, reason, (*prefix, key), since)
 
 
-def _function_problems(group: Group) -> Iterator[Problem]:
+def _function_problems(group: WorkGroup) -> Iterator[Problem]:
     functions, prefix = group.functions, ("function", group.account)
     if failed := functions.count("failed"):
         (name,) = functions.keys("failed", 0, 1)
@@ -150,21 +150,21 @@ def _function_problems(group: Group) -> Iterator[Problem]:
         name, reason = next(iter(blocked.items()))
         title = f"{_plural(len(blocked), 'function')} cannot start"
         yield Problem("blocked", title, f"{name}: {reason}", (*prefix, name), reason.since)
-    by_person: dict[str, list[Wait]] = {}
+    by_person: dict[str, list[AwaitedAnswer]] = {}
     for wait in group.approvals():
         by_person.setdefault(wait.to, []).append(wait)
     for person, waits in by_person.items():
         title = f"{_plural(len(waits), 'approval request')} for {person}"
-        doubtful = [wait for wait in waits if _addressee_warning(group, wait)]
+        doubtful = [wait for wait in waits if _cannot_answer_warning(group, wait)]
         oldest = min(doubtful or waits, key=lambda wait: wait.since)
         if doubtful:
             title += ", who is unknown or may not answer"
-        detail = _addressee_warning(group, oldest) or oldest.what
+        detail = _cannot_answer_warning(group, oldest) or oldest.what
         yield Problem("approval", title, detail, (*prefix, oldest.place.key), oldest.since, oldest.id)
 
 
-def _addressee_warning(group: Group, wait: Wait) -> str:
-    """Return the warning that the person who was asked a question cannot answer it, or "" if none."""
-    # A function can ask several people, and each warning quotes one of them (`function_turn.py`).
+def _cannot_answer_warning(group: WorkGroup, wait: AwaitedAnswer) -> str:
+    """Return the stored warning that a question's recipient may not answer it, or "" if there is none."""
+    # A function can ask several people, and each warning quotes one of them (`function_step.py`).
     warnings = group.warnings.get(wait.place.key, ())
     return next((each for each in warnings if f"account {wait.to[:100]!r}" in each), "")

@@ -16,10 +16,10 @@ from wetware.work.monitor.problems import PROBLEM_KINDS, find_problems, waiting_
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
 
-    from wetware.work.monitor.index import Group, Table, WorkIndex
+    from wetware.work.monitor.index import Table, WorkGroup, WorkIndex
     from wetware.work.monitor.problems import Problem
 
-__all__ = ["PAGE_SIZE", "Query", "listing", "overview", "work_metrics"]
+__all__ = ["PAGE_SIZE", "Query", "list_page", "overview", "work_metrics"]
 
 PAGE_SIZE: Final = 25
 MAX_PROBLEMS_PER_KIND: Final = 10
@@ -103,10 +103,10 @@ def _problem_row(index: WorkIndex, problem: Problem) -> Row:
         _, account, queue, key = problem.target
         row["since"] = index.accounts[account][queue].last_attempt(key)[1]
     texts = {name: row[name][:MAX_TEXT_LENGTH] for name in ("title", "detail")}
-    return row | texts | {"account": problem.target[1], "since": _time(row["since"])}
+    return row | texts | {"account": problem.target[1], "since": _finite_time_or_zero(row["since"])}
 
 
-def _time(seconds: object) -> float:
+def _finite_time_or_zero(seconds: object) -> float:
     """Return a time from a record, or 0 if it is not a finite number, which JSON could not represent."""
     if isinstance(seconds, int | float) and abs(seconds) < 1e12:
         return seconds
@@ -123,7 +123,7 @@ def overview(index: WorkIndex, account: str | None, now: float) -> Row:
     return {"totals": _work_totals_row(index, account), "rows": rows, "counts": counts}
 
 
-def listing(index: WorkIndex, query: Query, now: float) -> Row:
+def list_page(index: WorkIndex, query: Query, now: float) -> Row:
     """Return one page of `rows`, and the `total` number of matching rows.
 
     Raises `LocalError` for an unknown kind.
@@ -160,7 +160,7 @@ def listing(index: WorkIndex, query: Query, now: float) -> Row:
 
 
 def _task_page(
-    index: WorkIndex, tables: Sequence[tuple[Group, Table]], query: Query, states: Sequence[str]
+    index: WorkIndex, tables: Sequence[tuple[WorkGroup, Table]], query: Query, states: Sequence[str]
 ) -> Row:
     rows: list[Row] = []
     total, search = 0, query.search.casefold()
@@ -183,14 +183,14 @@ def _task_page(
     }
 
 
-def _task_row(index: WorkIndex, group: Group, table: Table, key: str) -> Row:
+def _task_row(index: WorkIndex, group: WorkGroup, table: Table, key: str) -> Row:
     entry, kind = table.entries[key], JOB_PREFIX if table is group.jobs else FUNCTION_PREFIX
     row = {
         "account": group.account,
         "name": key,
         "state": entry.state,
         "attempts": entry.attempts,
-        "time": _time(entry.time),
+        "time": _finite_time_or_zero(entry.time),
         "detail": entry.detail,
         "node": index.holders.get(entry.holder, ""),
     }
@@ -204,7 +204,7 @@ def _task_row(index: WorkIndex, group: Group, table: Table, key: str) -> Row:
     return row
 
 
-def _queue_row(group: Group, now: float) -> Row:
+def _queue_row(group: WorkGroup, now: float) -> Row:
     oldest = group.jobs.longest_waiting_entry(now)
     return {
         "account": group.account,
@@ -214,7 +214,7 @@ def _queue_row(group: Group, now: float) -> Row:
     }
 
 
-def _service_row(index: WorkIndex, group: Group) -> Row:
+def _service_row(index: WorkIndex, group: WorkGroup) -> Row:
     service = group.service
     assert service is not None
     exits = [replica.why for replica in group.replicas.values() if replica.why and not replica.ready]
@@ -228,7 +228,7 @@ def _service_row(index: WorkIndex, group: Group) -> Row:
     }
 
 
-def _schedule_row(found: tuple[Group, str]) -> Row:
+def _schedule_row(found: tuple[WorkGroup, str]) -> Row:
     group, key = found
     schedule, last = group.schedules[key], group.last_runs.get(key, "")
     entry = group.jobs.entries.get(last)
@@ -236,8 +236,8 @@ def _schedule_row(found: tuple[Group, str]) -> Row:
         "account": group.account,
         "queue": group.name,
         "name": key,
-        "every": _time(schedule.every),
+        "every": _finite_time_or_zero(schedule.every),
         "cron": f"{schedule.cron} ({schedule.zone})"[:MAX_TEXT_LENGTH],
-        "next": _time(schedule.due),
+        "next": _finite_time_or_zero(schedule.due),
         "last": None if entry is None else {"name": last, "state": entry.state},
     }

@@ -17,10 +17,10 @@ if TYPE_CHECKING:
     from wetware.sandbox.snapshots.session_store import SessionStore
     from wetware.wasm.limits import Limits
 
-__all__ = ["AccountNode"]
+__all__ = ["AccountSpawner"]
 
 
-class AccountNode:
+class AccountSpawner:
     """Spawns processes and resumes saved sessions on this node, on behalf of one account.
 
     This class implements both `Spawner` and `Sessions`.
@@ -44,7 +44,7 @@ class AccountNode:
         )
 
     @property
-    def sessions(self) -> AccountNode:
+    def sessions(self) -> AccountSpawner:
         """The interface for saved sessions. This object implements that interface itself."""
         return self
 

@@ -86,11 +86,11 @@ class WorkAccounts:
             f"{WORK_PREFIX}{account}/", account, partial(self.quota.admit, str(account))
         )
 
-    def grant(self, account: str) -> Grant:
+    def grant_of(self, account: str) -> Grant:
         """Return what the policy grants to an account."""
         return self._policy.decide(PeerId.parse(account))
 
-    def session(self, account: str) -> Session_Builder:
+    def create_session(self, account: str) -> Session_Builder:
         """Return the session that an account would get on this node now."""
         peer = PeerId.parse(account)
         return self._sessions.make(peer, self._policy.decide(peer))
@@ -123,7 +123,7 @@ class WorkAccounts:
             return False
         return "questions" in grant and may_see_questions(self._policy, account, recipient)
 
-    def http(self, account: str, headers: Mapping[str, Mapping[str, str]]) -> Any:
+    def http_capability(self, account: str, headers: Mapping[str, Mapping[str, str]]) -> Any:
         """Return an account's HTTP capability, with secret headers by host. Raises if HTTP is not granted."""
         peer = PeerId.parse(account)
         return self._sessions.prepare_capability(

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from wetware.cluster.keys.identity import PeerId
     from wetware.work.node.names import Accounts
 
-__all__ = ["Admission", "clamp_limits"]
+__all__ = ["AdmissionControl", "clamp_limits"]
 
 SESSION_REUSE_SECONDS: Final = 1.0
 """How long an account's jobs share one session. Creating a session takes as long as a small job."""
@@ -64,7 +64,7 @@ class _RecentSession(NamedTuple):
     admitted: dict[str, tuple[Mapping[str, Any], Limits]]
 
 
-class Admission:
+class AdmissionControl:
     """Decides whether this node accepts a piece of work, based on its account and its arguments.
 
     A refusal raises `RefusedError`.
@@ -83,13 +83,13 @@ class Admission:
         self._revoked[str(account), self._accounts.policy_revision] = why
         self._recent.pop(str(account), None)
 
-    def session(self, account: str) -> AccountSession:
+    def create_session(self, account: str) -> AccountSession:
         """Return a new session of an account."""
         if why := self._revoked.get((account, self._accounts.policy_revision)):
             raise RefusedError(why)
         try:
             session = AccountSession(self._accounts, account)
-            session.max_output = self._accounts.grant(account).limits.output
+            session.max_output = self._accounts.grant_of(account).limits.output
         except WetwareError as error:
             raise RefusedError(str(error)) from None
         return session
@@ -101,26 +101,26 @@ class Admission:
     def _recent_session(self, account: str) -> _RecentSession:
         recent, revision = self._recent.get(account), self._accounts.policy_revision
         if recent is None or recent.policy_revision != revision:
-            recent = self._recent[account] = _RecentSession(self.session(account), revision, {})
+            recent = self._recent[account] = _RecentSession(self.create_session(account), revision, {})
             asyncio.get_running_loop().call_later(SESSION_REUSE_SECONDS, self._recent.pop, account, None)
         return recent
 
     def check_queue(self, queue: str, spec: Mapping[str, Any]) -> Limits:
-        """Like `check`, but cached until the queue's `spec`, the policy or the shared session changes."""
+        """Call `check_grants`, caching the result until `spec`, the policy or the session changes."""
         account = queue.split("/")[1]
         admitted = self._recent_session(account).admitted
         if queue not in admitted or admitted[queue][0] is not spec:
-            admitted[queue] = spec, self.check(account, spec)
+            admitted[queue] = spec, self.check_grants(account, spec)
         return admitted[queue][1]
 
-    def check(self, account: str, spec: Mapping[str, Any]) -> Limits:
-        """Check that this node grants everything that the stored arguments need.
+    def check_grants(self, account: str, spec: Mapping[str, Any]) -> Limits:
+        """Check that this node grants the account everything that the work's spawn arguments require.
 
         Return the limits for a run.
         """
         session = self.recent_session(account)
         try:
-            grant = self._accounts.grant(account)
+            grant = self._accounts.grant_of(account)
             session.executor  # noqa: B018 - raises if it is not granted
             if spec.get("network"):
                 session.network  # noqa: B018 - as above
@@ -154,7 +154,7 @@ class Admission:
     async def refusal_reason(self, account: str, spec: Mapping[str, Any]) -> str:
         """Return why this node would refuse work with these arguments, or "" if it would accept it."""
         try:
-            self.check(account, spec)
+            self.check_grants(account, spec)
             for names in (spec.get("secrets") or {}, *(spec.get("secret_headers") or {}).values()):
                 for name in names.values():
                     if not await self._accounts.has_secret(account, name):

@@ -1,4 +1,4 @@
-"""Detects jumps of the wall clock, which decides when work is due.
+"""Detects jumps of the wall clock. They matter because the wall clock determines when work is due.
 
 The store itself does not depend on the wall clock. But a node whose clock is a year ahead would delete all
 expiring results, wake all functions, and move every schedule to next year.
@@ -36,7 +36,7 @@ class ClockWatch:
     def __init__(self) -> None:
         self._trusted = self._last_offset = _boot_time()
 
-    def is_plausible(self) -> bool:
+    def is_clock_trustworthy(self) -> bool:
         """Return whether the clock can be trusted now, and log any jump since the last call."""
         offset = _boot_time()
         jump, self._last_offset = offset - self._last_offset, offset

@@ -1,13 +1,13 @@
-"""Runs durable functions on a node. Each runs in turns: a turn lasts until it is suspended or returns.
+"""Runs durable functions on a node, in steps. A step lasts until the function is suspended or returns.
 
-`work/core/functions.py` defines when a turn runs and what it commits. Invariants:
+`work/core/functions.py` defines when a step runs and what it commits. Invariants:
 
 1. A suspended function costs its saved session and a few records. It has no process, and uses no memory
    except for the node's cache of those records.
 2. A function that blocks on anything but timers and answers keeps its process. It then takes no slot, and its
    record names the cause.
 3. A function runs with the rights that this node grants to its account at that moment.
-4. A turn that has run is repeated only if its node is lost. A node that cannot start a turn stores the reason
+4. A step that has run is repeated only if its node is lost. A node that cannot start a step stores the reason
    once, and retries later.
 """
 
@@ -46,7 +46,7 @@ from wetware.work.core.functions import (
 from wetware.work.core.records import RecordKey
 from wetware.work.core.schedule import QueueLimits
 from wetware.work.node.attempts import mark_lost_attempts, read_stored_attempts, start_attempt
-from wetware.work.node.function_turn import FunctionTurn
+from wetware.work.node.function_step import FunctionExecutionStep
 from wetware.work.node.task_runner import Claim, TaskRunner
 
 if TYPE_CHECKING:
@@ -59,8 +59,8 @@ if TYPE_CHECKING:
 
 __all__ = ["FunctionRunner"]
 
-MAX_ATTEMPTS_PER_TURN: Final = 10
-"""The maximum number of attempts at one turn.
+MAX_ATTEMPTS_PER_STEP: Final = 10
+"""The maximum number of attempts at one step.
 
 Without a limit, a function that crashes its node would crash every node in turn.
 """
@@ -117,8 +117,8 @@ class FunctionRunner(TaskRunner[Function]):
         return super().free_slots + len(self.staying)
 
     # --- changes in the store
-    def forget(self) -> None:
-        super().forget()
+    def clear_cached_records(self) -> None:
+        super().clear_cached_records()
         self._function_records.clear()
         self._finish_times.clear()
         self._counts.clear()
@@ -142,10 +142,10 @@ class FunctionRunner(TaskRunner[Function]):
         else:
             self._messages[function].add(f"{place.kind}{rest}")
             if function in self._function_records:
-                self._schedule(function)
+                self._wake_if_answered_or_cancelled(function)
 
     def answers(self, place: RecordKey, task: Function) -> tuple[set[str], set[str]]:
-        """Return the wait numbers of a function's stored answers, as a pair of sets: (regular, early).
+        """Return the sequence numbers of a function's stored answers: (sent after it asked, sent before).
 
         An early answer is one that arrived before the function started to wait for it.
         """
@@ -154,11 +154,11 @@ class FunctionRunner(TaskRunner[Function]):
         def keys_under(prefix: str) -> set[str]:
             return {each.removeprefix(prefix) for each in messages if each.startswith(prefix)}
 
-        return keys_under(ANSWER_PREFIX), keys_under(f"{EARLY_ANSWER_PREFIX}{task.start_id}/")
+        return keys_under(ANSWER_PREFIX), keys_under(f"{EARLY_ANSWER_PREFIX}{task.instance_id}/")
 
     def is_cancelled(self, place: RecordKey, task: Function) -> bool:
         """Return True if this instance of the durable function was cancelled."""
-        return f"{CANCEL_PREFIX}{task.start_id}" in self._messages.get(place, ())
+        return f"{CANCEL_PREFIX}{task.instance_id}" in self._messages.get(place, ())
 
     def has_answer(self, place: RecordKey, task: Function) -> bool:
         """Return True if an answer that the function is waiting for has arrived."""
@@ -172,13 +172,13 @@ class FunctionRunner(TaskRunner[Function]):
             self._states[place] = cid
         if previous and previous != cid:
             releasing = asyncio.create_task(
-                self.release(previous, place.account), name="release a function's state"
+                self.release_saved_state(previous, place.account), name="release a function's state"
             )
             self._release_tasks.add(releasing)
             releasing.add_done_callback(self._release_tasks.discard)
 
-    async def release(self, cid: str, account: str) -> None:
-        """Release a saved state that no record refers to."""
+    async def release_saved_state(self, cid: str, account: str) -> None:
+        """Unpin a function's saved state, because no record refers to it any more."""
         try:
             await self.sessions.release(BlobCid.parse(cid), account)
         except (WetwareError, OSError) as error:  # `kv/named_blobs.py` unpins it later
@@ -199,12 +199,12 @@ class FunctionRunner(TaskRunner[Function]):
                     execution.cancel()
         else:
             self._function_records[place] = task, version
-            self.schedule.set_queue_limits(place.queue, QueueLimits(MAX_ATTEMPTS_PER_TURN))
+            self.schedule.set_queue_limits(place.queue, QueueLimits(MAX_ATTEMPTS_PER_STEP))
         super().on_task(place, task, version)
         if task is not None:
-            self._schedule(place)
+            self._wake_if_answered_or_cancelled(place)
 
-    def _schedule(self, place: RecordKey) -> None:
+    def _wake_if_answered_or_cancelled(self, place: RecordKey) -> None:
         """Schedule a suspended function to run now if it has received an answer or was cancelled."""
         task, version = self._function_records[place]
         if self.is_cancelled(place, task):
@@ -217,37 +217,39 @@ class FunctionRunner(TaskRunner[Function]):
     async def check_task(self, place: RecordKey, task: Function) -> None:
         admission = self.worker.admission
         if admission is not None and not self.is_cancelled(place, task):
-            given = await self.worker.read(place.sibling(DEFINITION_PREFIX))
+            given = await self.worker.read_record(place.sibling(DEFINITION_PREFIX))
             if given is not None:
-                admission.check(place.account, FunctionDefinition.read(given.value).spec)
+                admission.check_grants(place.account, FunctionDefinition.read(given.value).spec)
 
     async def prepare_claim(self, place: RecordKey, task: Function) -> Claim:
         key = place.sibling(ATTEMPTS_PREFIX)
         needed = task.turn or task.begun or tracing.is_enabled()  # a new record has only the trace link
-        runs = mark_lost_attempts(read_stored_attempts(await self.worker.read(key) if needed else None))
+        runs = mark_lost_attempts(
+            read_stored_attempts(await self.worker.read_record(key) if needed else None)
+        )
         number = runs.attempts[-1][0] + 1 if runs.attempts else task.turn + 1
         claim = await super().prepare_claim(place, task)
         claim.put[key] = start_attempt(runs, number, self.worker.name, time.time()).content()
         return claim
 
-    def claimed(self, task: Function) -> Function:
-        return replace(super().claimed(task.upgraded()), stays=[])
+    def as_claimed(self, task: Function) -> Function:
+        return replace(super().as_claimed(task.with_current_runtime()), stays=[])
 
     async def run_task(self, place: RecordKey, task: Function, version: int) -> None:
-        turn = FunctionTurn(self, place, task, version)
+        step = FunctionExecutionStep(self, place, task, version)
         await self._delete_expired_results()
         if not task.turn and (count := self._counts[place.queue]) > MAX_FUNCTIONS:
-            await turn.end(Limit("functions", count, MAX_FUNCTIONS))
+            await step.end(Limit("functions", count, MAX_FUNCTIONS))
             return
         try:
-            await turn.run()
+            await step.run()
         except NodeLostError:  # this node is stopping, and another one takes over the function
             return
         except WetwareError as error:
-            await turn.end(Trapped(str(error)))
+            await step.end(Trapped(str(error)))
         except Exception as error:  # noqa: BLE001 - an unusable record must fail alone, and visibly
             _log.exception("%s could not be run", place)
-            await turn.end(Trapped(f"the function could not be run: {type(error).__name__}: {error}"))
+            await step.end(Trapped(f"the function could not be run: {type(error).__name__}: {error}"))
         finally:
             self.staying.discard(place)
             self.ending.discard(place)
@@ -259,7 +261,7 @@ class FunctionRunner(TaskRunner[Function]):
             : MAX_TRANSACTION_KEYS // 3
         ]
         if old:
-            await self.worker.write(
+            await self.worker.write_records(
                 {},
                 {},
                 [
@@ -269,7 +271,7 @@ class FunctionRunner(TaskRunner[Function]):
                 ],
             )
 
-    async def give_up(self, choice: ClaimCandidate, task: Function) -> None:
-        turn = FunctionTurn(self, choice.place, task, choice.version)
-        await turn.give_up(choice.holder)
+    async def fail_after_last_attempt(self, choice: ClaimCandidate, task: Function) -> None:
+        step = FunctionExecutionStep(self, choice.place, task, choice.version)
+        await step.fail_after_last_attempt(choice.holder)
         self.ending.discard(choice.place)

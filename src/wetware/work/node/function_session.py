@@ -23,7 +23,7 @@ class Session(Interpreter):
 
     async def _start_process(self) -> None:
         await super()._start_process()
-        self._is_starting = False  # a turn's CPU time need not exclude the start, which saves a snippet
+        self._is_starting = False  # a step's CPU time need not exclude the start, which saves a snippet
         if self._start is not None:
             self._count = 1  # snippet 1 defined the function, and tracebacks find its source by that number
 
@@ -35,13 +35,13 @@ class Session(Interpreter):
         self._count = 0
 
     async def save_provisionally(self, sessions: SessionStore, account: str, previous: str) -> BlobCid:
-        """Save the session, and retain it provisionally until a stored record references it.
+        """Save the session, and protect it from eviction until a record in the key-value store refers to it.
 
         Raises the errors of `save`.
         """
         return await sessions.store_provisionally(await self._capture_state(), account, previous)
 
-    def sleep_location(self) -> str:
+    def last_sleep_source_line(self) -> str:
         """Return the source location of the function's latest long `time.sleep` call, or "" if none."""
         found = [] if self._process is None else SLEEP_MARKER.findall(self._streams.errors)
         return found[-1].decode(errors="replace") if found else ""

@@ -36,7 +36,7 @@ class _SessionAccess:
         self._node = node
         self._work = node.work
 
-    async def with_records(self, question: Callable[[Store], Awaitable[T]], /) -> T:
+    async def call_with_record_store(self, question: Callable[[Store], Awaitable[T]], /) -> T:
         return await question(self._work)
 
     async def blobs(self, question: Callable[[Blobs], Awaitable[T]], /) -> T:

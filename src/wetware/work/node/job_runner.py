@@ -43,7 +43,7 @@ from wetware.work.core.records import (
 )
 from wetware.work.core.records import ITEM_PREFIX as ITEM_BLOB
 from wetware.work.core.schedule import QueueLimits
-from wetware.work.core.waiting import StartError, classify
+from wetware.work.core.waiting import StartError, classify_start_error
 from wetware.work.node.attempts import (
     current_attempt_node,
     describe_run_failure,
@@ -53,7 +53,7 @@ from wetware.work.node.attempts import (
     read_stored_attempts,
     start_attempt,
 )
-from wetware.work.node.names import content_of, probe_capacity, resolve_spec
+from wetware.work.node.names import probe_capacity, read_single_file_blob, resolve_spec
 from wetware.work.node.result_batches import ResultBatches
 from wetware.work.node.task_runner import Claim, TaskRunner
 from wetware.work.results import PackedResult, pack, pack_result
@@ -115,17 +115,17 @@ class JobRunner(TaskRunner[Job]):
     def tasks_to_finish(self) -> list[asyncio.Task[None]]:
         return list(self.running.values())
 
-    def read(self, content: bytes) -> Job:
+    def decode_task(self, content: bytes) -> Job:
         try:
-            return super().read(content)
+            return super().decode_task(content)
         except DamagedRecordError as error:
             return _DamagedJob(problem=str(error))
 
     def has_queue(self, target: RecordKey) -> bool:
-        return self._queue_program(target.queue) is not None
+        return self._config_of_queue(target.queue) is not None
 
     def check_queue(self, queue: str) -> None:
-        if self.worker.admission is not None and (use := self._queue_program(queue)) is not None:
+        if self.worker.admission is not None and (use := self._config_of_queue(queue)) is not None:
             self.worker.admission.check_queue(queue, use.spec)
 
     def on_task(self, place: RecordKey, task: Job | None, version: int) -> None:
@@ -143,7 +143,7 @@ class JobRunner(TaskRunner[Job]):
             not task.begun and not tracing.is_enabled()
         ):  # before the first attempt, it has only the trace link
             return AttemptHistory([], task.priority, task.files)
-        stored = read_stored_attempts(await self.worker.read(place.sibling(ATTEMPT_HISTORY_PREFIX)))
+        stored = read_stored_attempts(await self.worker.read_record(place.sibling(ATTEMPT_HISTORY_PREFIX)))
         attempts = [each for each in stored.attempts if each[0] <= task.begun]
         return mark_lost_attempts(AttemptHistory(attempts, task.priority, task.files, stored.trace))
 
@@ -153,8 +153,8 @@ class JobRunner(TaskRunner[Job]):
         claim.put[place.sibling(ATTEMPT_HISTORY_PREFIX)] = runs.content()
         return claim
 
-    def forget(self) -> None:
-        super().forget()
+    def clear_cached_records(self) -> None:
+        super().clear_cached_records()
         self._queue_programs = {}
 
     def on_record(self, place: RecordKey, value: bytes | None, version: int) -> None:
@@ -169,15 +169,15 @@ class JobRunner(TaskRunner[Job]):
                 if value is not None:
                     uses[place.kind] = QueueConfig.read(value)
             finally:
-                use = self._queue_program(place.queue)
+                use = self._config_of_queue(place.queue)
                 bounds = None if use is None else QueueLimits(use.tries, use.at_once, use.rate)
                 self.schedule.set_queue_limits(place.queue, bounds)
                 self.end_postponement(
                     RecordKey(place.queue, JOB_PREFIX)
                 )  # the new settings may not have the old obstacle
-                self.admits(place)
+                self.accept_or_postpone_queue(place)
 
-    def _queue_program(self, queue: str) -> QueueConfig | None:
+    def _config_of_queue(self, queue: str) -> QueueConfig | None:
         """Return the program of a queue.
 
         If both records exist, `QUEUE_CONFIG_KEY` takes precedence, because the oldest clients write that
@@ -187,7 +187,7 @@ class JobRunner(TaskRunner[Job]):
         return uses.get(QUEUE_CONFIG_KEY) or uses.get(PROGRAM_KEY)
 
     async def run_task(self, place: RecordKey, task: Job, version: int) -> None:
-        use = self._queue_program(place.queue)
+        use = self._config_of_queue(place.queue)
         runs = self._runs.pop(place, None) or await self._stored_attempts(place, task)
         if use is None:  # it was removed meanwhile
             await self._release_unstarted_job(place, version, task, runs)
@@ -197,41 +197,41 @@ class JobRunner(TaskRunner[Job]):
             return
         try:
             with task_span(place, runs) as traced:
-                node, use, item = await self._prepare(place, task, use)
+                node, use, item = await self._load_run_inputs(place, task, use)
                 result = await _run(node, use, item)
                 if traced is not None:
                     traced.ended(result.reason, ok=result.ok)
         except NodeLostError:  # this node is stopping, and another one takes over the job
             return
         except Exception as error:  # noqa: BLE001 - or the job would count as running for ever
-            if classify(error) is StartError.INVALID:
+            if classify_start_error(error) is StartError.INVALID:
                 reason = Trapped(str(error) if isinstance(error, WetwareError) else repr(error))
                 await self._fail(place, version, task, end_attempt(runs, str(reason), time.time()), reason)
             else:
                 # A missing blob concerns this job alone; a lack of capacity concerns the next one, too.
                 target = place if task.large or task.files else place._replace(key="")
-                self.postpone(target, error, partial(self._probe_start, place, task))
+                self.postpone(target, error, partial(self._check_can_start, place, task))
                 await self._release_unstarted_job(place, version, task, runs)
             return
         if isinstance(result.reason, Shutdown | NodeLost):
             return
         self.retry_postponed(freed=True)
-        self.started(place)
+        self.on_task_started(place)
         runs = end_attempt(
             runs, "" if result.ok else describe_run_failure(result.reason, result.stderr), time.time()
         )
         if not result.ok and task.begun < use.tries:
             due = time.time() + exponential_delay(task.begun - 1, FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS)
-            await self._write(place, version, replace(task, holder=0, due=due), runs)
+            await self._write_job_record(place, version, replace(task, holder=0, due=due), runs)
             return
         packed = await pack_result(
             result, _job_input(task), begun=task.begun, blobs=lambda: blobs_of(node.session), name=place.key
         )
         unwritten = len(self.running) + len(self.claiming) - len(self._writing_results)
-        await self._batches.join(unwritten, backlog=self.schedule.has_ready)
-        await self._end(place, version, task, packed, runs)
+        await self._batches.wait_for_batch(unwritten, backlog=self.schedule.has_ready_tasks)
+        await self._store_result(place, version, task, packed, runs)
 
-    async def _prepare(
+    async def _load_run_inputs(
         self, place: RecordKey, task: Job, use: QueueConfig
     ) -> tuple[AccountSession, QueueConfig, Any]:
         """Return what a job needs to run: the account's session, the configuration and the input value.
@@ -243,22 +243,22 @@ class JobRunner(TaskRunner[Job]):
             use = replace(use, spec={**use.spec, "limits": limits})
         node, item = self._session(place.account), task.item
         if task.large:
-            item = plain_data.decode(await content_of(task.large, blobs_of(node.session)))
+            item = plain_data.decode(await read_single_file_blob(task.large, blobs_of(node.session)))
         if task.files:
-            own = plain_data.decode(await content_of(task.files, blobs_of(node.session)))
+            own = plain_data.decode(await read_single_file_blob(task.files, blobs_of(node.session)))
             use = replace(use, spec={**use.spec, "files": {**(use.spec.get("files") or {}), **own}})
         return node, use, item
 
-    async def _probe_start(self, place: RecordKey, task: Job) -> None:
-        """Check that a deferred job could start, without running it.
+    async def _check_can_start(self, place: RecordKey, task: Job) -> None:
+        """Check that a job that this node has postponed could start now. The job is not run.
 
         Raises the same errors as a real start.
         """
-        if (use := self._queue_program(place.queue)) is not None:
-            node, use, _ = await self._prepare(place, task, use)
+        if (use := self._config_of_queue(place.queue)) is not None:
+            node, use, _ = await self._load_run_inputs(place, task, use)
             await _run_empty_program(node, use)
 
-    async def give_up(self, choice: ClaimCandidate, task: Job) -> None:
+    async def fail_after_last_attempt(self, choice: ClaimCandidate, task: Job) -> None:
         if isinstance(task, _DamagedJob):
             await self._fail(choice.place, choice.version, Job(), AttemptHistory(), Trapped(task.problem))
             return
@@ -282,9 +282,9 @@ class JobRunner(TaskRunner[Job]):
         packed = PackedResult(
             pack(reason, _job_input(task), begun=task.begun), [task.large] if task.large else []
         )
-        await self._end(place, version, task, packed, runs, free=free)
+        await self._store_result(place, version, task, packed, runs, free=free)
 
-    async def _end(
+    async def _store_result(
         self,
         place: RecordKey,
         version: int,
@@ -299,7 +299,7 @@ class JobRunner(TaskRunner[Job]):
         expect = {str(place): version, **({f"{LEASE_HOLDER_PREFIX}{free}": 0} if free else {})}
         put = {place.sibling(ATTEMPT_HISTORY_PREFIX): runs.content(), done: result.content}
         delete = [str(place), place.sibling(ITEM_BLOB)]
-        if (use := self._queue_program(place.queue)) is not None and use.keep:
+        if (use := self._config_of_queue(place.queue)) is not None and use.keep:
             put[old] = Task(due=time.time() + use.keep).content()
         else:
             delete.append(old)  # the expiry of an earlier result with this key
@@ -308,7 +308,7 @@ class JobRunner(TaskRunner[Job]):
         try:
             blobs = [*result.blobs, task.files] if task.files else result.blobs
             try:
-                await self.worker.write(expect, put, delete, blobs)
+                await self.worker.write_records(expect, put, delete, blobs)
             except WetwareError as error:  # the store is full, or a blob cannot be replicated
                 reason = Trapped(f"the job has ended, but its result could not be stored: {error}")
                 fallback = {**put, done: pack(reason, _job_input(task), begun=task.begun)}
@@ -330,7 +330,7 @@ class JobRunner(TaskRunner[Job]):
         if not await self.worker.write_when_possible(expect, attempts):
             return
         try:
-            await self.worker.write(expect, whole, delete, blobs)
+            await self.worker.write_records(expect, whole, delete, blobs)
         except WetwareError:
             await self.worker.write_when_possible(expect, fallback, delete)
 
@@ -338,11 +338,11 @@ class JobRunner(TaskRunner[Job]):
         self, place: RecordKey, version: int, task: Job, runs: AttemptHistory
     ) -> None:
         """Give up the claim on a job that has not started. The claim does not count as an attempt."""
-        await self._write(
+        await self._write_job_record(
             place, version, replace(task, begun=task.begun - 1, holder=0), drop_last_attempt(runs)
         )
 
-    async def _write(self, place: RecordKey, version: int, job: Job, runs: AttemptHistory) -> None:
+    async def _write_job_record(self, place: RecordKey, version: int, job: Job, runs: AttemptHistory) -> None:
         put = {str(place): job.content(), place.sibling(ATTEMPT_HISTORY_PREFIX): runs.content()}
         await self.worker.write_when_possible({str(place): version}, put)
 

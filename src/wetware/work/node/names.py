@@ -20,7 +20,7 @@ from wetware.client.remote import RemoteNode
 from wetware.errors import LocalError
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.core.blob_cid import BlobCid
-from wetware.services.outbound.grants import HTTP_GRANT, NETWORK
+from wetware.services.outbound.grants import HTTP_GRANT, NETWORK_GRANT_NAMES
 from wetware.work.node.named_objects import DEFAULT_CALL_TIMEOUT_SECONDS, NamedObject
 
 if TYPE_CHECKING:
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from wetware.serving.settings import Serve
     from wetware.work.core.quota import WorkQuota
 
-__all__ = ["AccountSession", "Accounts", "content_of", "probe_capacity", "resolve_spec"]
+__all__ = ["AccountSession", "Accounts", "probe_capacity", "read_single_file_blob", "resolve_spec"]
 
 _EMPTY_PROGRAM: Final = b'(module (memory (export "memory") 1) (func (export "_start")))'
 
@@ -47,10 +47,10 @@ class Accounts(Protocol):
     def policy_revision(self) -> int:
         """A number that changes when the policy is reloaded."""
 
-    def grant(self, account: str) -> Grant:
+    def grant_of(self, account: str) -> Grant:
         """Return what the policy grants to an account."""
 
-    def session(self, account: str) -> Session_Builder:
+    def create_session(self, account: str) -> Session_Builder:
         """Return a session with the capabilities that the current policy grants to an account."""
 
     async def secret(self, account: str, name: str) -> str:
@@ -65,7 +65,7 @@ class Accounts(Protocol):
     def may_approve(self, account: str, person: str) -> bool:
         """Return whether `person` is an account that may answer questions from the functions of `account`."""
 
-    def http(self, account: str, headers: Mapping[str, Mapping[str, str]]) -> Any:
+    def http_capability(self, account: str, headers: Mapping[str, Mapping[str, str]]) -> Any:
         """Return an account's HTTP capability, with secret headers by host."""
 
 
@@ -76,12 +76,12 @@ class AccountSession(RemoteNode):
     """The policy's limit on the output of a process, which `run` stays within."""
 
     def __init__(self, accounts: Accounts, account: str) -> None:
-        super().__init__(accounts.session(account))
+        super().__init__(accounts.create_session(account))
         self.secret = partial(accounts.secret, account)
-        self.http_with = partial(accounts.http, account)
+        self.http_with = partial(accounts.http_capability, account)
 
     async def spawn_run(self, program: Any, **spec: Any) -> Any:
-        """Start the process of a run.
+        """Start a process that runs one job or snippet to completion.
 
         This bypasses RPC messages, unless the policy restricts the executor with a leash.
         """
@@ -104,7 +104,7 @@ async def resolve_spec(
     that `NamedObject` passes. Raises `WetwareError` if the account lacks a named resource.
     """
     # An account can write any record. These arguments would give it the node's network without a grant.
-    if forbidden := spec.keys() & NETWORK:
+    if forbidden := spec.keys() & NETWORK_GRANT_NAMES:
         raise LocalError(
             f"jobs, services and durable functions cannot take `{min(forbidden)}` as an argument: "
             "use `network=True` instead"
@@ -150,7 +150,7 @@ async def _resolve_volume(node: RemoteNode, given: Any) -> Any:
     return await blobs_of(node.session).directory(BlobCid.parse(given["blob"]))
 
 
-async def content_of(blob: str, blobs: Blobs) -> bytes:
+async def read_single_file_blob(blob: str, blobs: Blobs) -> bytes:
     """Return the content of a single-file blob, fetching it from the cluster if needed."""
     await blobs.fetch(blob)
     return await blobs.read(blob)

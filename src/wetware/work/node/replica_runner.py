@@ -37,15 +37,15 @@ from wetware.work.core.replicas import (
     Service,
     Step,
     Version,
+    alternate_replica_slot,
     next_step,
-    other_slot,
     records_after_exit,
     replica_of,
 )
 from wetware.work.core.schedule import QueueLimits
-from wetware.work.core.waiting import RefusedError, StartError, classify
+from wetware.work.core.waiting import RefusedError, StartError, classify_start_error
 from wetware.work.node.last_output import last_output
-from wetware.work.node.names import content_of, probe_capacity, resolve_spec
+from wetware.work.node.names import probe_capacity, read_single_file_blob, resolve_spec
 from wetware.work.node.rollout import KnownService, Rollout
 from wetware.work.node.task_runner import TaskRunner
 
@@ -63,7 +63,7 @@ __all__ = ["ReplicaRunner"]
 
 MAX_REPLICAS_PER_NODE: Final = 1000
 """The maximum number of replicas on a node. The node's own limits bound their memory."""
-SPREAD_DELAY_SECONDS: Final = 0.8
+BALANCING_DELAY_SECONDS: Final = 0.8
 READY_AFTER_SECONDS: Final = 2.0
 """How long a program that serves no HTTP has to run before it counts as ready."""
 READY_TIMEOUT_SECONDS: Final = 60.0
@@ -101,23 +101,23 @@ class ReplicaRunner(TaskRunner[Replica]):
         self._programs: dict[tuple[str, int], ProgramSource] = {}
 
     # --- changes in the store
-    def forget(self) -> None:
-        super().forget()
+    def clear_cached_records(self) -> None:
+        super().clear_cached_records()
         self._services.clear()
         self._synced = False
 
     def on_synced(self) -> None:
         self._synced = True
-        self._notify(*self._services)
+        self._notify_records_changed(*self._services)
 
-    def _notify(self, *queues: str) -> None:
+    def _notify_records_changed(self, *queues: str) -> None:
         changed, self._changed = self._changed, asyncio.Event()
         changed.set()
         for queue in queues:
             rollout = self._rollouts.get(queue)
             if rollout is not None and rollout.done():
                 del self._rollouts[queue]
-            if self._synced and queue not in self._rollouts and self._services[queue].updating:
+            if self._synced and queue not in self._rollouts and self._services[queue].is_updating:
                 work = Rollout(self.worker, queue, partial(self._refusal_reason, queue)).run(
                     partial(self._current_service, queue)
                 )
@@ -163,34 +163,34 @@ class ReplicaRunner(TaskRunner[Replica]):
         elif place.kind == PLACEMENT_KEY:
             known.placement = None if value is None else Placement.read(value)
         elif value is None:
-            known.versions.pop(place.number, None)
-            self._programs.pop((place.queue, place.number), None)
+            known.versions.pop(place.key_as_int, None)
+            self._programs.pop((place.queue, place.key_as_int), None)
         else:
-            known.versions[place.number] = Version.read(value)
+            known.versions[place.key_as_int] = Version.read(value)
         wanted = None if known.service is None else known.versions.get(known.service.version)
         fits = wanted is not None and not self._unmet_conditions(wanted)
         self.schedule.set_queue_limits(
-            place.queue, QueueLimits(spread_delay=SPREAD_DELAY_SECONDS) if fits else None
+            place.queue, QueueLimits(spread_delay=BALANCING_DELAY_SECONDS) if fits else None
         )
-        self._notify(place.queue)
+        self._notify_records_changed(place.queue)
 
     def _skip_backoff(self, place: RecordKey) -> None:
         """Restart a failing replica immediately if the service has a new version, which may fix it."""
         known = self._services[place.queue]
-        copy, version = known.copies[place.number]
+        copy, version = known.copies[place.key_as_int]
         if known.service is not None and copy.due and copy.version != known.service.version:
             self.schedule.put(place, replace(copy, due=0.0), version)
 
     def on_task(self, place: RecordKey, task: Replica | None, version: int) -> None:
         copies = self._services[place.queue].copies
         if task is None:
-            copies.pop(place.number, None)
+            copies.pop(place.key_as_int, None)
         else:
-            copies[place.number] = task, version
+            copies[place.key_as_int] = task, version
         super().on_task(place, task, version)
         if task is not None:
             self._skip_backoff(place)
-        self._notify(place.queue)
+        self._notify_records_changed(place.queue)
 
     # --- running
     async def check_task(self, place: RecordKey, task: Replica) -> None:
@@ -209,10 +209,10 @@ class ReplicaRunner(TaskRunner[Replica]):
         service = self._services[place.queue].service
         return super().claim(place, task if service is None else task.with_version(service.version))
 
-    def claimed(self, task: Replica) -> Replica:
-        return super().claimed(task.unassigned())
+    def as_claimed(self, task: Replica) -> Replica:
+        return super().as_claimed(task.without_node())
 
-    async def give_up(self, choice: ClaimCandidate, task: Replica) -> None:
+    async def fail_after_last_attempt(self, choice: ClaimCandidate, task: Replica) -> None:
         """Do nothing: a replica has no limit on its attempts."""
 
     async def run_task(self, place: RecordKey, task: Replica, version: int) -> None:
@@ -224,17 +224,17 @@ class ReplicaRunner(TaskRunner[Replica]):
         except WetwareError as error:
             service = self._services[place.queue].service
             # During an update, any failed start counts: that is what rolls the update back.
-            if classify(error) is StartError.INVALID or (service is not None and service.before):
-                await self._end(place, version, str(error), "", 0.0)
+            if classify_start_error(error) is StartError.INVALID or (service is not None and service.before):
+                await self._record_exit(place, version, str(error), "", 0.0)
             else:
-                self.postpone(place, error, partial(self._probe_start, place, task))
-                await self._update_record(place, version, Replica.unassigned)
+                self.postpone(place, error, partial(self._check_can_start, place, task))
+                await self._update_record(place, version, Replica.without_node)
             return
         except Exception as error:  # noqa: BLE001 - an unusable record must fail alone, and visibly
             _log.exception("%s could not be started", place)
-            await self._end(place, version, f"{type(error).__name__}: {error}", "", 0.0)
+            await self._record_exit(place, version, f"{type(error).__name__}: {error}", "", 0.0)
             return
-        self.started(place)
+        self.on_task_started(place)
         end = asyncio.ensure_future(process.monitor())
         ready = asyncio.ensure_future(self._wait_until_ready(process))
         cut_off = asyncio.ensure_future(self.worker.cut_off.wait())
@@ -247,20 +247,26 @@ class ReplicaRunner(TaskRunner[Replica]):
                 await process.kill()
         if why:
             lasted = asyncio.get_running_loop().time() - started_at
-            await self._end(place, version, why, await last_output(process, MAX_OUTPUT_BYTES // 2), lasted)
+            await self._record_exit(
+                place, version, why, await last_output(process, MAX_OUTPUT_BYTES // 2), lasted
+            )
 
     async def _start(self, place: RecordKey, task: Replica, run: int) -> RemoteProcess:
         """Start the process of a replica. Raises the errors of `RemoteNode.spawn`."""
-        node, version, program, spec = await self._prepare(place, task)
+        node, version, program, spec = await self._load_spawn_inputs(place, task)
         if serve := spec.pop("serve", None):
             spec["serve"] = Serve(**serve)
-        numbers = {"WW_SERVICE": place.name, "WW_COPY": str(replica_of(place.number)), "WW_FENCE": str(run)}
+        numbers = {
+            "WW_SERVICE": place.name,
+            "WW_COPY": str(replica_of(place.key_as_int)),
+            "WW_FENCE": str(run),
+        }
         spec["env"] = {**(spec.get("env") or {}), **numbers}
         return await node.spawn(
             program, name=version.name, detached=True, stdout="capture", stderr="capture", **spec
         )
 
-    async def _prepare(
+    async def _load_spawn_inputs(
         self, place: RecordKey, task: Replica
     ) -> tuple[AccountSession, Version, ProgramSource, dict[str, Any]]:
         """Return the account's session, and the replica's version, program and spawn arguments."""
@@ -272,16 +278,16 @@ class ReplicaRunner(TaskRunner[Replica]):
         if (program := self._programs.get(key)) is None:
             content = version.source
             if version.blob:
-                content = await content_of(version.blob, blobs_of(node.session))
+                content = await read_single_file_blob(version.blob, blobs_of(node.session))
             program = self._programs[key] = ProgramSource(content)
         return node, version, program, await resolve_spec(node, version.spec)
 
-    async def _probe_start(self, place: RecordKey, task: Replica) -> None:
-        """Check that a deferred replica could start, without running it.
+    async def _check_can_start(self, place: RecordKey, task: Replica) -> None:
+        """Check that a replica that this node has postponed could start now. The replica is not run.
 
         Raises the errors of a real start.
         """
-        node, _, _, spec = await self._prepare(place, task)
+        node, _, _, spec = await self._load_spawn_inputs(place, task)
         await probe_capacity(node, spec)
 
     @staticmethod
@@ -313,7 +319,7 @@ class ReplicaRunner(TaskRunner[Replica]):
                 return "" if isinstance(end.result(), Shutdown | NodeLost) else str(end.result())
             if cut_off.done():
                 await process.kill()
-                await self._update_record(place, run, Replica.unassigned)
+                await self._update_record(place, run, Replica.without_node)
                 return ""
             if ready.done() and isinstance(ready.exception(), TimeoutError):
                 return f"it was not ready after {READY_TIMEOUT_SECONDS:g} s"
@@ -334,7 +340,7 @@ class ReplicaRunner(TaskRunner[Replica]):
         Return True if the replica must stop.
         """
         known = self._services[place.queue]
-        copy, version = known.copies.get(place.number, (None, 0))
+        copy, version = known.copies.get(place.key_as_int, (None, 0))
         if copy is None or known.service is None:
             await _drain(process)
             return True
@@ -342,42 +348,42 @@ class ReplicaRunner(TaskRunner[Replica]):
             return True
         if not copy.ready and ready.done() and ready.exception() is None:
             is_ready = replace(copy, ready=True, fence=run, process=process.address, address=ready.result())
-            await self.worker.write({str(place): version}, {str(place): is_ready.content()})
+            await self.worker.write_records({str(place): version}, {str(place): is_ready.content()})
             return False
-        step = next_step(known.service, known.replicas, len(known.versions), place.number)
+        step = next_step(known.service, known.replicas, len(known.versions), place.key_as_int)
         wanted = known.service.version
-        if step is Step.REPLACE and known.placement == Placement(wanted, place.number):
+        if step is Step.REPLACE and known.placement == Placement(wanted, place.key_as_int):
             if wanted not in known.versions or not known.versions[wanted].max_surge:
                 await _drain(process)
                 await process.kill()  # first: the successor of a singleton must not overlap with it
                 await self._release_for_replacement(place, run, wanted)
                 return True
-            twin = str(place._replace(key=str(other_slot(place.number))))
+            twin = str(place._replace(key=str(alternate_replica_slot(place.key_as_int))))
             expect = {f"{place.queue}{SERVICE_KEY}": known.revision, str(place): version, twin: 0}
-            await self.worker.write(expect, {twin: Replica(version=wanted).content()})
+            await self.worker.write_records(expect, {twin: Replica(version=wanted).content()})
         if step is Step.FINISH_UPDATE:
             await self._finish_update(place.queue)
         return False
 
     async def _release_for_replacement(self, place: RecordKey, run: int, wanted: int) -> None:
-        """Release the record of a stopped replica, so that its replacement can start.
+        """Give up this node's claim on a stopped replica, so that its replacement can start.
 
         Each replica has two record slots. The record is moved to the first, because older nodes read only
         that slot.
         """
-        key = str(place._replace(key=str(replica_of(place.number))))
-        while (found := await self.worker.read(str(place))) is not None:
+        key = str(place._replace(key=str(replica_of(place.key_as_int))))
+        while (found := await self.worker.read_record(str(place))) is not None:
             copy = Replica.read(found.value)
             if (copy.fence or found.version) != run or copy.holder != self.worker.mine:
                 return
             delete = [f"{place.queue}{PLACEMENT_KEY}", *({found.key} - {key})]
-            put = {key: copy.unassigned().with_version(wanted).content()}
-            if await self.worker.write({found.key: found.version}, put, delete):
+            put = {key: copy.without_node().with_version(wanted).content()}
+            if await self.worker.write_records({found.key: found.version}, put, delete):
                 return
 
     async def _finish_update(self, queue: str) -> None:
         """Record that an update is complete."""
-        found = await self.worker.read(f"{queue}{SERVICE_KEY}")
+        found = await self.worker.read_record(f"{queue}{SERVICE_KEY}")
         if found is not None and (service := Service.read(found.value)) == self._services[queue].service:
             old = [
                 f"{queue}{VERSION_PREFIX}{each}"
@@ -386,11 +392,11 @@ class ReplicaRunner(TaskRunner[Replica]):
             ]
             old.append(f"{queue}{PLACEMENT_KEY}")
             settled = replace(service, before=0).content()
-            await self.worker.write({found.key: found.version}, {found.key: settled}, old)
+            await self.worker.write_records({found.key: found.version}, {found.key: settled}, old)
 
     async def _update_record(self, place: RecordKey, run: int, change: Callable[[Replica], Replica]) -> None:
-        """Apply `change` to a replica's record, unless another run has taken over the replica."""
-        while (found := await self.worker.read(str(place))) is not None:
+        """Apply `change` to a replica's record, unless the replica was claimed again since."""
+        while (found := await self.worker.read_record(str(place))) is not None:
             copy = Replica.read(found.value)
             if (copy.fence or found.version) != run or copy.holder != self.worker.mine:
                 return
@@ -399,11 +405,11 @@ class ReplicaRunner(TaskRunner[Replica]):
             ):
                 return
 
-    async def _end(self, place: RecordKey, run: int, why: str, said: str, lasted: float) -> None:
+    async def _record_exit(self, place: RecordKey, run: int, why: str, said: str, lasted: float) -> None:
         """Record that a replica exited or failed to start."""
         at = f"{place.queue}{SERVICE_KEY}"
         while True:
-            found, of_service = await self.worker.read(str(place)), await self.worker.read(at)
+            found, of_service = await self.worker.read_record(str(place)), await self.worker.read_record(at)
             if found is None or of_service is None:
                 return
             copy, service = Replica.read(found.value), Service.read(of_service.value)
@@ -412,7 +418,10 @@ class ReplicaRunner(TaskRunner[Replica]):
             after, updated = records_after_exit(service, copy, why, said, time.time(), lasted)
             expect, put = {found.key: found.version}, {found.key: after.content()}
             if updated != service:
-                if said.strip() and other_slot(place.number) in self._services[place.queue].copies:
+                if (
+                    said.strip()
+                    and alternate_replica_slot(place.key_as_int) in self._services[place.queue].copies
+                ):
                     # This record is about to be deleted as surplus, and its output with it.
                     updated = replace(updated, trouble=f"{updated.trouble} ({said.strip().splitlines()[-1]})")
                 expect[at], put[at] = of_service.version, updated.content()

@@ -32,7 +32,7 @@ class ResultBatches:
         self._waiting: list[asyncio.Future[None]] = []
         self._timer: asyncio.TimerHandle | None = None
 
-    async def join(self, unwritten: int, *, backlog: bool) -> None:
+    async def wait_for_batch(self, unwritten: int, *, backlog: bool) -> None:
         """Join the current batch, and return when it is time for the calling job to write its result.
 
         Args:

@@ -1,4 +1,4 @@
-"""Rolling updates: a node accepts replacement replicas, and rolls back an update that no node accepts.
+"""Rolling updates: a node agrees to run a service's new replicas, or rolls the update back if no node does.
 
 Every node does this for every service that is being updated, even if it runs none of its replicas: a replica
 that cannot be placed has no holder that could give up.
@@ -22,10 +22,10 @@ from wetware.work.core.replicas import (
     Replica,
     Service,
     Version,
+    alternate_replica_slot,
+    find_leftover_replica_slot,
     is_updating,
     next_to_replace,
-    other_slot,
-    surplus_slot,
     with_previous_version,
 )
 
@@ -67,7 +67,7 @@ class KnownService:
         return {slot: copy for slot, (copy, _) in self.copies.items()}
 
     @property
-    def updating(self) -> bool:
+    def is_updating(self) -> bool:
         """True while an update or a rollback is under way."""
         return self.service is not None and is_updating(self.service, self.replicas)
 
@@ -97,7 +97,7 @@ class Rollout:
         while True:
             known, changed = current()
             if known is not None:
-                if not known.updating:
+                if not known.is_updating:
                     return
                 try:
                     await self._step(known)
@@ -112,10 +112,10 @@ class Rollout:
         assert service is not None
         key = f"{self._queue}{SERVICE_KEY}"
         expect = {key: known.revision}
-        if (extra := surplus_slot(service, replicas)) is not None:
-            pair = [slot for slot in (extra, other_slot(extra)) if slot in copies]
+        if (extra := find_leftover_replica_slot(service, replicas)) is not None:
+            pair = [slot for slot in (extra, alternate_replica_slot(extra)) if slot in copies]
             expect |= {f"{self._queue}{REPLICA_PREFIX}{slot}": copies[slot][1] for slot in pair}
-            await self._worker.write(expect, {}, [f"{self._queue}{REPLICA_PREFIX}{extra}"])
+            await self._worker.write_records(expect, {}, [f"{self._queue}{REPLICA_PREFIX}{extra}"])
             return
         wanted, accepted = known.versions.get(service.version), known.placement
         if wanted is None:  # a later version of wetware wrote it, so its nodes decide
@@ -131,7 +131,9 @@ class Rollout:
             self._unplaced_since.clear()
             placement = Placement(service.version, slot)
             if replicas[slot].version != service.version and accepted != placement:
-                await self._worker.write(expect, {f"{self._queue}{PLACEMENT_KEY}": placement.content()})
+                await self._worker.write_records(
+                    expect, {f"{self._queue}{PLACEMENT_KEY}": placement.content()}
+                )
         elif service.before:
             now = asyncio.get_running_loop().time()
             if (
@@ -139,14 +141,15 @@ class Rollout:
                 >= PLACEMENT_TIMEOUT_SECONDS
             ):
                 why = f"no node can run it: {refusal}"
-                await self._worker.write(expect, {key: with_previous_version(service, why).content()})
+                await self._worker.write_records(expect, {key: with_previous_version(service, why).content()})
 
     async def _unassigned_slot(self, service: Service, replicas: dict[int, Replica]) -> int | None:
         """Return the slot of a replica that has the new version but is not assigned to a live node."""
         for slot, copy in replicas.items():
             waits = copy.version == service.version and not copy.ready
             if waits and (
-                not copy.holder or await self._worker.read(f"{LEASE_HOLDER_PREFIX}{copy.holder}") is None
+                not copy.holder
+                or await self._worker.read_record(f"{LEASE_HOLDER_PREFIX}{copy.holder}") is None
             ):
                 return slot
         return None

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from wetware.client.core.placement import Candidate
 from wetware.kv.internal_records import InternalRecords
-from wetware.work.node.admission import Admission
+from wetware.work.node.admission import AdmissionControl
 from wetware.work.node.function_runner import FunctionRunner
 from wetware.work.node.job_runner import JobRunner
 from wetware.work.node.replica_runner import ReplicaRunner
@@ -30,7 +30,7 @@ async def run_worker(
     service: StoreService[Any],
     accounts: Accounts,
     me: Callable[[], Heartbeat],
-    admission: Admission,
+    admission: AdmissionControl,
     sessions: SessionStore,
 ) -> None:
     """Run the cluster's work on this node until cancelled.
@@ -42,7 +42,7 @@ async def run_worker(
         admission: decides which accounts' work may start on the node.
         sessions: the node's saved sessions.
     """
-    session_of = admission.session
+    session_of = admission.create_session
 
     def candidate() -> Candidate:
         beat = me()

@@ -29,7 +29,7 @@ from wetware.errors import LimitError, LocalError, RemoteError, WetwareError
 from wetware.kv.client import Store
 from wetware.schema.secrets_capnp import Secrets_Server
 from wetware.services.blobs.client import Blobs
-from wetware.services.blobs.core.access import Viewer
+from wetware.services.blobs.core.access import Principal
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.rights import BlobRights
 from wetware.work.core.records import Record
@@ -163,7 +163,7 @@ class SecretStore:
 
     def _blobs_of(self, account: str) -> Blobs:
         # `shared`, because nodes of earlier versions do not report who holds a blob
-        return Blobs(self._blobs.handle(None, BlobRights(Viewer(account, shared=True))))
+        return Blobs(self._blobs.create_handle(None, BlobRights(Principal(account, shared=True))))
 
     async def _encrypt(self, account: str, name: str, content: bytes) -> Envelope:
         """Encrypt a value with a new key and store it as a blob.
@@ -194,7 +194,7 @@ class SecretStore:
                 count += Envelope.read(item.value).sealer in keys
         return count
 
-    async def check_restored(self) -> list[str]:
+    async def check_after_restore(self) -> list[str]:
         """Check the secrets after a backup was restored, and trigger their re-encryption.
 
         Return a warning if some of them need a cluster key that this node does not have.

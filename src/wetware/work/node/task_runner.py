@@ -4,10 +4,10 @@ A task that this node cannot start is *postponed*: the node leaves it to other n
 once.
 
 1. `check_queue` and `check_task` run before the claim. If they raise, the task's record is not touched.
-2. If a start fails after the claim, `run_task` asks `classify` whether the task fails. If not, it calls
-   `postpone` and releases the claim. The task is claimed again only after a probe has succeeded, so waiting
-   causes no writes.
-3. `run_task` calls `started` once a start has succeeded.
+2. If a start fails after the claim, `run_task` asks `classify_start_error` whether the task fails. If not,
+   it calls `postpone` and releases the claim. The task is claimed again only after a probe has succeeded, so
+   waiting causes no writes.
+3. `run_task` calls `on_task_started` once a start has succeeded.
 """
 
 from __future__ import annotations
@@ -24,8 +24,8 @@ from typing import TYPE_CHECKING, ClassVar, Final, Generic, NamedTuple, TypeVar,
 from wetware.base.backoff import exponential_delay
 from wetware.errors import LocalError, WetwareError
 from wetware.work.core.records import Task
-from wetware.work.core.schedule import Schedule
-from wetware.work.core.waiting import StartError, WaitingReason, classify
+from wetware.work.core.schedule import TaskScheduler
+from wetware.work.core.waiting import StartError, WaitingReason, classify_start_error
 from wetware.work.node.cpu_load import CpuLoad
 
 if TYPE_CHECKING:
@@ -95,7 +95,7 @@ class TaskRunner(ABC, Generic[T]):
 
     def __init__(self, worker: Worker, room: int) -> None:
         self.worker = worker
-        self.schedule = Schedule()
+        self.schedule = TaskScheduler()
         self.claiming: set[RecordKey] = set()
         self.running: dict[tuple[RecordKey, int], asyncio.Task[None]] = {}
         self.wakeup = asyncio.Event()
@@ -110,8 +110,8 @@ class TaskRunner(ABC, Generic[T]):
         """The number of tasks that can start now."""
         return self._slots - len(self.running) - len(self.claiming)
 
-    def extra_task_allowance(self) -> Callable[[str], int]:
-        """Return a function that says how many tasks an account may start although no slot is free.
+    def extra_slots_per_account(self) -> Callable[[str], int]:
+        """Return a function that gives the number of tasks an account may start while all slots are taken.
 
         Without extra tasks, one account's sleeping tasks could block all other accounts. Each account can
         always use an equal share of the concurrency limit. While the node has idle CPU, each account can use
@@ -142,8 +142,8 @@ class TaskRunner(ABC, Generic[T]):
     async def check_task(self, place: RecordKey, task: T) -> None:
         """Raise `WetwareError` if this node should not claim a task now."""
 
-    def admits(self, target: RecordKey) -> bool:
-        """Return whether this node accepts the queue of `target`. If not, postpone the queue on this node."""
+    def accept_or_postpone_queue(self, target: RecordKey) -> bool:
+        """Return whether this node may run tasks from a task's queue. If not, postpone all of them here."""
         target = target._replace(kind=self.kind, key="")
         try:
             self.check_queue(target.queue)
@@ -169,7 +169,7 @@ class TaskRunner(ABC, Generic[T]):
                 hold.count, FIRST_POSTPONEMENT_SECONDS, MAX_POSTPONEMENT_SECONDS
             )
             hold.count += 1
-        busy, reason = classify(error) is StartError.BUSY, str(error)[:MAX_REASON_LENGTH]
+        busy, reason = classify_start_error(error) is StartError.BUSY, str(error)[:MAX_REASON_LENGTH]
         # Messages about capacity contain figures that change: storing each would be a write per attempt.
         if reason != hold.reason and not (busy and hold.busy):
             _log.log(logging.INFO if busy else logging.WARNING, "%s waits: %s", target, reason)
@@ -187,7 +187,7 @@ class TaskRunner(ABC, Generic[T]):
             self.schedule.resume(target, time.time())
             self.wakeup.set()
 
-    def started(self, place: RecordKey) -> None:
+    def on_task_started(self, place: RecordKey) -> None:
         """Record that a task has started, so that neither it nor its queue is reported as waiting."""
         self.end_postponement(place)
         queue = place._replace(key="")
@@ -196,7 +196,7 @@ class TaskRunner(ABC, Generic[T]):
 
     def has_queue(self, target: RecordKey) -> bool:
         """Return whether the queue that `target` belongs to still exists."""
-        return self.schedule.has(target)
+        return self.schedule.has_task(target)
 
     def retry_postponed(self, *, freed: bool = False) -> None:
         """Retry the postponed tasks and queues whose backoff has elapsed.
@@ -205,18 +205,18 @@ class TaskRunner(ABC, Generic[T]):
         """
         now = time.time()
         for target, hold in list(self._holds.items()):
-            if not (self.has_queue(target) if hold.refused_queue else self.schedule.has(target)):
+            if not (self.has_queue(target) if hold.refused_queue else self.schedule.has_task(target)):
                 self.end_postponement(target)
             elif hold.refused_queue:
                 if not freed:
-                    self.admits(target)
+                    self.accept_or_postpone_queue(target)
             elif hold.until and (hold.until <= now or (freed and hold.busy)):
                 hold.until = 0.0
                 if hold.probe is None:
                     self._resume_postponed(target, hold)
                 elif hold.probing is None or hold.probing.done():
                     hold.probing = asyncio.create_task(
-                        self._probe(target, hold, hold.probe), name=f"probe of {target}"
+                        self._resume_if_startable(target, hold, hold.probe), name=f"probe of {target}"
                     )
 
     def _resume_postponed(self, target: RecordKey, hold: _Postponement) -> None:
@@ -224,7 +224,7 @@ class TaskRunner(ABC, Generic[T]):
         self.schedule.resume(target, time.time())
         self.wakeup.set()
 
-    async def _probe(self, target: RecordKey, hold: _Postponement, probe: Probe) -> None:
+    async def _resume_if_startable(self, target: RecordKey, hold: _Postponement, probe: Probe) -> None:
         """Resume a postponed task or queue if `probe` shows that it can start now.
 
         Probing is used instead of trying to claim the task, because it writes nothing to the store.
@@ -235,21 +235,21 @@ class TaskRunner(ABC, Generic[T]):
         except Exception as error:  # noqa: BLE001 - or the work would stay paused forever
             if self._holds.get(target) is not hold:
                 return
-            if classify(error) is not StartError.INVALID:
+            if classify_start_error(error) is not StartError.INVALID:
                 self.postpone(target, error, probe)
                 return
         # After an error of the work itself, the real start follows and reports it.
         self._resume_postponed(target, hold)
 
     # --- changes in the store
-    def forget(self) -> None:
+    def clear_cached_records(self) -> None:
         """Drop all cached records before they are loaded again. Running tasks continue."""
-        self.schedule = Schedule()
+        self.schedule = TaskScheduler()
         self.claiming.clear()
         self._small_records.clear()
 
     def on_synced(self) -> None:
-        """Called once all records are loaded, either initially or again after `forget`."""
+        """Called once all records are loaded, either initially or again after `clear_cached_records`."""
 
     def on_change(self, place: RecordKey, value: bytes | None, version: int) -> None:
         """Dispatch a changed record. A value of None means that it was deleted."""
@@ -261,23 +261,23 @@ class TaskRunner(ABC, Generic[T]):
                     self._small_records[place] = version, value
                 else:
                     self._small_records.pop(place, None)
-                self.on_task(place, None if value is None else self.read(value), version)
+                self.on_task(place, None if value is None else self.decode_task(value), version)
         except Exception as error:  # noqa: BLE001 - one record must not stop the work on all others
             _log.warning("%s: %s", place, error if isinstance(error, LocalError) else repr(error))
             self.claiming.discard(place)
             self.schedule.remove(place)
 
     def cached_record(self, choice: ClaimCandidate) -> bytes | None:
-        """Return the record of a chosen task as the watch delivered it, or None if it has to be read."""
+        """Return a chosen task's cached record, or None if the record has to be read from the store."""
         version, content = self._small_records.get(choice.place, (0, None))
         return content if version == choice.version else None
 
-    def read(self, content: bytes) -> T:
+    def decode_task(self, content: bytes) -> T:
         """Decode the record of a task. Raises `LocalError`."""
         return cast("T", self.record.read(content))
 
     def on_record(self, place: RecordKey, value: bytes | None, version: int) -> None:
-        """Handle a change of a record whose kind is listed in `follows`.
+        """Handle a change of a related record, that is, one whose kind is in the class attribute `follows`.
 
         `value` is None if the record was deleted. Raises `LocalError` if the record is invalid.
         """
@@ -304,9 +304,9 @@ class TaskRunner(ABC, Generic[T]):
 
     def claim(self, place: RecordKey, task: T) -> tuple[dict[str, bytes], list[str]]:
         """Return the records to write and the keys to delete when this node claims a task."""
-        return {str(place): self.claimed(task).content()}, []
+        return {str(place): self.as_claimed(task).content()}, []
 
-    def claimed(self, task: T) -> T:
+    def as_claimed(self, task: T) -> T:
         """Return a copy of a task's record that is marked as claimed by this node, with one more attempt."""
         return replace(task, begun=task.begun + 1, holder=self.worker.mine, fence=0, due=0.0)
 
@@ -335,7 +335,7 @@ class TaskRunner(ABC, Generic[T]):
         """
 
     @abstractmethod
-    async def give_up(self, choice: ClaimCandidate, task: T) -> None:
+    async def fail_after_last_attempt(self, choice: ClaimCandidate, task: T) -> None:
         """Mark a task as failed, because the node that ran its last allowed attempt was lost."""
 
     async def stop(self) -> None:

@@ -42,7 +42,7 @@ class _TimerRunner(TaskRunner[T]):
     async def run_task(self, place: RecordKey, task: T, version: int) -> None:
         """Do nothing, because timer tasks are never assigned to a node."""
 
-    async def give_up(self, choice: ClaimCandidate, task: T) -> None:
+    async def fail_after_last_attempt(self, choice: ClaimCandidate, task: T) -> None:
         """Do nothing: a timer has no limit on its attempts."""
 
 
@@ -55,7 +55,7 @@ class ScheduleRunner(_TimerRunner[Timetable]):
     async def prepare_claim(self, place: RecordKey, task: Timetable) -> Claim:
         if task.skip_if_running and task.last:
             previous = place._replace(kind=JOB_PREFIX, key=f"{place.key} {task.last}")
-            if await self.worker.read(str(previous)) is not None:
+            if await self.worker.read_record(str(previous)) is not None:
                 _log.info("the schedule %s skips a run: its previous job has not ended", place.key)
                 return Claim({str(place): replace(task, due=task.next_run_after(time.time())).content()}, [])
         return await super().prepare_claim(place, task)
@@ -79,7 +79,7 @@ class ExpiryRunner(_TimerRunner[Task]):
     record: ClassVar[type[Task]] = Task
 
     def check_queue(self, queue: str) -> None:
-        """Accept every queue, because results must expire even if the policy denies their account."""
+        """Accept every queue, so that results expire even if their owner may no longer run work here."""
 
     def claim(self, place: RecordKey, task: Task) -> tuple[dict[str, bytes], list[str]]:
         return {}, [

@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from wetware.kv.internal_records import InternalRecords
     from wetware.work.core.schedule import ClaimCandidate
     from wetware.work.core.waiting import WaitingReason
-    from wetware.work.node.admission import Admission
+    from wetware.work.node.admission import AdmissionControl
     from wetware.work.node.task_runner import Claim, TaskRunner
 
 __all__ = ["Worker"]
@@ -54,7 +54,7 @@ RETRY_DELAY_SECONDS: Final = 0.5
 """The delay before a failed request to the store is retried."""
 LEASE_CHECK_INTERVAL_SECONDS: Final = 1.0
 """How often the node checks that it still has its lease."""
-MAX_FULL_STORE_DELAY_SECONDS: Final = 30.0
+MAX_RETRY_SECONDS_WHILE_STORE_FULL: Final = 30.0
 MAX_TASKS_PER_CLAIM: Final = MAX_TRANSACTION_KEYS // 8
 """The maximum number of tasks in one claim, which uses up to seven keys for each, and one for the lease."""
 
@@ -88,7 +88,7 @@ class Worker:
         name: str,
         kinds: Sequence[Callable[[Worker], TaskRunner[Any]]],
         quota: WorkQuota | None = None,
-        admission: Admission | None = None,
+        admission: AdmissionControl | None = None,
     ) -> None:
         self.admission = admission
         self.quota = quota or WorkQuota()
@@ -182,7 +182,7 @@ class Worker:
         self.mine = 0
         try:
             async with asyncio.TaskGroup() as tasks:
-                tasks.create_task(self._follow())
+                tasks.create_task(self._watch_records())
                 tasks.create_task(self._monitor_lease())
                 tasks.create_task(self._write_waiting_reasons())
                 for runner in self._runners:
@@ -201,14 +201,14 @@ class Worker:
                 self.mine, self._lease = lease.number, lease
 
     async def _monitor_lease(self) -> None:
-        """Check periodically that this node still has its lease, and set or clear `cut_off` accordingly."""
+        """Check periodically that this node still has its lease. While in doubt, set the event `cut_off`."""
         loop = asyncio.get_running_loop()
         reached = loop.time()
         while True:
             asked = loop.time()
             for runner in self._runners:
                 runner.retry_postponed()
-            if self._clock.is_plausible() and self._paused:
+            if self._clock.is_clock_trustworthy() and self._paused:
                 self._paused = False
                 self._wake()
             with contextlib.suppress(BrokenError, ClosedError, TimeoutError):
@@ -226,14 +226,14 @@ class Worker:
                 await asyncio.sleep(RETRY_DELAY_SECONDS)
 
     # --- watching the store
-    async def _follow(self) -> None:
+    async def _watch_records(self) -> None:
         """Keep the schedulers in sync with the store. Reload all records if the watch has missed changes."""
         while True:
             try:
                 since = await self._store.revision()
-                self.quota.forget()
+                self.quota.reset_usage()
                 for runner in self._runners:
-                    runner.forget()
+                    runner.clear_cached_records()
                 # Load the leases first: a task whose holder is unknown would count as free.
                 for prefix in (LEASE_HOLDER_PREFIX, WORK_PREFIX):
                     async for item in self._store.items(prefix):
@@ -271,7 +271,7 @@ class Worker:
             self.quota.record_change(place, value)
             for runner in self._followers.get(place.kind, ()):
                 if created and place.kind == runner.kind:
-                    runner.schedule.set_created_version(place, created)
+                    runner.schedule.set_creation_version(place, created)
                 runner.on_change(place, value, version)
                 runner.wakeup.set()
 
@@ -280,12 +280,12 @@ class Worker:
         """Claim tasks of one kind whenever the runner is below its concurrency limit."""
         while True:
             runner.wakeup.clear()
-            self._paused = self._paused or not self._clock.is_plausible()
+            self._paused = self._paused or not self._clock.is_clock_trustworthy()
             stopped, slots = self._paused or self._draining, min(runner.free_slots, MAX_TASKS_PER_CLAIM)
             runner.schedule.me = self.mine
             if not stopped and (
-                choices := runner.schedule.next(
-                    time.time(), slots, self._random.randrange, runner.extra_task_allowance()
+                choices := runner.schedule.choose_tasks(
+                    time.time(), slots, self._random.randrange, runner.extra_slots_per_account()
                 )
             ):
                 for choice in choices[MAX_TASKS_PER_CLAIM:]:
@@ -294,7 +294,7 @@ class Worker:
                 continue
             due = None if stopped else runner.schedule.next_deadline
             wait = None if due is None else due - time.time()
-            if not stopped and slots <= 0 and runner.schedule.has_ready:  # the CPU may become idle
+            if not stopped and slots <= 0 and runner.schedule.has_ready_tasks:  # the CPU may become idle
                 wait = CPU_SAMPLE_SECONDS
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(wait):
@@ -302,7 +302,7 @@ class Worker:
 
     async def _claim_or_release_tasks(self, runner: TaskRunner[Any], choices: list[ClaimCandidate]) -> None:
         queues = {choice.place._replace(key="") for choice in choices}
-        refused = {queue.queue for queue in queues if not runner.admits(queue)}
+        refused = {queue.queue for queue in queues if not runner.accept_or_postpone_queue(queue)}
         for choice in choices:
             if choice.place.queue in refused:
                 runner.schedule.release_chosen_task(choice)
@@ -337,9 +337,9 @@ class Worker:
             if size > MAX_TRANSACTION // 2:
                 break
             try:
-                task = runner.read(content)
+                task = runner.decode_task(content)
                 if choice.last:
-                    await runner.give_up(choice, task)
+                    await runner.fail_after_last_attempt(choice, task)
                     continue
                 await runner.check_task(choice.place, task)
                 claim = await runner.prepare_claim(choice.place, task)
@@ -362,13 +362,13 @@ class Worker:
             expect[own_key] = self._holder_version
             puts = {key: value for _, claim in wanted.values() for key, value in claim.put.items()}
             deletes = [key for _, claim in wanted.values() for key in claim.delete]
-            turns = {
-                f"{choice.place.queue}{QUEUE_CLAIM_KEY}": choice.turn
+            queue_claims = {
+                f"{choice.place.queue}{QUEUE_CLAIM_KEY}": choice.queue_claim
                 for choice, _ in wanted.values()
-                if choice.turn
+                if choice.queue_claim
             }
-            expect |= {key: turn.version for key, turn in turns.items()}
-            puts |= {key: QueueClaim(turn.until).content() for key, turn in turns.items()}
+            expect |= {key: update.version for key, update in queue_claims.items()}
+            puts |= {key: QueueClaim(update.until).content() for key, update in queue_claims.items()}
             outcome = await self._store.commit(expect=expect, put=puts, delete=deletes)
             if outcome:
                 return len(wanted)
@@ -381,8 +381,8 @@ class Worker:
                 if versions.get(key) == choice.version
                 and f"{LEASE_HOLDER_PREFIX}{choice.holder}" not in versions
                 and (
-                    not choice.turn
-                    or versions.get(f"{choice.place.queue}{QUEUE_CLAIM_KEY}", 0) == choice.turn.version
+                    not choice.queue_claim
+                    or versions.get(f"{choice.place.queue}{QUEUE_CLAIM_KEY}", 0) == choice.queue_claim.version
                 )
             }
         return 0
@@ -393,7 +393,7 @@ class Worker:
         """Pair each chosen task with its record, omitting tasks whose record is known to have changed."""
         found = {choice: runner.cached_record(choice) for choice in choices}
         if large := [choice for choice, content in found.items() if content is None]:
-            read = {(item.key, item.version): item.value for item in await self._items(large)}
+            read = {(item.key, item.version): item.value for item in await self._read_task_records(large)}
             found |= {choice: read.get((str(choice.place), choice.version)) for choice in large}
         return [(choice, content) for choice, content in found.items() if content is not None]
 
@@ -401,16 +401,16 @@ class Worker:
         """Return the chosen tasks that no node has claimed, judging by their record versions."""
         while True:
             try:
-                versions = {item.key: item.version for item in await self._items(choices)}
+                versions = {item.key: item.version for item in await self._read_task_records(choices)}
             except (BrokenError, ClosedError):
                 await asyncio.sleep(RETRY_DELAY_SECONDS)
             else:
                 return [choice for choice in choices if versions.get(str(choice.place)) == choice.version]
 
-    async def _items(self, choices: list[ClaimCandidate]) -> list[Item]:
+    async def _read_task_records(self, choices: list[ClaimCandidate]) -> list[Item]:
         return await self._store.get_all([str(choice.place) for choice in choices])
 
-    async def read(self, key: str) -> Item | None:
+    async def read_record(self, key: str) -> Item | None:
         """Read a record, retrying until the store responds.
 
         The calling task is cancelled if this node loses its lease.
@@ -421,7 +421,7 @@ class Worker:
             except (BrokenError, ClosedError):
                 await asyncio.sleep(RETRY_DELAY_SECONDS)
 
-    async def write(
+    async def write_records(
         self,
         expect: Mapping[str, int],
         put: Mapping[str, bytes],
@@ -446,19 +446,19 @@ class Worker:
         delete: Collection[str] = (),
         blobs: Collection[str] = (),
     ) -> Committed:
-        """Like `write`, but also retry while the store is full: giving up would run the task again."""
+        """Like `write_records`, but also retry while the store is full, or the task would run again."""
         for attempt in itertools.count():
             try:
-                return await self.write(expect, put, delete, blobs)
+                return await self.write_records(expect, put, delete, blobs)
             except LimitError as error:
                 if not attempt:
                     _log.warning("cannot store the outcome of %s yet: %s", next(iter(expect)), error)
                 await asyncio.sleep(
-                    exponential_delay(attempt, RETRY_DELAY_SECONDS, MAX_FULL_STORE_DELAY_SECONDS)
+                    exponential_delay(attempt, RETRY_DELAY_SECONDS, MAX_RETRY_SECONDS_WHILE_STORE_FULL)
                 )
         raise AssertionError("unreachable")
 
-    async def clear(self, prefix: str) -> None:
+    async def delete_prefix(self, prefix: str) -> None:
         """Delete all records with this prefix, retrying until the store responds."""
         while True:
             try:

@@ -18,11 +18,11 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-__all__ = ["LEGACY_HOLD", "NODE_VIEWER", "Access", "Hold", "Viewer"]
+__all__ = ["LEGACY_HOLD", "NODE_PRINCIPAL", "BlobReadAccess", "Hold", "Principal"]
 
 
 class Hold(NamedTuple):
-    """A record that an account uses a blob, which grants access and usually prevents eviction.
+    """A record of an account's use of a blob. It grants access to the blob and usually prevents its eviction.
 
     Attributes:
         owner: the account; empty for the node itself.
@@ -46,7 +46,7 @@ Until the owner of such a blob is known, any account that knows its CID can read
 """
 
 
-class Access(NamedTuple):
+class BlobReadAccess(NamedTuple):
     """Describes which accounts can read a blob."""
 
     holders: frozenset[str] = frozenset()
@@ -55,7 +55,7 @@ class Access(NamedTuple):
     unclaimed: bool = False
 
     @classmethod
-    def of(cls, holds: Sequence[Hold], *, session: bool) -> Access:
+    def from_holds(cls, holds: Sequence[Hold], *, session: bool) -> BlobReadAccess:
         """Work out which accounts can read a blob, from the accounts' `Hold` records for it."""
         if session:
             owners = frozenset(hold.owner for hold in holds if hold.kind in ("session", "named"))
@@ -65,7 +65,7 @@ class Access(NamedTuple):
         return cls(frozenset(hold.owner for hold in holds), private, unclaimed=LEGACY_HOLD in holds)
 
 
-class Viewer(NamedTuple):
+class Principal(NamedTuple):
     """An account, together with its rights to read, list and remove blobs.
 
     Attributes:
@@ -81,13 +81,13 @@ class Viewer(NamedTuple):
     private: bool = True
     operator: bool = False
 
-    def can_read(self, access: Access) -> bool:
+    def can_read(self, access: BlobReadAccess) -> bool:
         """Return True if this account can read the blob."""
         if not self.account or self.account in access.holders:
             return True
         return access.unclaimed or (self.shared and not access.private)
 
-    def can_fetch(self, access: Access) -> bool:
+    def can_fetch(self, access: BlobReadAccess) -> bool:
         """Return True if this account may replicate the blob to other nodes.
 
         This does not imply read access.
@@ -99,9 +99,9 @@ class Viewer(NamedTuple):
         if not self.account or any(hold.owner == self.account for hold in holds):
             return True
         if self.operator:
-            return not Access.of(holds, session=False).private
+            return not BlobReadAccess.from_holds(holds, session=False).private
         # An unpinned upload may be a job item whose record is not written yet.
         return self.shared and any(not hold.private and hold.kind != "cached" for hold in holds)
 
 
-NODE_VIEWER: Final = Viewer("", shared=True, private=False, operator=True)
+NODE_PRINCIPAL: Final = Principal("", shared=True, private=False, operator=True)

@@ -1,10 +1,10 @@
 """Decides which chunks (pieces) of a blob to request from which peer (holder). This module does no I/O.
 
     download = Download(sizes, here, start)
-    download.offer(holder, None)      # the holder has all pieces; or pass a bitmap
-    ask = download.next(holder, now)  # the next request for the holder, or None
+    download.add_peer(holder, None)      # the holder has all pieces; or pass a bitmap
+    ask = download.next_request(holder, now)  # the next request for the holder, or None
     download.on_received(ask)               # the pieces have arrived
-    download.failed(ask, why)         # they did not; call on_corrupt_data if they were corrupt
+    download.on_request_failed(ask, why)         # they did not; call on_corrupt_data if they were corrupt
 
 Invariants:
 
@@ -49,7 +49,7 @@ class PieceRequest:
     at: float
 
 
-class _Holder:
+class _PeerState:
     __slots__ = ("failures", "pieces", "why")
 
     def __init__(self, pieces: bytes | None) -> None:
@@ -57,7 +57,7 @@ class _Holder:
         self.failures = 0
         self.why = ""
 
-    def has(self, number: int) -> bool:
+    def has_piece(self, number: int) -> bool:
         pieces = self.pieces
         return pieces is None or (
             number >> 3 < len(pieces) and bool(pieces[number >> 3] & (1 << (number & 7)))
@@ -81,20 +81,20 @@ class Download:
         self._sizes = sizes
         self._states = bytearray(here)
         self._start = start % max(len(sizes), 1)
-        self._holders: dict[Hashable, _Holder] = {}
+        self._holders: dict[Hashable, _PeerState] = {}
         self._requests: dict[PieceRequest, None] = {}
         self.received = 0
         self.left = self._states.count(_MISSING)
 
     # --- holders ---
-    def offer(self, holder: Hashable, pieces: bytes | None) -> None:
+    def add_peer(self, holder: Hashable, pieces: bytes | None) -> None:
         """Add a peer to download from, or update the bitmap of the pieces that the peer has.
 
         If `pieces` is None, the peer has all pieces. A peer that was dropped is not added again.
         """
         known = self._holders.get(holder)
         if known is None:
-            self._holders[holder] = _Holder(pieces)
+            self._holders[holder] = _PeerState(pieces)
         elif known.pieces is not None:
             known.pieces = pieces
 
@@ -110,15 +110,15 @@ class Download:
         return (
             bool(self.left)
             and not self._requests
-            and not any(self.next(name, 0.0, peek=True) for name in self._holders)
+            and not any(self.next_request(name, 0.0, peek=True) for name in self._holders)
         )
 
-    def drop_reasons(self) -> dict[Hashable, str]:
+    def dropped_peers(self) -> dict[Hashable, str]:
         """Return the peers that were dropped from the download, each with the reason."""
         return {name: holder.why for name, holder in self._holders.items() if holder.why}
 
     # --- requests ---
-    def next(self, name: Hashable, now: float, *, peek: bool = False) -> PieceRequest | None:
+    def next_request(self, name: Hashable, now: float, *, peek: bool = False) -> PieceRequest | None:
         """Return the next request to send to a peer, or None if there is none for now.
 
         Args:
@@ -139,7 +139,7 @@ class Download:
             and last - first < MAX_PIECES_PER_REQUEST
             and self._states[last] == _MISSING
             and size + self._sizes[last] <= MAX_BATCH_BYTES
-            and holder.has(last)
+            and holder.has_piece(last)
         ):
             size += self._sizes[last]
             last += 1
@@ -149,32 +149,32 @@ class Download:
             self._requests[request] = None
         return request
 
-    def _next_missing_piece(self, holder: _Holder) -> int:
+    def _next_missing_piece(self, holder: _PeerState) -> int:
         """Return the index of the next missing piece that a peer has, or -1."""
         if holder.pieces is None:
             at = self._states.find(_MISSING, self._start)
             return at if at >= 0 else self._states.find(_MISSING, 0, self._start)
         # Use integer bitmaps: there may be many pieces, and this is called often.
-        wanted = int(self._states[::-1].translate(_MISSING_STATE_TO_DIGIT) or b"0", 2)
+        wanted = int(self._states[::-1].translate(_PIECE_STATE_TO_MISSING_BIT) or b"0", 2)
         both = wanted & int.from_bytes(holder.pieces, "little")
         behind = both >> self._start << self._start
         return _lowest_set_bit_index(behind or both)
 
-    def _hedged_request(self, name: Hashable, holder: _Holder, now: float) -> PieceRequest | None:
+    def _hedged_request(self, name: Hashable, holder: _PeerState, now: float) -> PieceRequest | None:
         """Return a hedged request: a duplicate of a request that another peer has been slow to answer."""
         for slow in self._requests:
             if now - slow.at < HEDGE_DELAY_SECONDS:
                 return None  # the remaining requests are newer
             numbers = range(slow.first, slow.first + slow.count)
             others = [request for request in self._requests if request.first == slow.first]
-            if slow.holder != name and len(others) == 1 and all(map(holder.has, numbers)):
+            if slow.holder != name and len(others) == 1 and all(map(holder.has_piece, numbers)):
                 request = PieceRequest(name, slow.first, slow.count, now)
                 self._requests[request] = None
                 return request
         return None
 
     # --- responses ---
-    def is_needed(self, request: PieceRequest) -> bool:
+    def is_request_needed(self, request: PieceRequest) -> bool:
         """Return whether any of the requested pieces is still missing.
 
         Another peer may have sent them all.
@@ -191,7 +191,7 @@ class Download:
                 self.received += self._sizes[number]
                 self.left -= 1
 
-    def failed(self, request: PieceRequest, why: str) -> None:
+    def on_request_failed(self, request: PieceRequest, why: str) -> None:
         """Record that a request failed."""
         self._requeue_request(request)
         holder = self._holders[request.holder]
@@ -214,7 +214,7 @@ class Download:
                 self._states[number] = _MISSING
 
 
-_MISSING_STATE_TO_DIGIT: Final = bytes(ord("1" if state == _MISSING else "0") for state in range(256))
+_PIECE_STATE_TO_MISSING_BIT: Final = bytes(ord("1" if state == _MISSING else "0") for state in range(256))
 
 
 def _lowest_set_bit_index(bits: int) -> int:

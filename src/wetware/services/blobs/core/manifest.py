@@ -244,7 +244,7 @@ class Manifest:
         """Return the indexes of a file's pieces."""
         return range(self._starts[entry], self._starts[entry + 1])
 
-    def run(self, first: int, count: int) -> Iterator[Piece]:
+    def consecutive_pieces(self, first: int, count: int) -> Iterator[Piece]:
         """Yield the locations of `count` consecutive pieces."""
         entry = self.piece(first).entry if count else 0
         for number in range(first, first + count):

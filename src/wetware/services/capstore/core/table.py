@@ -180,7 +180,7 @@ class Table(Generic[C]):
             LocalError: the name is empty or too long.
             LimitError: the quota of the account or the node is full.
         """
-        size = self.check(name, quota)
+        size = self.check_can_set(name, quota)
         old = self._entries.get(name)
         self._deleted.pop(name, None)
         if old is None:
@@ -192,7 +192,7 @@ class Table(Generic[C]):
         _adjust_quota(entry, 1)
         return revision
 
-    def check(self, name: str, quota: Quota) -> int:
+    def check_can_set(self, name: str, quota: Quota) -> int:
         """Check that an entry could be set, and return the size of its name.
 
         Raises the same errors as `set`.
@@ -252,7 +252,7 @@ class Table(Generic[C]):
         entry.revision = self._log_change(name)
         return True
 
-    def forget(self, quota: Quota) -> list[str]:
+    def delete_account_entries(self, quota: Quota) -> list[str]:
         """Delete all entries of an account, and return their names."""
         names = [name for name, entry in self._entries.items() if entry.quota is quota]
         for name in names:

@@ -37,8 +37,8 @@ __all__ = [
     "Item",
     "Operation",
     "Outcome",
-    "start",
-    "withdraw",
+    "cancel_operation",
+    "start_operation",
 ]
 
 V = TypeVar("V")
@@ -189,7 +189,7 @@ class Channel(Generic[V]):
         return _complete_ready_operations(self)
 
     # --- operations ---
-    def enter(self, case: Case[V]) -> None:
+    def add_pending_case(self, case: Case[V]) -> None:
         """Add a pending send or receive to the channel's wait queue.
 
         Raises `LimitError` if the quota is full.
@@ -206,7 +206,7 @@ class Channel(Generic[V]):
         item = case.item = Item(self, case.value, case.size, next(self._numbers), case)
         self._items[item.number] = self._blocked[item.number] = item
 
-    def leave(self, case: Case[V]) -> None:
+    def remove_pending_case(self, case: Case[V]) -> None:
         """Remove a pending send or receive from the channel's wait queue.
 
         A value that a receiver has provisionally taken stays in the channel until the receiver accepts or
@@ -225,7 +225,7 @@ class Channel(Generic[V]):
             if self._blocked.pop(item.number, None) is not None:
                 self._quota.add(BLOCKED_CALLS_QUOTA, -1)
 
-    def settle(self, done: _StepOutcomes) -> None:
+    def perform_ready_cases(self, done: _StepOutcomes) -> None:
         """Perform every pending send and receive that can proceed now."""
         if self._end is not None:
             for item in list(self._blocked.values()):
@@ -277,7 +277,7 @@ class Channel(Generic[V]):
         return None
 
     def _first_available_item(self, besides: Operation | None = None) -> Item[V] | None:
-        """Return the first value that can be received, ignoring values that the operation `besides` sends."""
+        """Return the first receivable value. `besides` is an operation whose own values are skipped."""
         for item in self._items.values():
             sender = item.sender
             if _is_available(item) and (sender is None or sender.operation is not besides):
@@ -291,7 +291,7 @@ class Channel(Generic[V]):
         if item.sender is not None and not item.sender.operation.done:
             done.add(item.sender, "sent")
 
-    def accept(self, item: Item[V]) -> list[Outcome]:
+    def confirm_receipt(self, item: Item[V]) -> list[Outcome]:
         """Confirm the receipt of a provisionally taken value, and remove the value from the channel."""
         if not item.taken or item.number not in self._items:
             return []
@@ -329,19 +329,19 @@ class _StepOutcomes:
         self.channels: list[Channel[Any]] = list(channels)
 
     def add(self, case: Case[Any], how: OutcomeKind, item: Item[Any] | None = None) -> None:
-        """Complete the operation that `case` belongs to, with `case` as the one that took effect."""
+        """Record that `case` was performed, which completes its send, receive or select operation."""
         operation = case.operation
         operation.done, operation.reserved = True, False
         for each in operation.cases:
-            each.channel.leave(each)
+            each.channel.remove_pending_case(each)
             if each.channel is not case.channel:
                 self.channels.append(each.channel)
         self.outcomes.append(Outcome(operation, case, how, item))
 
     def run_to_completion(self) -> list[Outcome]:
-        """Run until no further case can proceed, and return all outcomes."""
+        """Perform pending sends and receives until none can proceed, and return all outcomes."""
         while self.channels:
-            self.channels.pop(0).settle(self)
+            self.channels.pop(0).perform_ready_cases(self)
         return self.outcomes
 
 
@@ -353,7 +353,7 @@ def _complete_ready_operations(*channels: Channel[Any]) -> list[Outcome]:
     return _StepOutcomes(*channels).run_to_completion()
 
 
-def start(operation: Operation) -> list[Outcome]:
+def start_operation(operation: Operation) -> list[Outcome]:
     """Start a send, receive or select. If several of its cases can proceed, the first one is performed.
 
     Raises:
@@ -364,9 +364,9 @@ def start(operation: Operation) -> list[Outcome]:
         case.operation = operation
     for case in operation.cases:
         try:
-            case.channel.enter(case)
+            case.channel.add_pending_case(case)
         except LimitError:
-            withdraw(operation)
+            cancel_operation(operation)
             raise
         outcomes += _complete_ready_operations(case.channel)
         if operation.done:
@@ -374,7 +374,7 @@ def start(operation: Operation) -> list[Outcome]:
     return outcomes
 
 
-def withdraw(operation: Operation) -> list[Outcome]:
+def cancel_operation(operation: Operation) -> list[Outcome]:
     """Cancel a pending send, receive or select.
 
     If a receiver has provisionally taken the value being sent, the receiver may still accept that value.
@@ -383,5 +383,5 @@ def withdraw(operation: Operation) -> list[Outcome]:
         return []
     operation.done, operation.reserved = True, False
     for case in operation.cases:
-        case.channel.leave(case)
+        case.channel.remove_pending_case(case)
     return _complete_ready_operations(*[case.channel for case in operation.cases])

@@ -112,7 +112,7 @@ class Secrets:
         for _, headers in self._entries:
             _check_headers(headers)
 
-    def of(self, url: Url, route: Route) -> Headers:
+    def headers_for(self, url: Url, route: Route) -> Headers:
         """Return the secret headers for a URL.
 
         Raises `NotPermittedError` if they would be sent unencrypted.
@@ -130,11 +130,11 @@ class Secrets:
             )
         if self._first is None:
             return headers
-        first = self._first.of(url, route)
+        first = self._first.headers_for(url, route)
         taken = {name.lower() for name, _ in first}
         return (*first, *(pair for pair in headers if pair[0].lower() not in taken))
 
-    def check(self, granted: AllowList) -> None:
+    def check_hosts_granted(self, granted: AllowList) -> None:
         """Raise `LocalError` if a header is configured for a host that is not granted."""
         for entry, _ in self._entries:
             if not any(entry.overlaps(other) for other in granted.entries):

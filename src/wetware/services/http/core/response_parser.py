@@ -113,7 +113,7 @@ class ResponseParser:
         self.close()
         return self.complete
 
-    def take(self) -> bytes:
+    def take_body(self) -> bytes:
         """Return and discard the body bytes received since the last call."""
         pieces = self.pieces
         content = pieces[0] if len(pieces) == 1 else b"".join(pieces)

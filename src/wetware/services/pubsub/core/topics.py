@@ -236,7 +236,7 @@ class Topics:
         self._pending.clear()
         return out
 
-    def position_marker(self, name: str) -> Batch | None:
+    def sequence_number_batch(self, name: str) -> Batch | None:
         """Return an empty batch that tells another node how many messages this node has sent on a topic.
 
         The batch carries the next sequence number, from which the receiver detects lost messages. Return None
@@ -265,26 +265,26 @@ class Topics:
             )
         for name in wanted:
             check_name(name)
-        self._replace(peer, wanted)
+        self._replace_peer_subscriptions(peer, wanted)
         if wanted:
             self._peer_subscriptions[peer] = now + SUBSCRIPTION_TTL_SECONDS, wanted
 
-    def forget(self, peer: PeerId) -> None:
+    def remove_peer_subscriptions(self, peer: PeerId) -> None:
         """Remove the subscriptions of a node that is gone."""
-        self._replace(peer, frozenset())
+        self._replace_peer_subscriptions(peer, frozenset())
 
-    def expire(self, now: float) -> list[PeerId]:
+    def expire_peer_subscriptions(self, now: float) -> list[PeerId]:
         """Remove the subscriptions that other nodes did not renew in time, and return those nodes."""
         late = [peer for peer, (until, _) in self._peer_subscriptions.items() if until <= now]
         for peer in late:
-            self.forget(peer)
+            self.remove_peer_subscriptions(peer)
         return late
 
     def subscribed_peers(self, name: str) -> list[PeerId]:
         """Return the other nodes that subscribe to a topic."""
         return list(self._peers_by_topic.get(name, ()))
 
-    def _replace(self, peer: PeerId, wanted: frozenset[str]) -> None:
+    def _replace_peer_subscriptions(self, peer: PeerId, wanted: frozenset[str]) -> None:
         _, before = self._peer_subscriptions.pop(peer, (0.0, frozenset[str]()))
         for name in before - wanted:
             peers = self._peers_by_topic[name]
@@ -294,7 +294,7 @@ class Topics:
         for name in wanted - before:
             self._peers_by_topic.setdefault(name, {})[peer] = None
 
-    def received(self, peer: PeerId, batch: Batch) -> None:
+    def on_batch_received(self, peer: PeerId, batch: Batch) -> None:
         """Deliver another node's batch to the local subscribers, and count any missed messages."""
         topic = self.wanted.get(batch.topic)
         messages = batch.messages
