@@ -202,7 +202,7 @@ async def recovery(report, quick):
     count = 20_000 if quick else 100_000
     with tempfile.TemporaryDirectory(dir=ROOT / "build") as name:
         log = DurableLog.open(name)
-        log.save(snapshot=Snapshot.founding([1]))
+        log.save(snapshot=Snapshot.for_new_cluster([1]))
         log.save(HardState(1, 1, 1), [Entry(1, 2, data=open_session())])
         command = encode_item(Item(b"key", VALUE))
         at = 3
@@ -236,7 +236,7 @@ def core(report, quick):
     for batch in (1, 64):
         nodes, stores = {}, {}
         for one in (1, 2, 3):
-            stores[one] = MemoryStorage(Snapshot.founding((1, 2, 3)))
+            stores[one] = MemoryStorage(Snapshot.for_new_cluster((1, 2, 3)))
             nodes[one] = RawNode(Config(id=one), stores[one], random.Random(one).randrange)
 
         def pump(nodes=nodes, stores=stores):

@@ -34,7 +34,7 @@ class Group:
         dice = random.Random(1)
         self.storages, self.nodes, self.applied = {}, {}, {}
         for node_id in (1, 2, 3):
-            self.storages[node_id] = MemoryStorage(Snapshot.founding([1, 2, 3]))
+            self.storages[node_id] = MemoryStorage(Snapshot.for_new_cluster([1, 2, 3]))
             config = Config(
                 id=node_id, async_storage_writes=async_storage_writes, max_uncommitted_size=NO_LIMIT
             )

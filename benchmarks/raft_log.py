@@ -58,7 +58,7 @@ def append(directory, batch, seconds):
     """Measure steps of `batch` entries and a hard state, like those of a node under load."""
     times = []
     with DurableLog.open(directory / f"append{batch}") as log:
-        log.save(snapshot=Snapshot.founding([1, 2, 3]))
+        log.save(snapshot=Snapshot.for_new_cluster([1, 2, 3]))
         index = log.last_index()
         end = time.perf_counter() + seconds
         while time.perf_counter() < end:
@@ -79,7 +79,7 @@ def recover(directory, count):
     """Write a large log, then measure reopening it, reading all entries and compacting it."""
     where = directory / "recover"
     with DurableLog.open(where) as log:
-        log.save(snapshot=Snapshot.founding([1, 2, 3]))
+        log.save(snapshot=Snapshot.for_new_cluster([1, 2, 3]))
         for first in range(2, count + 2, 500):
             last = min(first + 500, count + 2)
             log.save(HardState(1, 1, first - 1), [Entry(1, n, data=PAYLOAD) for n in range(first, last)])

@@ -149,8 +149,8 @@ def test_api_reference_lists_every_public_name():
     import wetware
 
     listed = set(re.findall(r":: wetware\.(\w+)$", page("api.md"), re.MULTILINE))
-    # `call_number` is a former name, and the reference includes all of `wetware.errors`.
-    assert set(wetware.__all__) - listed == {"__version__", "call_number", "WetwareError"}
+    # `call_number` and `Roaming` are former names, and the reference includes all of `wetware.errors`.
+    assert set(wetware.__all__) - listed == {"__version__", "call_number", "Roaming", "WetwareError"}
 
 
 def test_policy_reference_lists_every_core_grant_and_limit():

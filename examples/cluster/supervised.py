@@ -15,8 +15,8 @@ import sys
 import tempfile
 from pathlib import Path
 
-from wetware import Backoff, Child, RemoteNode, Roaming, Supervisor, connect
-from wetware.client.failover import Seen
+from wetware import Backoff, Child, FailoverSpawner, RemoteNode, Supervisor, connect
+from wetware.client.failover import RemoteCluster
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 
 SLEEPER = Path(__file__).parent / "sleeper.wat"
@@ -60,12 +60,12 @@ async def main() -> None:
         client = await stack.enter_async_context(
             connect(addresses[:1], runtime=RuntimeDirectory(Path(runtime)))
         )
-        cluster = Seen(RemoteNode(client.session))
+        cluster = RemoteCluster(RemoteNode(client.session))
         while len(await cluster.nodes()) < 3:  # noqa: ASYNC110 - a client is not told who joins
             await asyncio.sleep(0.05)
 
-        store = Roaming(cluster, SLEEPER, where=["role=worker"], name="store")
-        api = Roaming(cluster, SLEEPER, where=["role=worker"], name="api")
+        store = FailoverSpawner(cluster, SLEEPER, where=["role=worker"], name="store")
+        api = FailoverSpawner(cluster, SLEEPER, where=["role=worker"], name="api")
         children = [Child("store", store), Child("api", api)]
         async with Supervisor(children, strategy="rest-for-one", backoff=Backoff(0.1, 1)) as supervisor:
             await supervisor.ready()

@@ -15,7 +15,7 @@ from wetware._moved import install
 if TYPE_CHECKING:
     from wetware.blocking import run
     from wetware.capnp.rpc.membrane import Membrane
-    from wetware.client.failover import Roaming
+    from wetware.client.failover import FailoverSpawner, Roaming
     from wetware.client.remote import RemoteNode, RemoteProcess
     from wetware.client.supervisor import Backoff, Child, Supervisor
     from wetware.cluster.core.policy import Policy
@@ -62,6 +62,7 @@ __all__ = [
     "DataAccess",
     "Dir",
     "Extension",
+    "FailoverSpawner",
     "Functions",
     "Http",
     "Interpreter",
@@ -111,6 +112,7 @@ _MODULE_BY_NAME = {
     "ClusterClient": "cluster_client",
     "DataAccess": "protocols",
     "Extension": "host.extension",
+    "FailoverSpawner": "client.failover",
     "Functions": "work.functions",
     "Http": "services.http.capability",
     "Interpreter": "sandbox.interpreter",

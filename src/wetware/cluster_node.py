@@ -51,7 +51,7 @@ from wetware.host.account_sessions import AccountSessions
 from wetware.host.cluster_keys import ClusterKeys
 from wetware.host.cluster_peers import PEERING_GRANT, ClusterPeers
 from wetware.host.cluster_services import ClusterServices
-from wetware.host.extension import ClusterContext, errors_logged
+from wetware.host.extension import ClusterContext, log_extension_errors
 from wetware.host.handoffs import NodeHandoffs
 from wetware.host.terminal import Terminal
 from wetware.schema.pubsub_capnp import Router
@@ -251,7 +251,7 @@ class Cluster:
             stack.push_async_callback(peers.close)
             handoffs.join(peers)
             stack.push_async_callback(handoffs.close)
-            listener = Listener(tls, self.server, self._keys.accepted, self.ns, self._admit_connection)
+            listener = Listener(tls, self.server, self._keys.accepted_keys, self.ns, self._admit_connection)
             stack.push_async_callback(listener.close)
             cluster_peers = ClusterPeers(self.me, peers, lambda: (r.beat.peer for r in membership.core.table))
             relays = Relays(self.pubsub, self.key, cluster_peers)
@@ -318,7 +318,7 @@ class Cluster:
         """Let jobs finish for up to `grace` seconds; then refuse connections and end all processes."""
         # The node stays reachable meanwhile: it may be the one through which the results are stored.
         for extension in reversed(self.node.guests.extensions):
-            with errors_logged(extension, "finish_work"):
+            with log_extension_errors(extension, "finish_work"):
                 await extension.finish_work(grace)
         self._running_components.listener.stop_accepting()
         await self.node.drain()
@@ -337,7 +337,7 @@ class Cluster:
         parts = self._running_components
         parts.peers.ring = ring = self._keys.ring
         parts.membership.use_ring(ring)
-        parts.listener.ring = self._keys.accepted
+        parts.listener.ring = self._keys.accepted_keys
 
     def use_ring(self, ring: KeyRing) -> None:
         """Switch to other cluster keys, for example during a rotation. Existing connections stay open.
@@ -350,7 +350,7 @@ class Cluster:
         self._keys.given = ring
         self._use_keys()
         for extension in self.node.guests.extensions:
-            with errors_logged(extension, "keys_changed"):
+            with log_extension_errors(extension, "keys_changed"):
                 extension.keys_changed(ring)
 
     def use_policy(self, policy: Policy) -> None:

@@ -8,6 +8,7 @@ import pytest
 
 import wetware
 from wetware.base.renamed import renamed_keywords
+from wetware.client import failover
 from wetware.cluster.core.policy import Policy
 from wetware.errors import LocalError
 
@@ -41,6 +42,11 @@ def test_passing_both_the_old_and_the_new_keyword_is_an_error():
 
 def test_call_number_is_an_alias_of_idempotency_key():
     assert wetware.call_number is wetware.idempotency_key
+
+
+def test_failover_classes_keep_their_former_names():
+    assert wetware.Roaming is wetware.FailoverSpawner
+    assert failover.Seen is failover.RemoteCluster
 
 
 @pytest.mark.parametrize("name", ["most", "max_calls"])

@@ -55,7 +55,7 @@ class SimVat:
         if not call.done:
             self.inbox.append(call)
 
-    def dropped(self, server):
+    def on_server_unreferenced(self, server):
         self.dropped_objects.append(server)
 
     def object(self, name):

@@ -77,7 +77,7 @@ class HandoffVat(SimVat):
         link = None if host.decode() in self.unreachable else self.links.get(host.decode())
         self.dials.append(lambda: done(link and link.connection(self.name)))
 
-    def accepted(self, cap, giver):
+    def on_handoff_accepted(self, cap, giver):
         self.handoffs += 1
 
 

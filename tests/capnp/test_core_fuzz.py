@@ -155,7 +155,9 @@ def handmade(chance, peer):
             no_finish=False,
         )
     elif kind == "other":
-        encoder.return_other(live(core.questions.entries), chance.randint(2, 5), live(core.answers.entries))
+        encoder.return_without_results(
+            live(core.questions.entries), chance.randint(2, 5), live(core.answers.entries)
+        )
     elif kind == "finish":
         encoder.finish(live(core.answers.entries), release_results=chance.random() < 0.5)
     elif kind == "release":

@@ -119,7 +119,7 @@ def test_calls_fail_as_overloaded_if_the_caller_does_not_read_their_results():
     link.settle()
     while b.inbox:
         b.inbox.popleft().finish(content(text="x" * 20_000), None)
-    assert link.peers["b"].encoder.queued < 100_000
+    assert link.peers["b"].encoder.queued_bytes < 100_000
     link.settle()
     assert sum(isinstance(answer.failure, OverloadedError) for answer in answers) == 7
     assert sum(answer.failure is None for answer in answers) == 3

@@ -427,7 +427,7 @@ async def test_peer_that_never_reads_is_paused_then_disconnected_with_bounded_me
         await until(lambda: server.connections)
         peer = next(iter(server.connections)).link.peer
         while server.connections:
-            queued = max(queued, peer.encoder.queued)
+            queued = max(queued, peer.encoder.queued_bytes)
             held = max(held, peer.held)
             await asyncio.sleep(0.005)
         assert 1 << 18 < queued < 1 << 20
@@ -534,7 +534,7 @@ async def test_vat_accepts_a_transport_that_is_not_an_asyncio_subclass(tmp_path)
 
     async with Vat(Lab()) as server, Vat() as vat:
         await server.listen_unix(str(tmp_path / "s"))
-        connection = await vat.connect_by(opening)
+        connection = await vat.connect_with_opener(opening)
         assert (await connection.bootstrap(Echo).ping(n=1)).n == 2
         await connection.close()
 
@@ -571,10 +571,10 @@ async def test_calls_work_over_a_pipe_whose_bytes_are_copied_manually():
     assert (await call).n == 2
     assert not changes
     await there.close()
-    assert other.at_end
+    assert other.has_ended
     move(there_out, pipe)
     pipe.end()
-    assert pipe.at_end
+    assert pipe.has_ended
     assert changes
     await until(lambda: not vat.connections)
 

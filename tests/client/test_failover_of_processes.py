@@ -9,7 +9,7 @@ from memory_cluster import EXIT_7, SLEEP
 from started_nodes import started
 
 from wetware.client.core.placement import Candidate, NoNodeError
-from wetware.client.failover import Roaming, Seen
+from wetware.client.failover import FailoverSpawner, RemoteCluster
 from wetware.client.remote import RemoteNode
 from wetware.client.supervisor import Backoff, Child, Supervisor
 from wetware.errors import BrokenError, RemoteError
@@ -21,7 +21,7 @@ async def test_process_restarts_on_another_node_when_its_node_is_killed(tmp_path
     """One of three real nodes is killed. Its processes restart elsewhere, and links and waits fire."""
     async with started(tmp_path, "role=entry", "role=worker", "role=worker") as (nodes, client):
         entry = RemoteNode(client.session)
-        seen = Seen(entry)
+        seen = RemoteCluster(entry)
         assert {node.peer for node in await seen.nodes()} == {node.peer for node in nodes}
         assert await seen.at(nodes[0].peer) is entry
 
@@ -30,8 +30,8 @@ async def test_process_restarts_on_another_node_when_its_node_is_killed(tmp_path
         assert await (await far[0].spawn(EXIT_7)).monitor() == Exited(7)
         here = await entry.spawn(SLEEP)
 
-        roaming = Roaming(seen, SLEEP, where=["role=worker"])
-        supervised = Supervisor([Child("roamer", roaming)], intensity=100, backoff=Backoff(0.1, 0.5))
+        spawner = FailoverSpawner(seen, SLEEP, where=["role=worker"])
+        supervised = Supervisor([Child("roamer", spawner)], intensity=100, backoff=Backoff(0.1, 0.5))
         async with supervised as supervisor:
             await supervisor.ready()
             first = supervisor.running["roamer"]
@@ -50,7 +50,7 @@ async def test_process_restarts_on_another_node_when_its_node_is_killed(tmp_path
 
 async def test_process_ends_with_the_reason_shutdown_when_its_node_stops_gracefully(tmp_path):
     async with started(tmp_path, "role=entry", "role=leaver") as (nodes, client):
-        seen = Seen(RemoteNode(client.session))
+        seen = RemoteCluster(RemoteNode(client.session))
         far = await seen.at(nodes[1].peer)
         process, here = await far.spawn(SLEEP), await RemoteNode(client.session).spawn(SLEEP)
         await here.link(process)
@@ -61,7 +61,7 @@ async def test_process_ends_with_the_reason_shutdown_when_its_node_stops_gracefu
         assert await here.monitor() == Linked(process.address, process.address)
 
 
-class Nodes(Seen):
+class Nodes(RemoteCluster):
     """A cluster of scripted nodes."""
 
     def __init__(self, **behaviour):
@@ -98,31 +98,31 @@ class Ran:
 
 async def test_spawn_tries_another_node_when_one_is_unreachable():
     nodes = Nodes(a=BrokenError("asleep"), b=None, c=None)
-    roaming = Roaming(nodes, b"")
-    assert (await roaming()).node.peer == "b"
+    spawner = FailoverSpawner(nodes, b"")
+    assert (await spawner()).node.peer == "b"
     assert nodes.asked == ["a", "b"]
     nodes.asked.clear()
-    roaming.process.reason = Exited(0)
-    assert (await roaming()).node.peer == "b"  # `a` is tried last from now on
+    spawner.process.reason = Exited(0)
+    assert (await spawner()).node.peer == "b"  # `a` is tried last from now on
     assert nodes.asked == ["b"]
-    roaming.process.reason = NodeLost("b")
-    assert (await roaming()).node.peer == "c"
+    spawner.process.reason = NodeLost("b")
+    assert (await spawner()).node.peer == "c"
     nodes.behaviour["c"] = BrokenError("asleep")
-    roaming.process.reason = NodeLost("c")
+    spawner.process.reason = NodeLost("c")
     nodes.behaviour["a"] = None
-    assert (await roaming()).node.peer == "a"  # the one that failed longest ago
+    assert (await spawner()).node.peer == "a"  # the one that failed longest ago
 
 
 async def test_processes_started_one_after_another_are_spread_evenly_over_the_nodes():
     nodes = Nodes(a=None, b=None, c=None)
-    many = [await Roaming(nodes, b"")() for _ in range(7)]
+    many = [await FailoverSpawner(nodes, b"")() for _ in range(7)]
     assert sorted(Counter(process.node.peer for process in many).values()) == [2, 2, 3]
 
 
 async def test_processes_started_at_the_same_time_are_spread_evenly_over_the_nodes():
     """Many processes start at once after a node is lost. Failed starts do not count as placements."""
     nodes = Nodes(a=None, b=None, c=None, d=BrokenError("asleep"))
-    many = await asyncio.gather(*[Roaming(nodes, b"")() for _ in range(9)])
+    many = await asyncio.gather(*[FailoverSpawner(nodes, b"")() for _ in range(9)])
     assert Counter(process.node.peer for process in many) == {"a": 3, "b": 3, "c": 3}
     assert +nodes.placed() == {"a": 3, "b": 3, "c": 3}
 
@@ -130,13 +130,13 @@ async def test_processes_started_at_the_same_time_are_spread_evenly_over_the_nod
 async def test_spawn_fails_if_no_node_is_reachable_or_no_node_matches_the_conditions():
     nodes = Nodes(a=BrokenError("asleep"), b=BrokenError("gone"))
     with pytest.raises(BrokenError, match="could not run on any of 2 nodes: a: asleep; b: gone"):
-        await Roaming(nodes, b"")()
+        await FailoverSpawner(nodes, b"")()
     with pytest.raises(NoNodeError, match="kind=other"):
-        await Roaming(nodes, b"", where=["kind=other"])()
+        await FailoverSpawner(nodes, b"", where=["kind=other"])()
 
 
 async def test_invalid_program_is_not_retried_on_other_nodes():
     nodes = Nodes(a=RemoteError("invalid program"), b=None)
     with pytest.raises(RemoteError, match="invalid program"):
-        await Roaming(nodes, b"")()
+        await FailoverSpawner(nodes, b"")()
     assert nodes.asked == ["a"]

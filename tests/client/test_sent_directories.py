@@ -10,7 +10,7 @@ from memory_cluster import SLEEP, WAIT_SECONDS, until
 
 from wetware import Dir
 from wetware.client.core.placement import NoNodeError
-from wetware.client.failover import Roaming, Seen
+from wetware.client.failover import FailoverSpawner, RemoteCluster
 from wetware.client.sent_directories import SentDirectory
 from wetware.cluster.core.policy import Grant, Policy
 from wetware.errors import LocalError, RemoteError
@@ -97,18 +97,18 @@ async def test_nodes_that_cannot_reach_each_other_get_the_directory_from_the_cli
 
 async def test_process_is_placed_on_the_node_that_has_its_files(tmp_path, data):
     async with blob_nodes(tmp_path, 3) as world:
-        seen = Seen(await world.client())
+        seen = RemoteCluster(await world.client())
         peers = [str(cluster.me) for cluster in world.clusters]
         await (await SentDirectory.from_path(data)).send_to(await world.client(2))
-        process = await Roaming(seen, SLEEP, dirs=[Dir(data, "/data")])()
+        process = await FailoverSpawner(seen, SLEEP, dirs=[Dir(data, "/data")])()
         assert process.node.peer == peers[2]
         with reserve_volume("kept", write_files(tmp_path / "kept", {})) as volume:
             world.clusters[1].extras["volume:kept"] = lambda _: volume
             seen.forget(peers[1])
-            process = await Roaming(seen, SLEEP, dirs={"/kept": "kept", "/data": data})()
+            process = await FailoverSpawner(seen, SLEEP, dirs={"/kept": "kept", "/data": data})()
             assert process.node.peer == peers[1]
             with pytest.raises(NoNodeError, match="grants the volumes"):
-                await Roaming(seen, SLEEP, dirs={"/other": "other"})()
+                await FailoverSpawner(seen, SLEEP, dirs={"/other": "other"})()
             await process.kill()
 
 

@@ -8,7 +8,14 @@ from pathlib import Path
 import pytest
 from supervision_transcript import replay
 
-from wetware.client.core.supervision import Backoff, Finished, GaveUp, Start, Stop, Supervision
+from wetware.client.core.supervision import (
+    Backoff,
+    GaveUp,
+    StartChild,
+    StopChild,
+    Supervision,
+    SupervisionFinished,
+)
 from wetware.errors import InternalError, LocalError
 
 TRANSCRIPTS = sorted((Path(__file__).parent / "transcripts").glob("*.txt"))
@@ -68,17 +75,17 @@ class Life:
         for instruction in instructions:
             assert self.end is None, "nothing comes after the end"
             match instruction:
-                case Start(name):
+                case StartChild(name):
                     assert self.state[name] == "down", "never two of one"
                     assert self.stopping is None, "nothing starts while something stops"
                     assert name not in self.never_again
                     assert not self.closed
                     self.state[name] = "starting"
-                case Stop(name):
+                case StopChild(name):
                     assert self.state[name] in ("starting", "up")
                     assert self.stopping is None, "one is stopped after the other"
                     self.stopping = name
-                case Finished() | GaveUp():
+                case SupervisionFinished() | GaveUp():
                     assert set(self.state.values()) <= {"down"}
                     self.end = instruction
 
@@ -143,7 +150,7 @@ def test_random_histories_satisfy_supervision_invariants(seed):
         while life.stopping is not None:
             life.died(life.stopping)
     assert life.end is not None
-    assert isinstance(life.end, Finished) or life.intensity < 1000
+    assert isinstance(life.end, SupervisionFinished) or life.intensity < 1000
 
 
 def calls(work):
@@ -174,8 +181,8 @@ def test_cost_of_supervision_grows_linearly_with_the_number_of_children(strategy
             out = [more for start in out for more in core.started(start.name, 0.0)]
         assert core.all_running
         (stop,) = core.stop(1.0)
-        while isinstance(stop, Stop):
+        while isinstance(stop, StopChild):
             (stop,) = core.ended(stop.name, 1.0, normal=False, why="killed")
-        assert stop == Finished()
+        assert stop == SupervisionFinished()
 
     assert calls(lambda: life(2000)) < 15 * calls(lambda: life(200))

@@ -10,7 +10,7 @@ from wetware.capnp.wire.packing import pack, unpack
 from wetware.cluster.core.gossip import Gossip
 from wetware.cluster.core.heartbeat import HEARTBEAT_PURPOSE, read_heartbeat
 from wetware.cluster.core.login import LOGIN_PURPOSE, AccountSigner, Channel, Login
-from wetware.cluster.core.messages import BucketMembers, Digest, News, Probe
+from wetware.cluster.core.messages import BucketMembers, Digest, MembershipUpdates, Probe
 from wetware.cluster.core.policy import Policy
 from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
 from wetware.cluster.keys.envelope import EnvelopePurpose, open_envelope, seal
@@ -34,14 +34,16 @@ VOICES = {key.peer: KeyGossipSigner(key, server=1, host="h", meta=["a=b"]) for k
 def core():
     made = Gossip(KEY.peer, VOICES[KEY.peer], 1, random.Random(1), 0.0)
     made.advance(0.0)
-    beats = [(VOICES[key.peer].beat(1, 1, 10_000), 0.0) for key in (OTHER, THIRD)]
-    made.receive(OTHER.peer, News(tuple(beats)), 0.0)
+    beats = [(VOICES[key.peer].sign_heartbeat(1, 1, 10_000), 0.0) for key in (OTHER, THIRD)]
+    made.receive(OTHER.peer, MembershipUpdates(tuple(beats)), 0.0)
     return made
 
 
 MESSAGES = [
-    News(
-        ((VOICES[OTHER.peer].beat(2, 5, 9000), 0.5),), (VOICES[OTHER.peer].obituary(THIRD.peer, 1, 9),), True
+    MembershipUpdates(
+        ((VOICES[OTHER.peer].sign_heartbeat(2, 5, 9000), 0.5),),
+        (VOICES[OTHER.peer].obituary(THIRD.peer, 1, 9),),
+        True,
     ),
     Probe(KEY.peer, (1, 1), OTHER.peer),
     Digest(tuple(range(64))),
@@ -63,10 +65,13 @@ def login(data):
 PARSERS = {
     "peer id": (PeerId, [KEY.peer.binary]),
     "envelope": (lambda data: open_envelope(data, USE), [seal(KEY, USE, b"payload")]),
-    "heartbeat": (lambda data: read_heartbeat(data).verify(), [VOICES[KEY.peer].beat(1, 1, 1000).signed]),
+    "heartbeat": (
+        lambda data: read_heartbeat(data).verify(),
+        [VOICES[KEY.peer].sign_heartbeat(1, 1, 1000).signed],
+    ),
     "heartbeat inside": (
         lambda data: read_heartbeat(seal(KEY, HEARTBEAT_PURPOSE, data[:2000])).verify(),
-        [open_envelope(VOICES[KEY.peer].beat(1, 1, 1000).signed, HEARTBEAT_PURPOSE).payload],
+        [open_envelope(VOICES[KEY.peer].sign_heartbeat(1, 1, 1000).signed, HEARTBEAT_PURPOSE).payload],
     ),
     "obituary": (read_obituary, [VOICES[KEY.peer].obituary(OTHER.peer, 1, 1).signed]),
     "obituary inside": (
@@ -156,25 +161,27 @@ def test_messages_round_trip(message):
 
 
 def test_forged_entries_are_dropped_and_counted():
-    good = VOICES[OTHER.peer].beat(2, 5, 9000)
+    good = VOICES[OTHER.peer].sign_heartbeat(2, 5, 9000)
     forged = type(good)(OTHER.peer, 2, 6, signed=good.signed[:-1] + bytes([good.signed[-1] ^ 1]))
     death = VOICES[OTHER.peer].obituary(THIRD.peer, 1, 9)
     bad_death = type(death)(THIRD.peer, 1, 9, OTHER.peer, death.signed[:-1] + b"\0")
-    message = News(((forged, 0.0), (good, 0.0)), (bad_death, death))
+    message = MembershipUpdates(((forged, 0.0), (good, 0.0)), (bad_death, death))
     incoming = read_gossip(write_gossip(OTHER.peer, message), core())
     assert incoming.forged == 2
-    assert incoming.message == News(((good, 0.0),), (death,))
+    assert incoming.message == MembershipUpdates(((good, 0.0),), (death,))
 
 
 def test_signatures_are_not_checked_for_heartbeats_that_are_already_known(monkeypatch):
     """A flood of known heartbeats costs no signature checks."""
     made = core()
-    old = VOICES[OTHER.peer].beat(1, 1, 10_000)
+    old = VOICES[OTHER.peer].sign_heartbeat(1, 1, 10_000)
     unknown = VOICES[OTHER.peer].obituary(NodeKey(bytes([9]) * 32).peer, 1, 1)
     checked = []
     monkeypatch.setattr(PeerId, "verify_raw", lambda *_: checked.append(1))
-    incoming = read_gossip(write_gossip(OTHER.peer, News(((old, 0.0),) * 40, (unknown,) * 40)), made)
-    assert incoming.message == News()
+    incoming = read_gossip(
+        write_gossip(OTHER.peer, MembershipUpdates(((old, 0.0),) * 40, (unknown,) * 40)), made
+    )
+    assert incoming.message == MembershipUpdates()
     assert checked == []
 
 

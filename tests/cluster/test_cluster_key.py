@@ -96,8 +96,8 @@ def test_derived_keys_differ_by_purpose():
 
 def test_reply_is_encrypted_only_with_the_cluster_key_that_encrypted_the_request():
     ring = KeyRing([A, B])
-    assert ring.ring_for_sealed(KeyRing([B]).seal("gossip", b"x", N1)).keys == (B,)
-    assert ring.ring_for_sealed(KeyRing([A]).seal("gossip", b"x", N1)).keys == (A,)
+    assert ring.with_only_the_key_that_sealed(KeyRing([B]).seal("gossip", b"x", N1)).keys == (B,)
+    assert ring.with_only_the_key_that_sealed(KeyRing([A]).seal("gossip", b"x", N1)).keys == (A,)
     for foreign in (b"", b"\x01", KeyRing([ClusterKey(bytes(32))]).seal("gossip", b"x", N1)):
         with pytest.raises(SealError, match="another cluster"):
-            ring.ring_for_sealed(foreign)
+            ring.with_only_the_key_that_sealed(foreign)

@@ -4,7 +4,7 @@ from heartbeats import beat, peer
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from wetware.cluster.core.query import All, From, Index, Limit, Match, To, query
+from wetware.cluster.core.query import AllNodes, FromKey, Index, Limit, Match, UpToKey, query
 from wetware.cluster.core.routing_table import Table, TableFullError
 
 TEXTS = st.text(alphabet="ab=", max_size=3)
@@ -59,7 +59,7 @@ class NaiveTable:
 
 def naive_query(beats, selector, constraints, reverse):
     """Run a query by its definition: sort, trim both ends, deduplicate, and limit."""
-    kind = "id" if isinstance(selector, All) else selector.index.kind
+    kind = "id" if isinstance(selector, AllNodes) else selector.index.kind
     keys = {
         "id": lambda b: [str(b.peer)],
         "server": lambda b: [b.server.to_bytes(8, "big")],
@@ -81,10 +81,10 @@ def naive_query(beats, selector, constraints, reverse):
 
     if isinstance(selector, Match):
         rows = [r for r in rows if meant(selector.index, r[0])]
-    if isinstance(selector, From):
+    if isinstance(selector, FromKey):
         rows = [r for r in rows if not before(selector.index, r[0])]
     for constraint in constraints:
-        if isinstance(constraint, To):
+        if isinstance(constraint, UpToKey):
             rows = [r for r in rows if not behind(constraint.index, r[0])]
     found = list(dict.fromkeys(r[2].peer for r in rows))
     return found[: min([c.count for c in constraints if isinstance(c, Limit)], default=None)]
@@ -134,8 +134,8 @@ def test_routing_table_behaves_like_a_simple_reference_model(steps):
 @settings(max_examples=500, deadline=None)
 @given(
     st.lists(BEATS, max_size=8),
-    st.one_of(st.just(All()), st.builds(Match, INDICES), st.builds(From, INDICES)),
-    st.lists(st.one_of(st.builds(Limit, st.integers(1, 5)), st.builds(To, INDICES)), max_size=3),
+    st.one_of(st.just(AllNodes()), st.builds(Match, INDICES), st.builds(FromKey, INDICES)),
+    st.lists(st.one_of(st.builds(Limit, st.integers(1, 5)), st.builds(UpToKey, INDICES)), max_size=3),
     st.booleans(),
 )
 def test_queries_match_the_naive_model(beats, selector, constraints, reverse):
@@ -143,7 +143,7 @@ def test_queries_match_the_naive_model(beats, selector, constraints, reverse):
     for new in beats:
         table.upsert(new, 0)
     snapshot = table.snapshot()
-    kind = "id" if isinstance(selector, All) else selector.index.kind
+    kind = "id" if isinstance(selector, AllNodes) else selector.index.kind
     constraints = [c for c in constraints if isinstance(c, Limit) or c.index.kind == kind]
     found = [r.beat.peer for r in query(snapshot, selector, constraints, reverse=reverse)]
     assert found == naive_query([r.beat for r in table], selector, constraints, reverse)

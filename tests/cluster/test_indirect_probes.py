@@ -2,7 +2,7 @@
 
 from heartbeats import peer
 
-from wetware.cluster.core.indirect_probes import MAX_PROBE_SUBJECTS, IndirectProbes
+from wetware.cluster.core.indirect_probes import MAX_INDIRECTLY_PROBED_NODES, IndirectProbes
 
 A, B, C = peer(1), peer(2), peer(3)
 
@@ -37,7 +37,7 @@ def test_requester_of_an_indirect_probe_is_notified_only_once():
 def test_number_of_pending_probe_requests_is_limited():
     inquiries = IndirectProbes(4)
     took = [inquiries.wait(peer(n), peer(1000 + m), 1.0) for n in range(300) for m in range(6)]
-    assert took.count(True) == len(inquiries) == MAX_PROBE_SUBJECTS * 4
+    assert took.count(True) == len(inquiries) == MAX_INDIRECTLY_PROBED_NODES * 4
     assert inquiries.wait(peer(0), peer(1000), 5.0)  # an existing request can be extended
     inquiries.expire(1.0)
     assert len(inquiries) == 1

@@ -29,7 +29,7 @@ async def test_local_socket_authenticates_both_ends():
         theirs.transport.set_protocol(ear)
         mine.transport.write(b"hello")
         await until(lambda: ear.heard == b"hello")
-        channel = channel_of(vat.adopt(mine.transport))
+        channel = channel_of(vat.connect_transport(mine.transport))
         assert (channel.local, channel.remote) == (BERT.peer, ANNA.peer)
 
 

@@ -11,7 +11,7 @@ from cluster_of_nodes import NO_FAILURE_DETECTION, TIMEOUT_SECONDS, NodeFactory,
 
 from wetware.cluster.core.datagrams import HEADER_BYTES, Datagrams
 from wetware.cluster.core.gossip import Gossip
-from wetware.cluster.core.messages import Joined, Left, News, Recovered, Suspected, Updated
+from wetware.cluster.core.messages import Joined, Left, MembershipUpdates, Recovered, Suspected, Updated
 from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
 from wetware.cluster.keys.identity import NodeKey
 from wetware.cluster.keys.key_file import ephemeral_key
@@ -228,7 +228,9 @@ async def test_malformed_messages_from_a_member_remove_no_member(place):
     target.membership.subscribe(events.append)
     chance = random.Random(6)
     rogue = Datagrams(ephemeral_key().peer, RING, "ww", b"12345678")
-    good = write_gossip(clusters[1].me, News((target.membership.core._own.current(0.0),), spread=True))
+    good = write_gossip(
+        clusters[1].me, MembershipUpdates((target.membership.core._own.current(0.0),), spread=True)
+    )
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
         sock.bind(("127.0.0.1", 0))
         sock.setblocking(False)
@@ -310,13 +312,13 @@ def test_gossip_is_split_to_fit_packets_without_loss():
         key = NodeKey(bytes([number + 1]) * 32)
         meta = [f"{at}={'x' * chance.randrange(80)}" for at in range(chance.randrange(6))]
         voice = KeyGossipSigner(key, server=number, host="h" * chance.randrange(60), meta=meta)
-        beats.append((voice.beat(1, number, 10_000), chance.random()))
+        beats.append((voice.sign_heartbeat(1, number, 10_000), chance.random()))
         deaths.append(voice.obituary(key.peer, 1, number))
     me = beats[0][0].peer
     core = Gossip(me, voice, 1, chance, 0.0)
     for beat, _ in beats:
         core.table.upsert(beat, 0.0)
-    pieces = _encode_packets(me, News(tuple(beats), tuple(deaths), spread=True))
+    pieces = _encode_packets(me, MembershipUpdates(tuple(beats), tuple(deaths), spread=True))
     assert max(map(len, pieces)) <= 1200 - HEADER_BYTES
     assert len(pieces) < 35
     messages = [read_gossip(piece, Gossip(me, voice, 1, chance, 0.0)).message for piece in pieces]
@@ -325,11 +327,11 @@ def test_gossip_is_split_to_fit_packets_without_loss():
     known = [read_gossip(piece, core).message for piece in pieces]
     assert [death for message in known for death in message.obituaries] == deaths
     assert all(message.spread for message in messages)
-    assert _encode_packets(me, News()) == []
-    large = KeyGossipSigner(key, server=1, host="h", meta=[f"{at}={'x' * 200}" for at in range(8)]).beat(
-        1, 1, 10_000
-    )
-    assert len(_encode_packets(me, News(((large, 0.0),) * 3))) == 3
+    assert _encode_packets(me, MembershipUpdates()) == []
+    large = KeyGossipSigner(
+        key, server=1, host="h", meta=[f"{at}={'x' * 200}" for at in range(8)]
+    ).sign_heartbeat(1, 1, 10_000)
+    assert len(_encode_packets(me, MembershipUpdates(((large, 0.0),) * 3))) == 3
 
 
 async def test_idle_node_does_not_wake_up_for_each_incoming_datagram(place):

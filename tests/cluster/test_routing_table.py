@@ -22,7 +22,7 @@ def test_upsert_keeps_the_newest_version(old, new, outcome):
     table = Table()
     assert table.upsert(beat(1, old[1], epoch=old[0]), 0) is UpsertOutcome.ADDED
     assert table.upsert(beat(1, new[1], epoch=new[0]), 1) is outcome
-    assert table.get(peer(1)).beat.version == (new if outcome.is_news else old)
+    assert table.get(peer(1)).beat.version == (new if outcome.was_stored else old)
 
 
 def test_newer_epoch_replaces_the_record_immediately():
@@ -57,7 +57,7 @@ def test_record_does_not_expire_while_it_is_refreshed_within_its_ttl():
     for step in range(400):
         now = step * 0.05
         assert table.advance(now) == []
-        assert table.upsert(beat(1, step, ttl=100), now).is_news
+        assert table.upsert(beat(1, step, ttl=100), now).was_stored
         assert table.advance(now + 0.049) == []
 
 
@@ -96,7 +96,7 @@ def test_full_table_rejects_new_records():
         table.upsert(beat(3), 0)
     assert isinstance(caught.value, LimitError)
     assert (caught.value.limit, caught.value.used, caught.value.allowed) == ("max_records", 3, 2)
-    assert table.upsert(beat(1, 2), 0).is_news
+    assert table.upsert(beat(1, 2), 0).was_stored
     table.remove(peer(2))
     assert table.upsert(beat(3), 0) is UpsertOutcome.ADDED
 

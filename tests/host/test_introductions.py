@@ -38,7 +38,7 @@ async def offering(cluster, at, client, **options):
     """Spawn a process that exports a store on its node."""
     store = Store()
     process = await client.node.spawn(SLEEP, **options)
-    cluster.nodes[at].find(process.pid).offer.give(CapStore(hook_of(store)))
+    cluster.nodes[at].find(process.pid).offer.set_capability(CapStore(hook_of(store)))
     return process, store
 
 
@@ -94,7 +94,7 @@ async def test_introduction_waits_until_the_process_offers_its_capability(cluste
     [process], store = cluster.nodes[0].ps(), Store()
     process = cluster.nodes[0].find(process.pid)
     await until(lambda: process.offer._waiting)
-    process.offer.give(CapStore(hook_of(store)))
+    process.offer.set_capability(CapStore(hook_of(store)))
     await (await introduced).set(id="x", cap=None)
     assert list(store.kept) == ["x"]
 
@@ -106,7 +106,7 @@ async def test_introducing_a_process_to_another_node_does_not_keep_the_process_a
     process = cluster.nodes[0].find(one.pid)
     await clients[0].close()
     assert await process.monitor() == Killed()
-    process.offer.give(None)
+    process.offer.set_capability(None)
     assert kept
 
 

@@ -12,7 +12,7 @@ from wetware.host.core.link_pairs import (
     KillLinkedProcess,
     LinkCoordinator,
     RemoveLink,
-    RemoveLocalHalf,
+    RemoveLocalLinkEnd,
 )
 
 PAIRS = [(one, two) for one in ("O1", "O2") for two in ("N1", "N2")]
@@ -33,7 +33,7 @@ def test_link_request_creates_the_link_and_unlink_request_removes_both_of_its_en
     assert pairs.on_step_done("ab") == [CompleteRequest(1)]
     assert len(pairs) == 1
     assert pairs.request("ab", 2, linked=False) == [RemoveLink("ab")]
-    assert pairs.on_step_done("ab") == [RemoveLocalHalf("ab"), CompleteRequest(2)]
+    assert pairs.on_step_done("ab") == [RemoveLocalLinkEnd("ab"), CompleteRequest(2)]
     assert len(pairs) == 0
 
 
@@ -52,7 +52,7 @@ def test_requests_are_processed_in_order():
     assert pairs.request("cd", 5, linked=True) == [CreateLink("cd", 5)]  # other pairs are not blocked
     assert pairs.on_step_done("ab") == [CompleteRequest(1), RemoveLink("ab")]
     assert pairs.on_step_done("ab") == [
-        RemoveLocalHalf("ab"),
+        RemoveLocalLinkEnd("ab"),
         CompleteRequest(2),
         CompleteRequest(3),
         CreateLink("ab", 4),
@@ -65,11 +65,11 @@ def test_refused_link_leaves_no_state():
     pairs.request("ab", 1, linked=True)
     pairs.request("ab", 2, linked=True)
     assert pairs.on_step_refused("ab", WRONG) == [
-        RemoveLocalHalf("ab"),
+        RemoveLocalLinkEnd("ab"),
         CompleteRequest(1, WRONG),
         CreateLink("ab", 2),
     ]
-    assert pairs.on_step_refused("ab", WRONG) == [RemoveLocalHalf("ab"), CompleteRequest(2, WRONG)]
+    assert pairs.on_step_refused("ab", WRONG) == [RemoveLocalLinkEnd("ab"), CompleteRequest(2, WRONG)]
     assert len(pairs) == 0
 
 
@@ -93,16 +93,16 @@ def test_connection_loss_during_a_link_request_removes_the_link_state():
 
 def test_process_exit_removes_the_link_state():
     pairs = linked()
-    pairs.on_half_removed("ab")
+    pairs.on_local_link_end_removed("ab")
     assert len(pairs) == 0
-    pairs.on_half_removed("ab")  # unknown pair: no effect
+    pairs.on_local_link_end_removed("ab")  # unknown pair: no effect
     pairs = linked()
     assert pairs.request("ab", 1, linked=False) == [RemoveLink("ab")]
-    pairs.on_half_removed("ab")
-    assert pairs.on_step_done("ab") == [RemoveLocalHalf("ab"), CompleteRequest(1)]
+    pairs.on_local_link_end_removed("ab")
+    assert pairs.on_step_done("ab") == [RemoveLocalLinkEnd("ab"), CompleteRequest(1)]
     assert len(pairs) == 0
     pairs.request("ab", 1, linked=True)
-    pairs.on_half_removed("ab")  # during a join
+    pairs.on_local_link_end_removed("ab")  # during a join
     assert pairs.on_step_done("ab", stands=False) == [CompleteRequest(1)]
     assert len(pairs) == 0
 
@@ -111,9 +111,9 @@ def test_link_creation_in_progress_is_completed_even_if_every_caller_withdraws_i
     pairs = LinkCoordinator()
     pairs.request("ab", 1, linked=True)
     pairs.request("ab", 2, linked=False)
-    pairs.withdraw("ab", 1)
-    pairs.withdraw("ab", 2)
-    pairs.withdraw("cd", 3)
+    pairs.cancel_request("ab", 1)
+    pairs.cancel_request("ab", 2)
+    pairs.cancel_request("cd", 3)
     assert pairs.on_step_done("ab") == [CompleteRequest(1)]
     assert pairs.request("ab", 4, linked=True) == [CompleteRequest(4)]
 

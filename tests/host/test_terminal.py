@@ -36,7 +36,7 @@ async def at_the_terminal(stack_vat, place, node, key):
     """Connect to a node with `key`, and return the connection and the node's terminal."""
     ring = KeyRing([place.runtime.key()])
     secured = await dial(node.address, Tls(key), ring, "ww")
-    connection = stack_vat.adopt(secured.transport)
+    connection = stack_vat.connect_transport(secured.transport)
     return connection, connection.bootstrap(Terminal)
 
 

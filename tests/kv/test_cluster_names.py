@@ -83,7 +83,7 @@ async def test_deleted_name_is_reported_as_not_found_even_before_the_watch_event
     async def never(_self):
         """Receive no events."""
 
-    monkeypatch.setattr(cluster_names.ClusterNames, "_follow", never)
+    monkeypatch.setattr(cluster_names.ClusterNames, "_watch_name_records", never)
     nodes, key = Nodes(tmp_path), cluster_names.RECORD_PREFIX + "cluster/stamp"
     await nodes.start("anna")
     try:
@@ -138,7 +138,7 @@ async def test_name_of_a_live_provider_is_registered_again_after_its_lease_expir
     before = await wait_for_state(watch, "live")
     store = stores["nodes"].running["cleo"][0].guests.store
     [record], _ = await store.get([cluster_names.RECORD_PREFIX + "cluster/stamp"])
-    await store.end([record.lease])
+    await store.revoke_leases([record.lease])
     # The state "lost" may never be seen: etcd batches events, and a watch reports only the last state.
     assert (await wait_for_state(watch, "live")).version > before.version
     assert await signature_from(cleo) == b"anna"

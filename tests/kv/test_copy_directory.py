@@ -5,7 +5,7 @@ import shutil
 import pytest
 
 from wetware.errors import LocalError
-from wetware.kv.core.history import StartupHistory
+from wetware.kv.core.history import IncarnationHistory
 from wetware.kv.replica_directory import Identity, ReplicaDirectory
 
 
@@ -14,7 +14,7 @@ def directory(tmp_path):
     directory = ReplicaDirectory(tmp_path)
     directory.create(Identity("ab", 1, founder=True))
     directory.log().close()
-    directory.save_history({1: StartupHistory().started("token", "peer", "")})
+    directory.save_history({1: IncarnationHistory().with_new_incarnation("token", "peer", "")})
     return directory
 
 

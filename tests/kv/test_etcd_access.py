@@ -108,17 +108,17 @@ async def test_compaction_keeps_recent_history_and_a_warning_is_given_if_etcd_is
 ):
     monkeypatch.setattr("wetware.kv.etcd.compaction.WARN_AT_REVISIONS", 5)
     store, compactor = Store(StoreService(lambda: etcd).handle()), Compactor(etcd.keys, 3600)
-    assert not await etcd.compactor.problem()
+    assert not await etcd.compactor.history_growth_warning()
     old = [await store.put("a", "old") for _ in range(5)]
     await compactor.compact(lambda: 0)
     new = await store.put("a", "new")
     await compactor.compact(lambda: 3599)
     await etcd.compactor.compact(lambda: 9999)  # its address has no `compact=`
-    assert "--auto-compaction-retention" in await etcd.compactor.problem()
+    assert "--auto-compaction-retention" in await etcd.compactor.history_growth_warning()
 
     await compactor.compact(lambda: 3600)
     with pytest.raises(CompactedError):
         await store.changes("a", old[0])
     assert (await store.changes("a", old[-1]))[0] == [("a", b"new", new)]
-    assert not await compactor.problem()
-    assert not await etcd.compactor.problem()
+    assert not await compactor.history_growth_warning()
+    assert not await etcd.compactor.history_growth_warning()

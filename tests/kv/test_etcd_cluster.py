@@ -41,7 +41,7 @@ class _Engine(EtcdEngine):
 
 async def test_store_keeps_working_when_the_etcd_member_in_use_freezes(tmp_path):
     async with asyncio.timeout(120), etcd_cluster(tmp_path) as etcd, engine_at(etcd.address()) as engine:
-        lease = await engine.grant(Lease(30))
+        lease = await engine.grant_lease(Lease(30))
         since = await engine.put("held", lease=lease)
         for _ in range(2):
             watch = asyncio.ensure_future(engine.events("colour", since))
@@ -131,7 +131,7 @@ async def test_etcd_engine_keeps_working_after_its_token_expires_and_its_watch_f
         engine_at(etcd.address()) as engine,
         engine_at(etcd.address(user="root")) as root,
     ):
-        since = await engine.put("held", lease=await engine.grant(Lease(5)))
+        since = await engine.put("held", lease=await engine.grant_lease(Lease(5)))
         rpc = root.keys.rpc
         request = rpc.AuthUserAddRequest(name="bert", password="pw")  # outdates all tokens
         await root.keys.connection.call(

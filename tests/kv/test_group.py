@@ -9,10 +9,10 @@ from wetware.kv.core.group import (
     DEFAULT_VOTER_COUNT,
     LARGE_CLUSTER_MIN_NODES,
     LARGE_CLUSTER_VOTERS,
-    LOST_AFTER_SECONDS,
+    VOTER_LOST_AFTER_SECONDS,
     Change,
+    ReplicaRoute,
     ReplicaState,
-    Route,
     TwoStoresError,
     choose_route,
     must_drop_replica,
@@ -35,15 +35,15 @@ def test_replica_state_round_trips_through_metadata():
 
 def test_node_with_the_smallest_peer_id_creates_the_store():
     copies = {"bert": FREE, "cleo": FREE, "dora": FREE}
-    assert choose_route("bert", copies) == Route("found")
-    assert choose_route("cleo", copies) == Route("ask", ("bert",))
-    assert choose_route("a node without a directory", copies) == Route("ask", ("bert",))
+    assert choose_route("bert", copies) == ReplicaRoute("found")
+    assert choose_route("cleo", copies) == ReplicaRoute("ask", ("bert",))
+    assert choose_route("a node without a directory", copies) == ReplicaRoute("ask", ("bert",))
 
 
 def test_requests_are_routed_to_replicas():
     copies = {"anna": FREE, "bert": full("s1"), "cleo": full("s1", 2)}
-    assert choose_route("bert", copies) == Route("here")
-    assert choose_route("anna", copies) == Route("at", ("bert", "cleo"))
+    assert choose_route("bert", copies) == ReplicaRoute("here")
+    assert choose_route("anna", copies) == ReplicaRoute("at", ("bert", "cleo"))
 
 
 def test_store_request_fails_if_no_node_has_a_data_directory():
@@ -67,7 +67,7 @@ def test_routing_a_request_fails_if_two_different_stores_have_data():
     for peer in copies:
         with pytest.raises(TwoStoresError, match=r"s1 \(on anna\) and s2 \(on bert\)"):
             choose_route(peer, copies)
-    assert choose_route("bert", {"anna": ReplicaState("s1", 1), "bert": full("s2")}) == Route("here")
+    assert choose_route("bert", {"anna": ReplicaState("s1", 1), "bert": full("s2")}) == ReplicaRoute("here")
 
 
 class Group:
@@ -142,10 +142,10 @@ def test_seven_nodes_have_five_voters():
         peer for peer in names if group.copies[peer] == FREE or group.copies[peer].member not in group.voters
     ]
     for peer in spare:
-        group.leave(peer, seconds=LOST_AFTER_SECONDS)
+        group.leave(peer, seconds=VOTER_LOST_AFTER_SECONDS)
     group.settle()
     assert len(group.voters) == 5, "five nodes are enough to keep five voters"
-    group.leave("anna", seconds=LOST_AFTER_SECONDS)
+    group.leave("anna", seconds=VOTER_LOST_AFTER_SECONDS)
     group.settle()
     assert len(group.voters) == 4, "the lost voter is removed"
     group.copies["hans"] = FREE
@@ -156,9 +156,9 @@ def test_seven_nodes_have_five_voters():
 def test_a_lost_voter_is_replaced():
     group = Group("anna", "bert", "cleo", "dora")
     group.settle()
-    group.leave("bert", seconds=LOST_AFTER_SECONDS - 1)
+    group.leave("bert", seconds=VOTER_LOST_AFTER_SECONDS - 1)
     assert next_change("s", group.voters, [], group.copies, group.silent) is None
-    group.silent[2] = LOST_AFTER_SECONDS
+    group.silent[2] = VOTER_LOST_AFTER_SECONDS
     assert next_change("s", group.voters, [], group.copies, group.silent) == Change("learner", "dora", 0)
     assert group.settle() >= DEFAULT_VOTER_COUNT
     assert group.voters == [1, 3, 4]
@@ -167,7 +167,7 @@ def test_a_lost_voter_is_replaced():
 def test_lost_voter_is_kept_if_no_node_can_replace_it():
     group = Group("anna", "bert", "cleo")
     group.settle()
-    group.leave("bert", seconds=2 * LOST_AFTER_SECONDS)
+    group.leave("bert", seconds=2 * VOTER_LOST_AFTER_SECONDS)
     group.settle()
     assert group.voters == [1, 2, 3]
 
@@ -175,10 +175,10 @@ def test_lost_voter_is_kept_if_no_node_can_replace_it():
 def test_replaced_voter_that_returns_can_replace_another_lost_voter():
     group = Group("anna", "bert", "cleo", "dora")
     group.settle()
-    group.leave("bert", seconds=LOST_AFTER_SECONDS)
+    group.leave("bert", seconds=VOTER_LOST_AFTER_SECONDS)
     group.settle()
     group.back("bert")
-    group.leave("cleo", seconds=LOST_AFTER_SECONDS)
+    group.leave("cleo", seconds=VOTER_LOST_AFTER_SECONDS)
     group.settle()
     assert sorted(map(group.peer, group.voters)) == ["anna", "bert", "dora"]
 
@@ -201,7 +201,7 @@ def test_group_settles_after_random_joins_and_departures(seed):
         here = list(group.copies)
         choice = rng.random()
         if choice < 0.4 and len(reachable) > len(group.voters) // 2 + 1:
-            group.leave(rng.choice(here), seconds=rng.choice([0.0, LOST_AFTER_SECONDS]))
+            group.leave(rng.choice(here), seconds=rng.choice([0.0, VOTER_LOST_AFTER_SECONDS]))
         elif choice < 0.7 and group.away:
             group.back(rng.choice(list(group.away)))
         elif unknown := [peer for peer in peers if peer not in group.copies and peer not in group.away]:

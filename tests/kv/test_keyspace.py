@@ -66,16 +66,16 @@ def test_transaction_without_changes_keeps_the_revision():
 
 def test_the_end_of_a_lease_deletes_its_keys():
     space = Keyspace()
-    first, second = space.grant(Lease(1.0)), space.grant(Lease(1.0))
+    first, second = space.grant_lease(Lease(1.0)), space.grant_lease(Lease(1.0))
     assert first < second
     space.commit(Transaction(puts={"a": b"", "b": b"", "c": b""}, lease=first))
     space.commit(Transaction(puts={"b": b""}, lease=second))
     put(space, c="mine")
     before = space.revision
-    space.end([first])
+    space.revoke_leases([first])
     assert [item.key for item in space.items()] == ["b", "c"]
     assert space.events("", before) == ([Event("a", None, before + 1)], before + 1)
-    space.end([first])
+    space.revoke_leases([first])
     assert space.revision == before + 1
     with pytest.raises(RemoteError, match="has ended"):
         space.commit(Transaction(puts={"a": b""}, lease=first))
@@ -120,7 +120,7 @@ def test_pages_are_limited_in_items_and_bytes(monkeypatch):
     assert ([item.key for item in items], more) == (["k0", "k1", "k2", "k3"], True)
     items, more = space.page("k", "k3", 100)
     assert (len(items), more) == (6, False)
-    monkeypatch.setattr(keyspace, "MAX_TRANSACTION", 25)
+    monkeypatch.setattr(keyspace, "MAX_TRANSACTION_BYTES", 25)
     assert [item.key for item in space.page("k")[0]] == ["k0", "k1"]
     assert space.page("x") == ([], False)
     assert [item.key for item in space.page("k9", "a")[0]] == ["k9"]
@@ -246,7 +246,7 @@ def test_random_histories_match_the_model(seed, monkeypatch):
 def test_a_damaged_snapshot_is_refused(seed):
     rng = random.Random(seed)
     space = Keyspace()
-    space.grant(Lease(1.0, "home"))
+    space.grant_lease(Lease(1.0, "home"))
     put(space, a="1", b="2" * 100)
     whole = b"".join(encode_snapshot_parts(space.state()))
     with pytest.raises(RemoteError):

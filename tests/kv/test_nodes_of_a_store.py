@@ -20,7 +20,7 @@ from wetware.services.blobs.core.blob_cid import BlobCid
 
 @pytest.fixture(autouse=True)
 def short_timeouts(monkeypatch):
-    monkeypatch.setattr(group, "LOST_AFTER_SECONDS", 20.0)
+    monkeypatch.setattr(group, "VOTER_LOST_AFTER_SECONDS", 20.0)
     monkeypatch.setattr(named_blobs, "NODE_LOST_AFTER_SECONDS", 10.0)
 
 

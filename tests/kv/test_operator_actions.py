@@ -39,7 +39,7 @@ async def restart(host, backup=None):
     if host.up:
         await host.crash()
     if backup is not None:
-        host.disk.saved, host.disk.lineages = backup
+        host.disk.saved, host.disk.histories = backup
     await host.start()
 
 

@@ -17,7 +17,7 @@ from wetware.leashes.calls import LeashedCall, sanitize
 from wetware.schema.core_capnp import Executor
 from wetware.schema.host_object_capnp import HostObject
 from wetware.schema.http_capnp import Requester_Server
-from wetware.spawn.waiting import timeout_excluding_approvals
+from wetware.spawn.waiting import timeout_excluding_approval_waits
 
 
 class Shop:
@@ -325,12 +325,12 @@ async def test_time_spent_waiting_for_approval_does_not_count_toward_a_snippet_t
     held = leash(Shop, ask=lambda _: answers.get())
     waiting = asyncio.ensure_future(call(held.client, "find", "tea"))
     await until(lambda: held._membrane.under_way)
-    async with timeout_excluding_approvals(0.01, [held, None, "site.test"]):
+    async with timeout_excluding_approval_waits(0.01, [held, None, "site.test"]):
         await asyncio.sleep(0.1)
     answers.put_nowait(True)
     assert await waiting == "tea"
     with pytest.raises(TimeoutError):
-        async with timeout_excluding_approvals(0.01, [held]):
+        async with timeout_excluding_approval_waits(0.01, [held]):
             await asyncio.Event().wait()
 
 

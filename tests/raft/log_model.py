@@ -82,7 +82,7 @@ def steps(rng, count, *, founding=True, largest=700):
         result.append(step)
 
     if founding:
-        do("save", None, [], Snapshot.founding([1, 2, 3]))
+        do("save", None, [], Snapshot.for_new_cluster([1, 2, 3]))
         commit = 1
     while len(result) < count:
         memory = model.memory

@@ -61,10 +61,10 @@ class Port:
             assembly.write(data[at : at + 100])
         node.snapshot_received(assembly)
 
-    async def change(self, node_id, goal, timeout):  # noqa: ASYNC109 - the protocol's name
-        return await self._node().change_as_leader(node_id, goal, timeout=timeout)
+    async def request_membership_change(self, node_id, goal, timeout):  # noqa: ASYNC109 - the protocol's name
+        return await self._node().change_membership_if_leader(node_id, goal, timeout=timeout)
 
-    async def gone(self):
+    async def wait_until_unreachable(self):
         node = self._node()
         stopped = asyncio.create_task(node.stopped())
         cut = asyncio.create_task(self.group.when_cut(self.source, self.target))

@@ -151,7 +151,7 @@ class Group:
         self.nodes = {
             node_id: Node(
                 node_id,
-                OnDemand(Snapshot.founding(voters, learners)),
+                OnDemand(Snapshot.for_new_cluster(voters, learners)),
                 randbelow=dice.randrange,
                 **settings,
             )

@@ -457,5 +457,5 @@ def test_storage_creates_and_applies_snapshots():
 
 
 def test_initial_snapshot_has_index_1_and_lists_the_first_members():
-    made = Snapshot.founding([3, 1], [2], b"seed")
+    made = Snapshot.for_new_cluster([3, 1], [2], b"seed")
     assert made == Snapshot(1, 1, ConfState((1, 3), learners=(2,)), b"seed")

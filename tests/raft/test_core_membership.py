@@ -503,7 +503,7 @@ def test_removed_leader_that_is_configured_not_to_step_down_refuses_proposals():
 
 def test_new_member_is_not_sent_a_snapshot_that_predates_its_addition():
     """The newcomer would ignore a snapshot that does not include it, and the leader would wait forever."""
-    node = Node(1, storage=MemoryStorage(Snapshot.founding([1])))
+    node = Node(1, storage=MemoryStorage(Snapshot.for_new_cluster([1])))
     node.raw.campaign()
     node.work()
     node.raw.propose_conf_change(ConfChange.add_voter(2))

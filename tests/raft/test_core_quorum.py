@@ -279,7 +279,7 @@ def test_rejection_lowers_the_next_index_unless_it_is_stale(
     state, match, next_index, rejected, hint, news, after
 ):
     one = progress(state, match, next_index, flow_paused=True, sent_commit=9)
-    assert one.rejected(rejected, hint) is news
+    assert one.record_rejection(rejected, hint) is news
     assert one.next == after
     assert one.sent_commit == (min(9, after - 1) if news else 9)
     assert one.flow_paused is not (news and state is FlowState.PROBE)
@@ -328,22 +328,22 @@ def test_entering_the_replicate_state_sets_the_next_index_to_one_past_the_match_
 
 def test_sending_entries_to_a_follower_in_the_probe_state_pauses_further_sends():
     one = progress()
-    one.sent(0, 0, 7)
+    one.record_sent_append(0, 0, 7)
     assert (one.next, one.paused, one.sent_commit) == (5, False, 7)
-    one.sent(3, 10, 8)
+    one.record_sent_append(3, 10, 8)
     assert (one.next, one.paused, one.sent_commit, len(one.inflights)) == (5, True, 8, 0)
 
 
 def test_appends_sent_in_the_replicate_state_fill_the_inflight_window():
     one = progress(FlowState.REPLICATE)
-    one.sent(3, 10, 7)
+    one.record_sent_append(3, 10, 7)
     assert (one.next, one.paused, len(one.inflights), one.sent_commit) == (8, False, 1, 7)
-    one.sent(0, 0, 8)
+    one.record_sent_append(0, 0, 8)
     assert (one.next, one.paused, len(one.inflights), one.sent_commit) == (8, False, 1, 8)
-    one.sent(1, 10, 8)
+    one.record_sent_append(1, 10, 8)
     assert (one.next, one.paused, len(one.inflights)) == (9, True, 2)
     one.inflights.free_to(7)
-    one.sent(0, 0, 9)
+    one.record_sent_append(0, 0, 9)
     assert not one.paused
 
 
@@ -351,7 +351,7 @@ def test_sending_entries_to_a_follower_in_the_snapshot_state_is_an_internal_erro
     one = progress()
     one.become_snapshot(9)
     with pytest.raises(InternalError):
-        one.sent(1, 1, 1)
+        one.record_sent_append(1, 1, 1)
 
 
 @pytest.mark.parametrize(
@@ -384,7 +384,7 @@ def test_progress_status_is_a_snapshot_that_later_updates_do_not_change():
 
 def tracker(*voters, learners=()):
     made = Tracker(4, 0)
-    made.switch(Membership(frozenset(voters), learners=frozenset(learners)), 7)
+    made.switch_membership(Membership(frozenset(voters), learners=frozenset(learners)), 7)
     return made
 
 
@@ -397,16 +397,16 @@ def test_progress_of_a_new_member_starts_at_the_end_of_the_log():
         (0, 7, False, True),
     ]
     empty = Tracker(4, 0)
-    empty.switch(Membership(frozenset({1})), 0)
+    empty.switch_membership(Membership(frozenset({1})), 0)
     assert empty.progress[1].next == 1
 
 
 def test_members_keep_their_progress_through_a_change():
     made = tracker(1, 2)
     made.progress[2].match = 5
-    made.switch(Membership(frozenset({1}), learners=frozenset({2, 3})), 9)
+    made.switch_membership(Membership(frozenset({1}), learners=frozenset({2, 3})), 9)
     assert (made.progress[2].match, made.progress[2].learner, made.progress[3].next) == (5, True, 9)
-    made.switch(Membership(frozenset({1})), 9)
+    made.switch_membership(Membership(frozenset({1})), 9)
     assert list(made.progress) == [1]
 
 
@@ -429,7 +429,7 @@ def test_node_is_a_singleton_only_if_it_is_the_sole_voter():
     assert not tracker(1, 2).is_only_voter(1)
     assert tracker(1, learners=(2,)).is_only_voter(1)
     joint = Tracker(1, 0)
-    joint.switch(Membership(frozenset({1}), frozenset({1, 2})), 1)
+    joint.switch_membership(Membership(frozenset({1}), frozenset({1, 2})), 1)
     assert not joint.is_only_voter(1)
 
 

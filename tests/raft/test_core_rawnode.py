@@ -416,7 +416,7 @@ def test_any_thread_interleaving_gives_the_same_log():
         nodes = {
             i: Node(
                 i,
-                MemoryStorage(Snapshot.founding([1, 2, 3])),
+                MemoryStorage(Snapshot.for_new_cluster([1, 2, 3])),
                 async_storage_writes=True,
                 randbelow=dice.randrange,
             )
@@ -575,7 +575,7 @@ def test_same_seed_gives_the_same_messages():
 
 
 def test_single_node_can_be_run_through_the_public_api_alone():
-    storage = MemoryStorage(Snapshot.founding([1]))
+    storage = MemoryStorage(Snapshot.for_new_cluster([1]))
     node = RawNode(Config(id=1), storage, random.Random(1).randrange)
     for _ in range(20):
         node.tick()

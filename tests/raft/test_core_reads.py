@@ -282,10 +282,10 @@ def test_heartbeat_responses_with_unknown_read_contexts_are_ignored():
     assert reads.add(7, 1, b"r")
     for context in (b"x", b"x" * 15, b"\0" * 7 + b"\2" + b"\0" * 8, b"\0" * 7 + b"\1" + b"\0" * 7 + b"\6"):
         reads.record_ack(2, context, now=5)
-        assert reads.confirmed(members) == []
+        assert reads.take_confirmed(members) == []
         assert not reads.has_lease(members, 5, 10)
     reads.record_ack(2, reads.heartbeat_context(5), now=5)
-    assert [read.context for read in reads.confirmed(members)] == [b"r"]
+    assert [read.context for read in reads.take_confirmed(members)] == [b"r"]
 
 
 def test_acknowledging_a_heartbeat_sent_at_tick_0_starts_a_lease():
@@ -304,7 +304,7 @@ def test_late_heartbeat_response_does_not_override_a_newer_one():
     reads.record_ack(2, reads.heartbeat_context(8), now=9)
     reads.record_ack(2, old, now=9)
     assert reads.has_lease(members, 9, 3)
-    assert len(reads.confirmed(members)) == 1
+    assert len(reads.take_confirmed(members)) == 1
 
 
 # --- by lease (6.4.1) -------------------------------------------------------------------------------------

@@ -548,7 +548,7 @@ def test_a_lost_append_is_sent_again_after_a_heartbeat():
 
 
 def test_new_node_takes_its_voters_and_log_indexes_from_the_initial_snapshot():
-    storage = MemoryStorage(Snapshot.founding([3, 1, 2]))
+    storage = MemoryStorage(Snapshot.for_new_cluster([3, 1, 2]))
     node = Node(storage=storage)
     assert node.raw.conf_state.voters == (1, 2, 3)
     assert (node.log.committed, node.log.applied, node.log.last_index) == (1, 1, 1)

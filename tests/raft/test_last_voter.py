@@ -28,7 +28,7 @@ class Pair:
 
     def __init__(self, *, pre_vote):
         rng = random.Random(0)
-        self.storages = {node_id: MemoryStorage(Snapshot.founding([1, 2])) for node_id in (1, 2)}
+        self.storages = {node_id: MemoryStorage(Snapshot.for_new_cluster([1, 2])) for node_id in (1, 2)}
         self.nodes = {
             node_id: RawNode(Config(id=node_id, pre_vote=pre_vote), storage, rng.randrange)
             for node_id, storage in self.storages.items()

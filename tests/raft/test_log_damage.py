@@ -26,7 +26,7 @@ def a_log(*, close):
     """Return a log of three segments and a snapshot, small enough to flip every bit."""
     fs = SimulatedDisk(random.Random(7))
     log = opened(fs)
-    log.save(snapshot=Snapshot.founding([1, 2, 3]))
+    log.save(snapshot=Snapshot.for_new_cluster([1, 2, 3]))
     for index in range(2, 12):
         log.save(
             HardState(index // 3 + 1, 1, index - 1), [Entry(index // 3 + 1, index, data=bytes([index]) * 900)]
@@ -127,7 +127,7 @@ def test_files_of_another_log_are_detected():
     fs, state = a_log(close=True)
     other = SimulatedDisk(random.Random(8))
     log = opened(other)
-    log.save(snapshot=Snapshot.founding([1, 2, 3]))
+    log.save(snapshot=Snapshot.for_new_cluster([1, 2, 3]))
     for index in range(2, 12):
         log.save(HardState(1, 1, index - 1), [Entry(1, index, data=b"other" * 180)])
     log.create_snapshot(6, ConfState((1, 2, 3)), b"other at six")

@@ -97,11 +97,11 @@ def test_log_matches_the_in_memory_storage(fs, seed):
 
 def test_reopen_restores_hard_state_snapshot_and_entries(fs):
     with opened(fs) as log:
-        log.save(snapshot=Snapshot.founding([1, 2, 3], [4], b"state"))
+        log.save(snapshot=Snapshot.for_new_cluster([1, 2, 3], [4], b"state"))
         log.save(HardState(3, 2, 5), numbered(2, 9, 3))
     with opened(fs) as log:
         assert log.initial_state() == (HardState(3, 2, 5), ConfState((1, 2, 3), learners=(4,)))
-        assert log.snapshot() == Snapshot.founding([1, 2, 3], [4], b"state")
+        assert log.snapshot() == Snapshot.for_new_cluster([1, 2, 3], [4], b"state")
         assert list(log.entries(2, 10, UNLIMITED)) == numbered(2, 9, 3)
         assert log.term(1) == 1
 
@@ -299,13 +299,13 @@ def test_each_save_takes_one_write_and_one_fsync():
 
 
 def test_prepared_write_is_not_visible_until_it_is_completed(fs):
-    """Between `prepare` and `adopt`, the core sees the previous state."""
+    """Between `prepare` and `publish_batch`, the core sees the previous state."""
     with opened(fs) as log:
         log.save(HardState(1, 1, 0), numbered(1, 3))
         step = log.prepare(HardState(2, 2, 1), numbered(3, 5, 2))
         log.flush(step)
         assert (log.last_index(), log.term(3)) == (3, 1)
-        log.adopt(step)
+        log.publish_batch(step)
         assert (log.last_index(), log.term(3)) == (5, 2)
         assert log.initial_state()[0] == HardState(2, 2, 1)
 
@@ -375,7 +375,7 @@ def test_a_killed_writer_leaves_no_lock(tmp_path):
 def test_log_files_are_accessible_only_to_their_owner(tmp_path):
     directory = tmp_path / "made" / "log"
     with opened(directory) as log:
-        log.save(snapshot=Snapshot.founding([1]))
+        log.save(snapshot=Snapshot.for_new_cluster([1]))
         log.save(HardState(1, 1, 1), numbered(2, 40, size=500))
     assert stat.S_IMODE(directory.stat().st_mode) == 0o700
     names = {path.name: stat.S_IMODE(path.stat().st_mode) for path in directory.iterdir()}

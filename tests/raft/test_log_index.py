@@ -16,7 +16,7 @@ def fill(index, first, last, term=1, size=10, kind=EntryType.NORMAL):
 
 
 def cached(index):
-    return [number for number in range(index.first, index.last + 1) if index.cached(number) is not None]
+    return [number for number in range(index.first, index.last + 1) if index.cached_entry(number) is not None]
 
 
 def test_entry_index_returns_the_term_the_file_location_and_the_size_of_each_entry():
@@ -39,10 +39,10 @@ def test_truncated_and_compacted_entries_leave_the_cache():
     fill(index, 1, 4)
     index.truncate(3)
     assert (index.last, cached(index)) == (2, [1, 2])
-    assert index.cached(3) is None
+    assert index.cached_entry(3) is None
     fill(index, 3, 4, term=2)
     assert cached(index) == [1, 2, 3, 4]
-    assert index.cached(3).term == 2
+    assert index.cached_entry(3).term == 2
     index.drop_through(2)
     assert (index.first, index.before_term, cached(index)) == (3, 1, [3, 4])
     fill(index, 5, 6, term=2)
@@ -88,8 +88,10 @@ def test_index_matches_a_list_model(seed):
         assert (index.first, index.last) == (before + 1, before + len(model))
         for entry in model:
             assert (index.term(entry.index), index.size(entry.index)) == (entry.term, len(entry.data))
-            assert index.cached(entry.index) in (None, entry)
+            assert index.cached_entry(entry.index) in (None, entry)
         kept = cached(index)
         assert kept == list(range(index.last + 1 - len(kept), index.last + 1)), "the newest, without gaps"
-        assert index._cached == sum(len(index.cached(number).data) + ENTRY_OVERHEAD_BYTES for number in kept)
+        assert index._cached == sum(
+            len(index.cached_entry(number).data) + ENTRY_OVERHEAD_BYTES for number in kept
+        )
         assert index._cached <= index._cache_size or not kept

@@ -13,7 +13,7 @@ from wetware.raft.log.records import (
     Kind,
     Record,
     SegmentHeader,
-    contains_later_batch,
+    contains_record_of_newer_batch,
     encode_batch,
     read_batch,
     read_record,
@@ -94,20 +94,20 @@ def test_intact_batch_that_follows_a_damaged_one_is_found_regardless_of_the_leng
     second, _, _ = batch(b"acknowledged after it", offset=len(first), prev=crc, number=1)
     for length in (1, 10, len(first)):
         data = b"\xff" * length + bytes(first[length:]) + bytes(second)
-        assert contains_later_batch(data, 0, salt=SALT, batch=0)
+        assert contains_record_of_newer_batch(data, 0, salt=SALT, batch=0)
 
 
 def test_remainder_of_a_torn_write_is_not_mistaken_for_a_valid_batch():
     data, offsets, _ = batch(b"torn", b"reached the disk", b"reached it too")
     torn = bytes(offsets[1]) + bytes(data[offsets[1] :])
     assert read(torn) == ([], 0)
-    assert not contains_later_batch(torn, 0, salt=SALT, batch=0)
+    assert not contains_record_of_newer_batch(torn, 0, salt=SALT, batch=0)
 
 
 def test_random_data_containing_the_salt_is_not_mistaken_for_a_valid_batch():
     rng = random.Random(1)
     noise = b"".join(SALT.to_bytes(4, "little") + rng.randbytes(rng.randint(0, 80)) for _ in range(500))
-    assert not contains_later_batch(noise, 0, salt=SALT, batch=0)
+    assert not contains_record_of_newer_batch(noise, 0, salt=SALT, batch=0)
 
 
 def test_records_inside_an_entry_payload_are_not_mistaken_for_a_valid_batch():
@@ -116,7 +116,7 @@ def test_records_inside_an_entry_payload_are_not_mistaken_for_a_valid_batch():
     data, _, _ = batch(bytes(inner))
     torn = bytearray(data)
     torn[20] ^= 1
-    assert not contains_later_batch(bytes(torn), 0, salt=SALT, batch=0)
+    assert not contains_record_of_newer_batch(bytes(torn), 0, salt=SALT, batch=0)
 
 
 @pytest.mark.interpreted  # compiled modules do not call `__len__` on subclasses of bytes

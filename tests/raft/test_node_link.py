@@ -50,7 +50,7 @@ class Port:
         self.sent += 1
         return Sent()
 
-    async def gone(self):
+    async def wait_until_unreachable(self):
         await self.end.wait()
 
     def close(self):

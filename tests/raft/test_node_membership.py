@@ -28,7 +28,7 @@ class Leader:
 
     def step(self):
         progress = {one: at(match) for one, match in self.match.items()}
-        change, failed = self.queue.next(self.state, progress, self.last)
+        change, failed = self.queue.next_change(self.state, progress, self.last)
         self.told += failed
         if change is None:
             return False

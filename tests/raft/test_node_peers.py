@@ -82,7 +82,9 @@ async def test_peer_cannot_impersonate_another(tmp_path):
         with pytest.raises(FailedError, match="names 3 as its sender but came from member 2"):
             await two.send(msg=encode_batch([vote]))
         assert node.status().term < 5
-        head = encode_snapshot_header(Message(MessageType.SNAP, 1, 3, 5, snapshot=Snapshot.founding([3])))
+        head = encode_snapshot_header(
+            Message(MessageType.SNAP, 1, 3, 5, snapshot=Snapshot.for_new_cluster([3]))
+        )
         with pytest.raises(FailedError, match="came from member 2"):
             await two.snapshot(head=head)
         vote.from_ = 2
@@ -213,7 +215,7 @@ async def test_last_remaining_voter_learns_that_the_other_was_removed():
 
         last = core._raft.log.last_index + 1
         leader.member.outbound.post = nothing_behind
-        leader.member.change(None, leader.id, Goal.GONE, float("inf"))
+        leader.member.request_membership_change(None, leader.id, Goal.GONE, float("inf"))
         leader._advance_now()
         assert core.propose(open_session(b"longer")).index == last + 1
         leader._wake()

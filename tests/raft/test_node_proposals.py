@@ -31,11 +31,11 @@ class Log:
         """Commit and apply the given proposals."""
         for _, data in taken:
             self.index += 1
-            decision = self.sessions.decide(self.index, data)
+            decision = self.sessions.interpret_entry(self.index, data)
             if isinstance(decision, Execute):
                 self.executed.append(decision.command)
                 decision = self.sessions.record(decision, b"ok " + decision.command)
-            self.told += self.proposals.applied(decision)
+            self.told += self.proposals.on_entry_applied(decision)
 
     def settle(self):
         while taken := self.take():
@@ -159,7 +159,7 @@ def test_proposal_that_is_not_yet_applied_is_resent_with_backoff_by_a_follower_b
 
 def test_duplicate_client_request_is_proposed_once():
     log = Log()
-    log.proposals.open("open", 9)
+    log.proposals.open_session("open", 9)
     log.settle()
     session = log.told.pop()[1].session
     log.proposals.put_session("a", session, 1, 0, b"1", 5)
@@ -173,7 +173,7 @@ def test_duplicate_client_request_is_proposed_once():
     log.settle()
     assert answers(log.told) == {"c": b"ok 1"}
     assert log.executed == [b"1"]
-    log.proposals.close("d", session, 9)
+    log.proposals.close_session("d", session, 9)
     log.settle()
     assert log.told[-1][1].verdict is Verdict.CLOSED
     log.proposals.put_session("e", session, 2, 1, b"2", 9)
@@ -185,7 +185,7 @@ def test_expired_session_is_replaced_when_retry_is_safe():
     log = Log(max_sessions=1)
     log.proposals.put("a", b"1", 9)
     log.settle()
-    log.proposals.open("other", 9)
+    log.proposals.open_session("other", 9)
     log.settle()
     log.told.clear()
     log.proposals.put("b", b"2", 9)
@@ -203,7 +203,7 @@ def test_retried_command_fails_with_outcome_unknown_if_its_session_expired():
     log.take()
     log.proposals.leader_changed()
     again = log.take()
-    log.proposals.open("other", 9)
+    log.proposals.open_session("other", 9)
     log.apply(log.take())
     log.told.clear()
     log.apply(again)

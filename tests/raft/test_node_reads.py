@@ -20,11 +20,11 @@ def test_new_read_waits_for_the_next_request_instead_of_joining_one_in_flight():
     reads.enqueue("c", 9)
     second = reads.take(0)
     assert first != second
-    reads.confirmed(first, 5)
+    reads.on_read_index_response(first, 5)
     assert reads.ready(4) == []
     assert reads.ready(5) == ["a", "b"]
     assert reads.ready(9) == []
-    reads.confirmed(second, 3)
+    reads.on_read_index_response(second, 3)
     assert reads.ready(5) == ["c"]
     assert len(reads) == 0
 
@@ -33,9 +33,9 @@ def test_unknown_and_duplicate_confirmations_are_ignored():
     reads = queue()
     reads.enqueue("a", 9)
     context = reads.take(0)
-    reads.confirmed(b"x" * 16, 1)
-    reads.confirmed(context, 1)
-    reads.confirmed(context, 1)
+    reads.on_read_index_response(b"x" * 16, 1)
+    reads.on_read_index_response(context, 1)
+    reads.on_read_index_response(context, 1)
     assert reads.ready(1) == ["a"]
     assert context != ReadQueue(8, max_waiting=1, retry_seconds=1).take(0)
 
@@ -50,20 +50,20 @@ def test_each_retry_of_a_read_index_request_uses_a_new_context():
     second = reads.take(1.0)
     reads.leader_changed()
     third = reads.take(1.0)
-    reads.dropped(third)
+    reads.requeue_dropped_request(third)
     fourth = reads.take(1.0)
     assert len({first, second, third, fourth}) == 4
     for old in (first, second, third):
-        reads.confirmed(old, 1)
+        reads.on_read_index_response(old, 1)
     assert reads.ready(9) == []
-    reads.confirmed(fourth, 1)
+    reads.on_read_index_response(fourth, 1)
     assert reads.ready(9) == ["a"]
 
 
 def test_read_can_time_out_while_queued_awaiting_confirmation_or_waiting_to_be_applied():
     reads = queue()
     reads.enqueue("confirmed", 1)
-    reads.confirmed(reads.take(0), 100)
+    reads.on_read_index_response(reads.take(0), 100)
     reads.enqueue("asked", 1)
     reads.take(0)
     reads.enqueue("new", 1)
@@ -82,6 +82,6 @@ def test_number_of_pending_reads_is_limited():
     reads.enqueue("b", 9)
     with pytest.raises(OverloadedError):
         reads.enqueue("c", 9)
-    reads.confirmed(reads.take(0), 0)
+    reads.on_read_index_response(reads.take(0), 0)
     assert reads.ready(0) == ["a", "b"]
     reads.enqueue("c", 9)

@@ -31,7 +31,7 @@ class Leader:
 
     def look(self, after=0.0):
         self.now += after
-        self.thrifty.choose(self.now, self.node.raw.conf_state, self.asking)
+        self.thrifty.choose_followers_to_pause(self.now, self.node.raw.conf_state, self.asking)
         return self.told()
 
     def told(self):

@@ -14,7 +14,7 @@ from wetware.raft.core import (
 )
 from wetware.raft.log import DurableLog
 from wetware.raft.node.core.snapshots import LogWrites
-from wetware.raft.node.core.writes import AdoptSnapshot, LoadSnapshot, PersistRequest, WriteQueue
+from wetware.raft.node.core.writes import ActivateOwnSnapshot, LoadSnapshot, PersistRequest, WriteQueue
 from wetware.raft.node.options import Options
 from wetware.raft.node.store import MemoryLog
 from wetware.raft.testing import SimulatedDisk
@@ -52,55 +52,55 @@ def test_queued_appends_are_merged_and_later_entries_replace_earlier_ones():
         append((2, 6), term=2, commit=4, answer="c"),
         append((2, 7), (2, 8), answer="d"),
     )
-    save = waiting.next()
+    save = waiting.take_next_write()
     assert places(save) == [(1, 5), (2, 6), (2, 7), (2, 8)]
     assert save.hard_state == HardState(2, 1, 4)
     assert save.responses == ["a", "b", "c", "d"]
-    assert (waiting.next(), waiting.bytes) == (None, 0)
+    assert (waiting.take_next_write(), waiting.bytes) == (None, 0)
 
 
 def test_append_at_an_earlier_index_replaces_all_queued_entries():
-    save = queue(append((1, 5), (1, 6)), append((2, 3))).next()
+    save = queue(append((1, 5), (1, 6)), append((2, 3))).take_next_write()
     assert places(save) == [(2, 3)]
 
 
 def test_write_stays_within_the_size_limit_unless_a_single_append_exceeds_it():
     waiting = queue(*(append((1, index), answer=str(index)) for index in range(1, 8)), max_bytes=30)
-    assert [len(waiting.next().entries) for _ in range(3)] == [3, 3, 1]
-    assert len(queue(append((1, 1), (1, 2)), max_bytes=5).next().entries) == 2
+    assert [len(waiting.take_next_write().entries) for _ in range(3)] == [3, 3, 1]
+    assert len(queue(append((1, 1), (1, 2)), max_bytes=5).take_next_write().entries) == 2
 
 
 def test_snapshot_is_not_merged_with_other_appends_into_one_write():
     snapshot = Snapshot(9, 2, MEMBERS, b"state")
     waiting = queue(append((1, 5)), append(snapshot=snapshot, term=2, answer="s"), append((2, 10)))
-    assert places(waiting.next()) == [(1, 5)]
-    save = waiting.next()
+    assert places(waiting.take_next_write()) == [(1, 5)]
+    save = waiting.take_next_write()
     assert (save.snapshot, save.responses, places(save)) == (snapshot, ["s"], [])
-    assert places(waiting.next()) == [(2, 10)]
+    assert places(waiting.take_next_write()) == [(2, 10)]
 
 
 def test_snapshot_operations_and_appends_leave_the_write_queue_in_the_order_they_were_added():
     waiting = queue(append((1, 5)))
-    waiting.add(AdoptSnapshot(file=None))
+    waiting.add(ActivateOwnSnapshot(file=None))
     waiting.append(append((1, 6)))
     waiting.add(LoadSnapshot())
-    assert [type(waiting.next()) for _ in range(4)] == [
+    assert [type(waiting.take_next_write()) for _ in range(4)] == [
         PersistRequest,
-        AdoptSnapshot,
+        ActivateOwnSnapshot,
         PersistRequest,
         LoadSnapshot,
     ]
 
 
 def writes(**options):
-    store = MemoryLog(Snapshot.founding((1, 2, 3)))
+    store = MemoryLog(Snapshot.for_new_cluster((1, 2, 3)))
     return LogWrites(store, Options(**options), lambda *_: None)
 
 
 def do(log):
-    while (job := log.next()) is not None:
+    while (job := log.take_next_write()) is not None:
         job.run()
-        log.written(job)
+        log.on_write_done(job)
 
 
 def fill(log, *, upto, first=2):
@@ -167,12 +167,12 @@ def test_snapshot_chunks_interleave_with_writes():
     while log.store.snapshot_index != 10:
         log.append(append((1, index), term=1, commit=index))
         index += 1
-        job = log.next()
+        job = log.take_next_write()
         job.run()
-        log.written(job)
+        log.on_write_done(job)
         order.append(type(job.work).__name__)
     # the last chunk makes the whole snapshot durable
-    assert order == ["PersistRequest", "SnapshotChunk"] * 4 + ["PersistRequest", "AdoptSnapshot"]
+    assert order == ["PersistRequest", "SnapshotChunk"] * 4 + ["PersistRequest", "ActivateOwnSnapshot"]
     assert log.store.snapshot() == Snapshot(10, 1, MEMBERS, b"abc")
 
 
@@ -180,7 +180,7 @@ def test_a_snapshot_that_fails_is_tried_again():
     reports = []
     disk = SimulatedDisk(random.Random(1))
     store = DurableLog.open(disk)
-    store.save(snapshot=Snapshot.founding((1, 2, 3)))
+    store.save(snapshot=Snapshot.for_new_cluster((1, 2, 3)))
     log = LogWrites(store, Options(snapshot_bytes=340), lambda what, error: reports.append(str(error)))
 
     def broken():
@@ -209,25 +209,25 @@ def test_commit_index_update_is_deferred_until_the_next_write():
     fill(log, upto=10)
     log.append(append(term=1, commit=8))
     log.append(append(term=1, commit=9))
-    assert log.next() is None
+    assert log.take_next_write() is None
     log.append(append((1, 11)))
-    job = log.next()
+    job = log.take_next_write()
     assert (job.light, job.work.hard_state, places(job.work)) == (False, HardState(1, 1, 9), [(1, 11)])
-    log.written(job)
+    log.on_write_done(job)
     assert log.store.initial_state()[0] == HardState(1, 1, 9)
     log.append(append(term=2, commit=9))
-    job = log.next()
+    job = log.take_next_write()
     assert (job.light, job.work.hard_state) == (False, HardState(2, 1, 9))
 
 
 def test_commit_index_is_never_written_before_its_entries():
-    store = MemoryLog(Snapshot.founding((1, 2, 3)))
+    store = MemoryLog(Snapshot.for_new_cluster((1, 2, 3)))
     log = LogWrites(store, Options(), lambda *_: None)
     log._queue._max_bytes = 10
     log.append(append((1, 2), (1, 3), term=1))
     log.append(append((1, 4)))
     log.append(append(term=1, commit=4))
-    assert log.next().work.hard_state.commit == 0
+    assert log.take_next_write().work.hard_state.commit == 0
     log.prepare_shutdown()
     assert store.initial_state()[0].commit == 0, "its entries were never written"
 
@@ -239,9 +239,9 @@ def test_pending_commit_index_is_saved_at_close():
     log.prepare_shutdown()
     assert log.store.initial_state()[0].commit == 10
     log.append(append((1, 11)))
-    job = log.next()
+    job = log.take_next_write()
     log.append(append(term=1, commit=11))
-    log.written(job)
+    log.on_write_done(job)
     log.prepare_shutdown()
     assert log.store.initial_state()[0].commit == 11
 
@@ -250,16 +250,16 @@ def test_append_without_entries_needs_no_disk_write_unless_the_term_changes():
     log = writes()
     fill(log, upto=10)
     log.append(append(answer="a"))
-    assert log.next().light
+    assert log.take_next_write().light
     log.append(append(term=1, commit=10, answer="b"))
-    assert log.next().light
+    assert log.take_next_write().light
     log.append(append(term=2, commit=10, answer="c"))
-    assert not log.next().light
+    assert not log.take_next_write().light
 
 
 def test_the_commit_of_a_membership_change_is_written_without_waiting_for_entries(tmp_path):
     with DurableLog.open(tmp_path) as store:
-        store.save(HardState(1, 1, 1), snapshot=Snapshot.founding((1, 2, 3)))
+        store.save(HardState(1, 1, 1), snapshot=Snapshot.for_new_cluster((1, 2, 3)))
         log = LogWrites(store, Options(), lambda *_: None)
         change = ConfChange.add_voter(4)
         log.append(
@@ -271,22 +271,22 @@ def test_the_commit_of_a_membership_change_is_written_without_waiting_for_entrie
                 entries=[Entry(1, 2, data=b"x"), Entry(1, 3, EntryType.CONF_CHANGE_V2, change.encode())],
             )
         )
-        job = log.next()
+        job = log.take_next_write()
         log.append(append(term=1, commit=3))  # not yet known to commit a membership change
         job.run()
-        log.written(job)
-        assert log.next() is None
+        log.on_write_done(job)
+        assert log.take_next_write() is None
         log.tick()
-        job = log.next()
+        job = log.take_next_write()
         assert not job.light
         job.run()
-        log.written(job)
+        log.on_write_done(job)
         assert store.stored_commit == 3
 
 
 def test_commit_of_an_already_stored_membership_change_is_written_immediately(tmp_path):
     with DurableLog.open(tmp_path) as store:
-        store.save(snapshot=Snapshot.founding((1, 2, 3)))
+        store.save(snapshot=Snapshot.for_new_cluster((1, 2, 3)))
         change = ConfChange.add_voter(4)
         store.save(
             HardState(1, 1, 1),
@@ -294,4 +294,4 @@ def test_commit_of_an_already_stored_membership_change_is_written_immediately(tm
         )
         log = LogWrites(store, Options(), lambda *_: None)
         log.append(append(term=1, commit=2))
-        assert not log.next().light
+        assert not log.take_next_write().light

@@ -28,7 +28,7 @@ def candidate():
     """Return a candidate in a group of three, whose storage thread has not run yet."""
     rng = random.Random(0)
     config = Config(id=1, async_storage_writes=True, pre_vote=False)
-    node = RawNode(config, MemoryStorage(Snapshot.founding([1, 2, 3])), rng.randrange)
+    node = RawNode(config, MemoryStorage(Snapshot.for_new_cluster([1, 2, 3])), rng.randrange)
     node.campaign()
     writes = [message for message in node.ready().messages if message.to == APPEND_THREAD]
     assert len(writes) == 1

@@ -27,7 +27,7 @@ class Replica:
 
     def apply(self, data):
         self.index += 1
-        decision = self.sessions.decide(self.index, data)
+        decision = self.sessions.interpret_entry(self.index, data)
         if isinstance(decision, Answer):
             return decision
         assert isinstance(decision, Execute)
@@ -43,7 +43,7 @@ def test_a_repeated_command_is_executed_once():
     assert opened == Answer(Verdict.OPENED, 1)
     assert replica.apply(open_session(b"mine")) == Answer(Verdict.OPENED, 2, 0, b"mine")
     client = ClientSession(opened.session)
-    data = client.encode(client.next(), b"add")
+    data = client.encode(client.next_sequence_number(), b"add")
     first = replica.apply(data)
     assert first == Answer(Verdict.DONE, 1, 1, b"1")
     assert [replica.apply(data) for _ in range(3)] == [first] * 3
@@ -53,7 +53,7 @@ def test_a_repeated_command_is_executed_once():
 def test_rejected_command_returns_the_same_error_when_retried():
     replica = Replica()
     client = ClientSession(replica.apply(open_session()).session)
-    data = client.encode(client.next(), b"refuse")
+    data = client.encode(client.next_sequence_number(), b"refuse")
     assert replica.apply(data) == replica.apply(data) == Answer(Verdict.FAILED, 1, 1, b"because")
     assert len(replica.executed) == 1
 
@@ -61,7 +61,7 @@ def test_rejected_command_returns_the_same_error_when_retried():
 def test_commands_of_a_session_can_arrive_out_of_order():
     replica = Replica()
     client = ClientSession(replica.apply(open_session()).session)
-    sequences = [client.next() for _ in range(5)]
+    sequences = [client.next_sequence_number() for _ in range(5)]
     for sequence in (3, 1, 5, 3, 2, 4, 1):
         replica.apply(client.encode(sequence, b"c%d" % sequence))
     assert sorted(replica.executed) == [(1, n, b"c%d" % n) for n in sequences]
@@ -70,10 +70,10 @@ def test_commands_of_a_session_can_arrive_out_of_order():
 def test_command_is_rejected_as_stale_once_the_client_has_acknowledged_its_result():
     replica = Replica()
     client = ClientSession(replica.apply(open_session()).session)
-    first = client.encode(client.next(), b"one")
+    first = client.encode(client.next_sequence_number(), b"one")
     replica.apply(first)
     client.answered(1)
-    replica.apply(client.encode(client.next(), b"two"))
+    replica.apply(client.encode(client.next_sequence_number(), b"two"))
     assert replica.apply(first).verdict is Verdict.STALE
     assert len(replica.executed) == 2
 
@@ -81,22 +81,22 @@ def test_command_is_rejected_as_stale_once_the_client_has_acknowledged_its_resul
 def test_client_acknowledges_a_result_only_after_it_has_received_all_earlier_ones():
     replica = Replica()
     client = ClientSession(replica.apply(open_session()).session)
-    data = {sequence: client.encode(client.next(), b"x") for sequence in (1, 2, 3)}
+    data = {sequence: client.encode(client.next_sequence_number(), b"x") for sequence in (1, 2, 3)}
     for sequence in (1, 2, 3):
         replica.apply(data[sequence])
     client.answered(2)
     client.answered(3)
-    replica.apply(client.encode(client.next(), b"x"))
+    replica.apply(client.encode(client.next_sequence_number(), b"x"))
     assert replica.apply(data[1]).verdict is Verdict.DONE
     client.answered(1)
-    replica.apply(client.encode(client.next(), b"x"))
+    replica.apply(client.encode(client.next_sequence_number(), b"x"))
     assert {replica.apply(data[n]).verdict for n in (1, 2, 3)} == {Verdict.STALE}
 
 
 def test_number_of_unacknowledged_results_is_limited():
     replica = Replica(max_results=3)
     client = ClientSession(replica.apply(open_session()).session)
-    verdicts = [replica.apply(client.encode(client.next(), b"x")).verdict for _ in range(5)]
+    verdicts = [replica.apply(client.encode(client.next_sequence_number(), b"x")).verdict for _ in range(5)]
     assert verdicts == [Verdict.DONE] * 3 + [Verdict.REFUSED] * 2
     for sequence in (1, 2, 3):
         client.answered(sequence)
@@ -108,11 +108,13 @@ def test_least_recently_used_session_is_evicted():
     replica = Replica(max_sessions=2)
     one = ClientSession(replica.apply(open_session()).session)
     two = ClientSession(replica.apply(open_session()).session)
-    replica.apply(one.encode(one.next(), b"x"))
+    replica.apply(one.encode(one.next_sequence_number(), b"x"))
     replica.apply(open_session())
     assert len(replica.sessions) == 2
-    assert replica.apply(two.encode(two.next(), b"x")) == Answer(Verdict.EXPIRED, two.session, 1)
-    assert replica.apply(one.encode(one.next(), b"x")).verdict is Verdict.DONE
+    assert replica.apply(two.encode(two.next_sequence_number(), b"x")) == Answer(
+        Verdict.EXPIRED, two.session, 1
+    )
+    assert replica.apply(one.encode(one.next_sequence_number(), b"x")).verdict is Verdict.DONE
 
 
 def test_closed_session_rejects_commands():
@@ -120,7 +122,7 @@ def test_closed_session_rejects_commands():
     client = ClientSession(replica.apply(open_session()).session)
     assert replica.apply(close_session(client.session)) == Answer(Verdict.CLOSED, client.session)
     assert replica.apply(close_session(client.session)).verdict is Verdict.CLOSED
-    assert replica.apply(client.encode(client.next(), b"x")).verdict is Verdict.EXPIRED
+    assert replica.apply(client.encode(client.next_sequence_number(), b"x")).verdict is Verdict.EXPIRED
     assert replica.executed == []
 
 
@@ -169,7 +171,7 @@ def test_replica_restored_from_snapshots_matches_one_that_applied_every_entry(se
             data = rng.choice(sent)
         else:
             client = rng.choice(clients)
-            data = client.encode(client.next(), rng.choice([b"x", b"refuse"]))
+            data = client.encode(client.next_sequence_number(), rng.choice([b"x", b"refuse"]))
             sent.append(data)
         answer = one.apply(data)
         assert other.apply(data) == answer
@@ -191,7 +193,7 @@ def test_replica_restored_from_snapshots_matches_one_that_applied_every_entry(se
 def test_a_damaged_snapshot_changes_nothing():
     replica = Replica()
     client = ClientSession(replica.apply(open_session()).session)
-    replica.apply(client.encode(client.next(), b"x"))
+    replica.apply(client.encode(client.next_sequence_number(), b"x"))
     good = replica.sessions.snapshot()
     for size in range(len(good)):
         with pytest.raises(RemoteError):

@@ -120,7 +120,7 @@ class Memberships:
                 )
             return describe.MISFITS[error.misfit]
         else:
-            self.tracker.switch(changed, self.last_index)
+            self.tracker.switch_membership(changed, self.last_index)
         finally:
             self.last_index += 1
         assert Membership.from_conf_state(ConfState(*changed.conf_state())) == changed

@@ -12,7 +12,7 @@ from wetware.cluster.core.anti_entropy import MemberBuckets
 from wetware.cluster.core.gossip import Gossip
 from wetware.cluster.core.heartbeat import Heartbeat
 from wetware.cluster.core.local_health import Clock, LocalHealth
-from wetware.cluster.core.messages import Left, Obituary, Recovered, Send, Superseded, Suspected
+from wetware.cluster.core.messages import Left, Obituary, Recovered, SendMessage, Superseded, Suspected
 from wetware.cluster.core.routing_table import Table
 from wetware.cluster.core.settings import Settings
 from wetware.cluster.keys.identity import PeerId
@@ -29,7 +29,7 @@ class FakeGossipSigner:
     def __init__(self, me):
         self.me = me
 
-    def beat(self, epoch, seq, ttl, lag=0):
+    def sign_heartbeat(self, epoch, seq, ttl, lag=0):
         return Heartbeat(self.me, epoch, seq, ttl, server=epoch, host="h", meta=("a=b",), lag=lag)
 
     def obituary(self, peer, epoch, seq):
@@ -200,7 +200,7 @@ class SimulatedCluster:
         """Execute the core's instructions, and return the number of messages sent."""
         sent = 0
         for instruction in instructions:
-            if isinstance(instruction, Send):
+            if isinstance(instruction, SendMessage):
                 sent += 1
                 self.sent[type(instruction.message).__name__] += 1
                 self._post(node.peer, instruction.to, instruction.message)
@@ -223,7 +223,9 @@ def converged_cluster(seed, count, **options):
     for number in range(count):
         world.start(number, epoch=number + 1)
     peers = sorted(world.nodes)
-    beats = [FakeGossipSigner(p).beat(world.nodes[p].core.epoch, 1, round(ttl * 1000)) for p in peers]
+    beats = [
+        FakeGossipSigner(p).sign_heartbeat(world.nodes[p].core.epoch, 1, round(ttl * 1000)) for p in peers
+    ]
     parts, table = MemberBuckets(), Table()
     for beat in beats:
         parts.put(beat.peer, beat.epoch)
@@ -241,7 +243,7 @@ def converged_cluster(seed, count, **options):
         core._last_heard = now
         core.table._records = dict(table._records)
         core.table._due = list(table._due)
-        core.member_list._watch(now)
+        core.member_list._update_monitored_nodes(now)
         for due in ("_next_refresh", "_next_sync", "_next_beat", "_next_contact", "_next_overdue"):
             setattr(core, due, now + world.random.uniform(0, ttl / 3 if due == "_next_refresh" else 1))
         core._dissemination.next_batch_time = now + world.random.uniform(0, 1)

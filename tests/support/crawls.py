@@ -21,7 +21,7 @@ from team import VOLUME, Job
 
 from crawl import attach, begin
 from wetware import RemoteNode, connect
-from wetware.client.failover import Seen
+from wetware.client.failover import RemoteCluster
 
 DEPTH = 10
 
@@ -120,7 +120,7 @@ class Crawls:
             living = {node.peer for node in self.nodes.values()}
 
             async def sees_all(node):
-                while {one.peer for one in await Seen(node).nodes()} != living:  # noqa: ASYNC110 - nobody tells a client
+                while {one.peer for one in await RemoteCluster(node).nodes()} != living:  # noqa: ASYNC110 - nobody tells a client
                     await asyncio.sleep(0.1)
 
             await sees_all(here)  # it must know the other nodes to reach them

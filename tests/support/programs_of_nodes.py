@@ -26,7 +26,7 @@ class Program(CapStore_Server):
         self.vat = Vat(self)
         _, self.connection = self.vat.connect_memory(node.guests._vat)
         self.process = await node.spawn(SLEEP)
-        self.process.offer.give(self.connection.bootstrap(CapStore))
+        self.process.offer.set_capability(self.connection.bootstrap(CapStore))
         return self
 
     async def set(self, *, id, cap, context):  # noqa: A002 - the schema's

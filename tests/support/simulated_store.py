@@ -68,15 +68,15 @@ class SimulatedStore:
                 return found, revision
             await self._changed[0].wait()
 
-    async def grant(self, lease):
+    async def grant_lease(self, lease):
         await self._wait()
-        number = self.keyspace.grant(lease)
+        number = self.keyspace.grant_lease(lease)
         self.leases.add(number)
         return number
 
-    async def end(self, leases):
+    async def revoke_leases(self, leases):
         self.leases -= set(leases)
-        self.keyspace.end(leases)
+        self.keyspace.revoke_leases(leases)
         self._notify_watchers()
 
     def _notify_watchers(self):

@@ -5,7 +5,7 @@ import contextlib
 
 from wetware import Cluster, Node
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
-from wetware.kv.core.group import ETCD
+from wetware.kv.core.group import ETCD_STORE_ID
 
 
 class Nodes:
@@ -43,7 +43,7 @@ class Nodes:
 
     async def voters(self, *names):
         """Wait until these nodes, and no others, vote. A store in etcd has no voters to wait for."""
-        if self.running[names[0]][0].guests.store.replica_state.store == ETCD:
+        if self.running[names[0]][0].guests.store.replica_state.store == ETCD_STORE_ID:
             return
 
         def agree():

@@ -44,7 +44,7 @@ class Disk:
 
     def __init__(self):
         self.saved, self.before, self.pins, self.store = None, [], {}, ""
-        self.lineages, self.reasons, self.inherited = {}, {}, {}
+        self.histories, self.reasons, self.inherited = {}, {}, {}
 
     # --- `ReplicaDirectory` interface
     def identity(self):
@@ -60,22 +60,22 @@ class Disk:
         path = f"store.before.{len(self.before)}"
         if reason:
             self.reasons[path] = reason
-        self.saved, self.lineages, self.inherited = None, {}, {}
+        self.saved, self.histories, self.inherited = None, {}, {}
         return path
 
     def replica_backups(self):
         return self.reasons
 
     def history(self):
-        return dict(self.lineages)
+        return dict(self.histories)
 
     def save_history(self, history):
-        self.lineages = dict(history)
+        self.histories = dict(history)
 
-    def inherited_voters(self):
+    def pre_upgrade_voters(self):
         return dict(self.inherited)
 
-    def save_inherited_voters(self, voters):
+    def save_pre_upgrade_voters(self, voters):
         self.inherited = dict(voters)
 
     def backup(self):
@@ -89,7 +89,7 @@ class Disk:
         if log.last_index() > log.snapshot_index:
             copied.append(log.entries(log.snapshot_index + 1, log.last_index() + 1, 1 << 40))
         copied.set_hard_state(log.initial_state()[0])
-        return (identity, copied), dict(self.lineages)
+        return (identity, copied), dict(self.histories)
 
     def log(self):
         return self.saved[1]
@@ -364,11 +364,11 @@ class World:
                 continue
             store = host.store
             with contextlib.suppress(WetwareError):
-                number = await store.grant(Lease(5.0, store.service.home))
+                number = await store.grant_lease(Lease(5.0, store.service.home))
                 self.leases.append(number)
                 await store.commit(Transaction(puts={f"held/{number}": b"x"}, lease=number))
                 await asyncio.sleep(self.chance.expovariate(1))
-                await store.end([number])
+                await store.revoke_leases([number])
 
     async def watcher(self):
         """Watch all changes, and fail over when a node is lost."""

@@ -13,7 +13,14 @@ output per command. The commands are:
 WW_REWRITE=1 rewrites the expected output.
 """
 
-from wetware.client.core.supervision import Backoff, Finished, GaveUp, Start, Stop, Supervision
+from wetware.client.core.supervision import (
+    Backoff,
+    GaveUp,
+    StartChild,
+    StopChild,
+    Supervision,
+    SupervisionFinished,
+)
 
 _BACKOFF = ("first", "most", "steady")
 
@@ -33,11 +40,11 @@ class TranscriptPlayer:
     @staticmethod
     def told(instruction):
         match instruction:
-            case Start(name):
+            case StartChild(name):
                 return f"start {name}"
-            case Stop(name):
+            case StopChild(name):
                 return f"stop {name}"
-            case Finished():
+            case SupervisionFinished():
                 return "finished"
             case GaveUp(why):
                 return f"gave up: {why}"

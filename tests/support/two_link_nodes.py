@@ -15,7 +15,7 @@ from wetware.host.core.link_pairs import (
     KillLinkedProcess,
     LinkCoordinator,
     RemoveLink,
-    RemoveLocalHalf,
+    RemoveLocalLinkEnd,
 )
 
 OTHER = {"O": "N", "N": "O"}
@@ -110,7 +110,7 @@ class TwoNodes:
         if node == "O":
             for asked in self.asked:
                 if asked.connection is c:  # the caller is gone, and so is its call
-                    self.core.withdraw(asked.pair, asked)
+                    self.core.cancel_request(asked.pair, asked)
 
     # --- messages ---
     def send(self, c, node, *message):
@@ -172,7 +172,7 @@ class TwoNodes:
         """Cancel a request."""
         if asked.known is None and asked.done is None:
             asked.known = 0
-            self.core.withdraw(asked.pair, asked)
+            self.core.cancel_request(asked.pair, asked)
 
     # --- the deciding node ---
     def do(self, instructions):
@@ -184,7 +184,7 @@ class TwoNodes:
                 case RemoveLink(pair):
                     number, c = self.halves["O"][pair]
                     self.later.append((self._part, pair, number, c))
-                case RemoveLocalHalf(pair):
+                case RemoveLocalLinkEnd(pair):
                     self._undo("O", pair)
                 case KillLinkedProcess(pair):
                     lost.add(pair)
@@ -280,7 +280,7 @@ class TwoNodes:
         for pair in [pair for pair in self.halves[node] if name in pair]:
             self._undo(node, pair)
             if node == "O":
-                self.core.on_half_removed(pair)
+                self.core.on_local_link_end_removed(pair)
             self.kill(pair["ON".index(node)])
 
     def kill(self, name):
@@ -294,7 +294,7 @@ class TwoNodes:
         for pair in [pair for pair in self.halves[node] if name in pair]:
             self._undo(node, pair)
             if node == "O":
-                self.core.on_half_removed(pair)
+                self.core.on_local_link_end_removed(pair)
         for c, number in self.watched[node].pop(name, ()):
             self.send(c, node, "ended", name, number)
 

@@ -22,7 +22,7 @@ from wetware.capnp import frame
 from wetware.capnp.rpc.vat import Connection, Vat
 from wetware.cluster.core.gossip import Gossip
 from wetware.cluster.core.heartbeat import Heartbeat as Beat
-from wetware.cluster.core.messages import Obituary, Send
+from wetware.cluster.core.messages import Obituary, SendMessage
 from wetware.cluster.core.settings import Settings
 from wetware.cluster.keys.identity import PeerId
 from wetware.process.instructions import Release, Start
@@ -147,7 +147,7 @@ async def _process_table_case(_folder: Path, _traffic: Traffic) -> AsyncIterator
 @asynccontextmanager
 async def _raft_case(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
     """Commit entries sequentially on three members, without disk or network."""
-    stores = {one: MemoryStorage(Snapshot.founding((1, 2, 3))) for one in (1, 2, 3)}
+    stores = {one: MemoryStorage(Snapshot.for_new_cluster((1, 2, 3))) for one in (1, 2, 3)}
     nodes = {
         one: RawNode(Config(id=one), store, random.Random(one).randrange)  # noqa: S311 - a seed, no secret
         for one, store in stores.items()
@@ -183,7 +183,7 @@ async def _raft_case(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
 async def _durable_log_case(folder: Path, _traffic: Traffic) -> AsyncIterator[Run]:
     """Append entries to the Raft log, syncing each one to disk before the next."""
     log = DurableLog.open(folder)
-    log.save(HardState(1, 1, 1), snapshot=Snapshot.founding([1]))
+    log.save(HardState(1, 1, 1), snapshot=Snapshot.for_new_cluster([1]))
     at = 1
 
     async def run(count: int) -> None:
@@ -204,7 +204,7 @@ class _UnsignedMessageFactory:
     def __init__(self, me: PeerId) -> None:
         self._me = me
 
-    def beat(self, epoch: int, seq: int, ttl: int, lag: int) -> Beat:
+    def sign_heartbeat(self, epoch: int, seq: int, ttl: int, lag: int) -> Beat:
         return Beat(self._me, epoch, seq, ttl, server=epoch, host="anna", meta=("name=anna",), lag=lag)
 
     def obituary(self, peer: PeerId, epoch: int, seq: int) -> Obituary:
@@ -229,7 +229,7 @@ async def _membership_case(_folder: Path, traffic: Traffic) -> AsyncIterator[Run
             waiting = [(peer, one) for peer, node in nodes.items() for one in node.advance(now)]
             while waiting:
                 peer, one = waiting.pop(0)
-                if isinstance(one, Send) and one.to in nodes:
+                if isinstance(one, SendMessage) and one.to in nodes:
                     traffic.messages += 1
                     waiting += [(one.to, more) for more in nodes[one.to].receive(peer, one.message, now)]
 

@@ -165,11 +165,11 @@ class _MemoryEngine:
         self._watches.add(watch := AwaitedWatch(prefix, since), self.keyspace)
         return await watch.future
 
-    async def grant(self, lease: Lease) -> int:
-        return self.keyspace.grant(lease)
+    async def grant_lease(self, lease: Lease) -> int:
+        return self.keyspace.grant_lease(lease)
 
-    async def end(self, leases: Iterable[int]) -> None:
-        self.keyspace.end(leases)
+    async def revoke_leases(self, leases: Iterable[int]) -> None:
+        self.keyspace.revoke_leases(leases)
 
 
 @asynccontextmanager

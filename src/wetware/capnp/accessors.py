@@ -13,9 +13,9 @@ from wetware.capnp.wire import listtypes
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-__all__ = ["FORMATS", "Accessors", "accessors", "union_member_accessors"]
+__all__ = ["STRUCT_FORMAT_BY_TYPE", "Accessors", "accessors", "union_member_accessors"]
 
-FORMATS: Final = {
+STRUCT_FORMAT_BY_TYPE: Final = {
     "Int8": "b",
     "Int16": "h",
     "Int32": "i",
@@ -32,7 +32,7 @@ FORMATS: Final = {
 
 LIST_TYPES: Final = {
     f"{name}List": getattr(listtypes, f"{name.upper()}_LIST")
-    for name in (*FORMATS, "Void", "Bool", "Text", "Data", "Any", "Client")
+    for name in (*STRUCT_FORMAT_BY_TYPE, "Void", "Bool", "Text", "Data", "Any", "Client")
     if name != "Enum"
 }
 
@@ -62,7 +62,7 @@ def accessors(name: str, kind: str, type_: Any, offset: int, default: Any) -> Ac
         default: the field's default value. For a struct, list or AnyPointer, this is a message that contains
             the default value.
     """
-    if kind in FORMATS:
+    if kind in STRUCT_FORMAT_BY_TYPE:
         return data_accessors(name, kind, type_, offset, default)
     match kind:
         case "Bool":
@@ -122,7 +122,7 @@ def accessors(name: str, kind: str, type_: Any, offset: int, default: Any) -> Ac
 
 def data_accessors(name: str, kind: str, type_: Any, offset: int, default: Any) -> Accessors:
     """Return the accessors of an integer, a float or an enum."""
-    form = Struct("<" + FORMATS[kind])
+    form = Struct("<" + STRUCT_FORMAT_BY_TYPE[kind])
     values: dict[str, Any] = {
         "at": offset * form.size,
         "size": form.size,

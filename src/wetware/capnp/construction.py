@@ -18,7 +18,7 @@ from __future__ import annotations
 from struct import Struct, calcsize
 from typing import TYPE_CHECKING, Any
 
-from wetware.capnp.accessors import FORMATS
+from wetware.capnp.accessors import STRUCT_FORMAT_BY_TYPE
 from wetware.capnp.members import Field, fields_of
 from wetware.capnp.runtime import PACK_ERRORS, mask_f32, mask_f64, two_members
 
@@ -91,12 +91,16 @@ def packed_fields(fields: Mapping[str, Field], names: dict[str, Any]) -> dict[st
 
     def place(item: tuple[str, Field]) -> tuple[int, int]:
         kind, offset = item[1].annotation()[0], item[1].offset
-        return (offset >> 3, offset & 7) if kind == "Bool" else (offset * calcsize("<" + FORMATS[kind]), 0)
+        return (
+            (offset >> 3, offset & 7)
+            if kind == "Bool"
+            else (offset * calcsize("<" + STRUCT_FORMAT_BY_TYPE[kind]), 0)
+        )
 
     data = [
         (name, one)
         for name, one in fields.items()
-        if one.tag is None and one.annotation()[0] in ("Bool", *FORMATS)
+        if one.tag is None and one.annotation()[0] in ("Bool", *STRUCT_FORMAT_BY_TYPE)
     ]
     packed = dict(sorted(data, key=place))
     form, at = "<", 0
@@ -113,7 +117,7 @@ def packed_fields(fields: Mapping[str, Field], names: dict[str, Any]) -> dict[st
         elif kind == "Enum":
             code, names[f"_default_{name}"] = "H", one.kind()[1].of(default)
         else:
-            code = FORMATS[kind]
+            code = STRUCT_FORMAT_BY_TYPE[kind]
             if code in "fd":
                 code = {"f": "I", "d": "Q"}[code] if default else code
                 names[f"_default_{name}"] = float(default)
@@ -141,7 +145,7 @@ def pack_arguments_source(packed: Mapping[str, Field], names: dict[str, Any]) ->
                 out.append(bit)
             last = one.offset >> 3
         elif kind.startswith("Float") and default:
-            form = Struct("<" + FORMATS[kind])
+            form = Struct("<" + STRUCT_FORMAT_BY_TYPE[kind])
             names[f"_mask{form.size}"] = mask_f32 if form.size == 4 else mask_f64
             out.append(f"_mask{form.size}({name}, {int.from_bytes(form.pack(default), 'little')})")
         else:

@@ -40,7 +40,7 @@ class Value(Generic[R, B, W]):
     def __set__(self, instance: StructBuilder, value: W) -> None: ...
 
 
-class Given(Generic[T]):
+class ReadOnlyMember(Generic[T]):
     """The type annotation of a read-only member."""
 
     @overload
@@ -64,7 +64,7 @@ Float32: TypeAlias = Value[float, float, float]
 Float64: TypeAlias = Value[float, float, float]
 Text: TypeAlias = Value[str, str, str]
 Data: TypeAlias = Value[memoryview, memoryview, Bytes]
-Void: TypeAlias = Given[None]
+Void: TypeAlias = ReadOnlyMember[None]
 VoidMember: TypeAlias = Value[None, None, bool | None]
 Enum: TypeAlias = Value[T, T, T]
 Group: TypeAlias = Value[R, B, Never]
@@ -95,7 +95,7 @@ EnumList: TypeAlias = List[T, T]
 StructList: TypeAlias = Value[ListReader[R], ListBuilder[B], Iterable[R | W]]
 InterfaceList: TypeAlias = List[R, R | W | None]
 
-Which: TypeAlias = Given[T]
+Which: TypeAlias = ReadOnlyMember[T]
 Returns: TypeAlias = R | W | PendingCall[R] | None
 
 
@@ -113,7 +113,7 @@ class InitList(Generic[T]):
         raise NotImplementedError
 
 
-Pipelined: TypeAlias = Given[T]
+Pipelined: TypeAlias = ReadOnlyMember[T]
 
 
 class Empty_Fields(TypedDict):  # noqa: N801 - as generated ones are named

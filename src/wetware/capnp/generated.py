@@ -46,7 +46,7 @@ from wetware.capnp.wire.message_reader import MessageReader
 
 if TYPE_CHECKING:
     from wetware.capnp.field_types import *  # noqa: F403 - for the annotations of generated modules
-    from wetware.capnp.field_types import Given
+    from wetware.capnp.field_types import ReadOnlyMember
 
 __all__ = [
     "TYPE_CHECKING",
@@ -120,7 +120,10 @@ class StructBuilder(struct_builder.StructBuilder):
 
 
 class Client(AnyClient):
-    """The base of generated client classes. `name` is the interface's name, if the class name differs."""
+    """The base of generated client classes.
+
+    The class keyword `name` gives the interface's name in the schema, if it differs from the class name.
+    """
 
     __slots__ = ()
 
@@ -195,7 +198,7 @@ if TYPE_CHECKING:
     def at(offset: int = 0, tag: int | None = None, **more: object) -> Any:
         """Declare the position of a field. The arguments are the same as for `members.Field`."""
 
-    def has(field: str) -> Given[bool]:
+    def has(field: str) -> ReadOnlyMember[bool]:
         """Declare a property that tells whether a field is set."""
         raise NotImplementedError
 

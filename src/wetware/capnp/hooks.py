@@ -29,12 +29,12 @@ __all__ = [
     "LATER",
     "NO_PIPELINING",
     "Answer",
+    "AnswerLater",
     "Content",
     "Context",
     "Handler",
     "Hook",
     "Method",
-    "Postponed",
     "ServerBase",
 ]
 
@@ -42,13 +42,13 @@ NO_PIPELINING = 1
 """A hint to `Hook.send`: the results contain no capabilities (rpc.capnp, `Call.noPromisePipelining`)."""
 
 
-class Postponed:
+class AnswerLater:
     """The type of the sentinel `LATER`, which a handler returns to answer its call later."""
 
     __slots__ = ()
 
 
-LATER: Final = Postponed()
+LATER: Final = AnswerLater()
 """A handler returns this value to indicate that it will answer the call later, with `finish`."""
 
 FLUSH_IMMEDIATELY = 2
@@ -146,7 +146,7 @@ class Method(Protocol):
 
 
 Handler = Callable[
-    [Any, "MessageReader", "Context"], Coroutine[Any, Any, "Content | Answer | Postponed | None"]
+    [Any, "MessageReader", "Context"], Coroutine[Any, Any, "Content | Answer | AnswerLater | None"]
 ]
 """`async handler(server, params, context)`: generated for each method of a server.
 

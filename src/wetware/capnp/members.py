@@ -20,7 +20,7 @@ from struct import calcsize
 from typing import TYPE_CHECKING, Any
 
 from wetware.capnp import templates
-from wetware.capnp.accessors import FORMATS, LIST_TYPES, accessors, union_member_accessors
+from wetware.capnp.accessors import LIST_TYPES, STRUCT_FORMAT_BY_TYPE, accessors, union_member_accessors
 from wetware.capnp.pending import Pipeline
 from wetware.capnp.runtime import AnyPipeline, list_of_enum, list_of_interface, list_of_struct
 from wetware.capnp.templates import instantiate
@@ -34,7 +34,7 @@ __all__ = [
     "InitFieldMethod",
     "LazyClassAttribute",
     "Member",
-    "Nested",
+    "NestedClassAttribute",
     "PipelinedField",
     "declare",
     "discriminant_offset",
@@ -54,7 +54,9 @@ def declare(cls: Any) -> None:
     declared = cls._declared = dict(vars(cls))
     for name, value in declared.items():
         if value.__class__ is str and name[0] != "_" and name not in ("Builder", "Server"):
-            setattr(cls, name, names.get(value) or Nested(cls, name, value))  # may be defined later
+            setattr(
+                cls, name, names.get(value) or NestedClassAttribute(cls, name, value)
+            )  # may be defined later
 
 
 def resolve_name(owner: Any, path: str) -> Any:
@@ -88,7 +90,7 @@ class Member:
         self.replace(self.owner, self.make())
 
     def replace(self, owner: type, made: Any) -> None:
-        """Set the object `made` as a class attribute, under the member's name and each of its aliases."""
+        """Replace this declaration with the object `made` in the class `owner`, under all of its names."""
         for name in self.names():
             setattr(owner, name, made)
 
@@ -131,7 +133,7 @@ class LazyClassAttribute:
         return getattr(owner if instance is None else instance, self.name)
 
 
-class Nested(Member):
+class NestedClassAttribute(Member):
     """A class that is accessed through another class: `Person.PhoneNumber`."""
 
     def __init__(self, owner: type, name: str, path: str) -> None:
@@ -249,7 +251,12 @@ def pointer_field_names(cls: Any) -> tuple[str, ...]:
     """Return the name of each pointer of a struct, or "" for a pointer of a union or a group."""
     names = [""] * cls._size[1]
     for name, field in fields_of(reader_class_of(cls)).items():
-        if field.tag is None and field.annotation()[0] not in (*FORMATS, "Bool", "Void", "Group"):
+        if field.tag is None and field.annotation()[0] not in (
+            *STRUCT_FORMAT_BY_TYPE,
+            "Bool",
+            "Void",
+            "Group",
+        ):
             names[field.offset] = name
     return tuple(names)
 
@@ -320,8 +327,8 @@ def group_field_positions(group: Any) -> tuple[tuple[tuple[int, int], ...], tupl
         data.add((discriminant_offset(group), 2))
     for field in fields_of(group).values():
         kind, type_ = field.annotation()
-        if kind in FORMATS:
-            size = calcsize("<" + FORMATS[kind])
+        if kind in STRUCT_FORMAT_BY_TYPE:
+            size = calcsize("<" + STRUCT_FORMAT_BY_TYPE[kind])
             data.add((field.offset * size, size))
         elif kind == "Bool":
             data.add((field.offset >> 3, -(1 << (field.offset & 7))))

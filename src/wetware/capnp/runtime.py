@@ -135,7 +135,7 @@ __all__ = [
 
 Bytes: TypeAlias = bytes | bytearray | memoryview
 AnyValue: TypeAlias = Any
-Outcome: TypeAlias = "Content | hooks.Answer | hooks.Postponed | None"
+Outcome: TypeAlias = "Content | hooks.Answer | hooks.AnswerLater | None"
 PACK_ERRORS = (struct_error, TypeError, OverflowError)
 
 C = TypeVar("C", bound=Client)
@@ -332,7 +332,7 @@ class Server(hooks.ServerBase, ABC):
     """Maps each method to its alias and its parameters' aliases. A subclass may use either name."""
 
     def __init_subclass__(cls) -> None:
-        """Make this server class the `Server` attribute of its client class, as in `Lab.Server`."""
+        """Make this server class available as the attribute `Server` of the matching client class."""
         client: Any = cls.__dict__.get("_client")
         if client is not None:
             client.Server = cls

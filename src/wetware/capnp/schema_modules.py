@@ -1,4 +1,4 @@
-"""Finds the modules that a generated module imports, regardless of their layout.
+"""Finds the modules that a generated module imports, whichever way they are arranged in directories.
 
 A schema file names its imports by path. The generated modules may be in a package, in plain directories on
 the module path, or all in one directory (`generate -o`), and the importing module does not know which. Each

@@ -1,14 +1,14 @@
 """Failover: processes that can run on any node, and are restarted on another one if their node is lost.
 
-    seen = Seen(node)                                   # the cluster, through one of its nodes
-    worker = Roaming(seen, "worker.wasm", where=["gpu=yes"])
+    cluster = RemoteCluster(node)                       # the cluster, through one of its nodes
+    worker = FailoverSpawner(cluster, "worker.wasm", where=["gpu=yes"])
     async with Supervisor([Child("worker", worker)]):   # or: process = await worker()
         ...
 
 Invariants:
 
 1. Each start re-reads the cluster view and picks the least loaded matching node. Processes that were or are
-   being started through the same `Seen` count as load that the node has not published yet
+   being started through the same `RemoteCluster` count as load that the node has not published yet
    (test_processes_started_one_after_another_are_spread_evenly_over_the_nodes,
    test_processes_started_at_the_same_time_are_spread_evenly_over_the_nodes).
 2. A node that lost the previous process, or did not respond, is tried last
@@ -45,13 +45,13 @@ if TYPE_CHECKING:
     from wetware.services.blobs.program_source import ProgramSource
     from wetware.wasm.loading.cid import Cid
 
-__all__ = ["ClientClusterView", "Roaming", "Seen"]
+__all__ = ["ClientClusterView", "FailoverSpawner", "RemoteCluster", "Roaming", "Seen"]
 
 MAX_CONCURRENT_QUERIES: Final = 16
 """The maximum number of nodes that are queried concurrently for a program's files."""
 
 
-class Seen:
+class RemoteCluster:
     """A client's view of a cluster through one node, used to reach other nodes and place programs.
 
     Args:
@@ -111,7 +111,9 @@ class Seen:
         """Drop the connection to a node, so that the next use reconnects."""
         self._connected_nodes.pop(peer, None)
 
-    async def starter(self, program: Any, where: Sequence[Condition | str], spec: dict[str, Any]) -> Roaming:
+    async def create_spawner(
+        self, program: Any, where: Sequence[Condition | str], spec: dict[str, Any]
+    ) -> FailoverSpawner:
         """Return a function that starts a program on the best matching node.
 
         The program is read only once.
@@ -121,10 +123,10 @@ class Seen:
 
         if isinstance(program, str | os.PathLike):
             spec.setdefault("name", Path(program).name or None)
-        return Roaming(self, ProgramSource(await program_bytes(program)), where=where, **spec)
+        return FailoverSpawner(self, ProgramSource(await program_bytes(program)), where=where, **spec)
 
 
-class ClientClusterView(Seen):
+class ClientClusterView(RemoteCluster):
     """A client's view of a cluster, which survives the loss of the node that the client is connected to."""
 
     def __init__(self, client: ClusterClient) -> None:
@@ -148,7 +150,7 @@ class _RecordCollector(View_Handler_Server):
         self.records.append(record)
 
 
-class Roaming:
+class FailoverSpawner:
     """A callable that starts a program on the best matching node and returns the new process.
 
     Args:
@@ -163,7 +165,7 @@ class Roaming:
 
     def __init__(
         self,
-        seen: Seen,
+        seen: RemoteCluster,
         program: bytes | str | os.PathLike[str] | Cid | ProgramSource,
         *,
         where: Sequence[Condition | str] = (),
@@ -173,7 +175,7 @@ class Roaming:
         self._program = program
         self._where = where
         self._spawn = spawn
-        self._avoided_peers: list[str] = []
+        self._failed_peers: list[str] = []
         self.process: RemoteProcess | None = None
 
     async def __call__(self) -> RemoteProcess:
@@ -185,7 +187,7 @@ class Roaming:
         """
         last = self.process
         if last is not None and isinstance(last.reason, NodeLost):
-            self._avoid_node(last.node.peer)
+            self._record_failed_node(last.node.peer)
         left = matching(await self._cluster.nodes(), self._where)
         missing = await self._missing_data_fractions(left) if self._spawn.get("dirs") else {}
         failed: list[str] = []
@@ -193,9 +195,9 @@ class Roaming:
         if self._spawn.get("serve") is not None:  # each node grants its own addresses
             refusals += (LocalError, RemoteError)  # without `serve`, every node would give the same refusal
         while left:
-            fresh = [node for node in left if node.peer not in self._avoided_peers]
+            fresh = [node for node in left if node.peer not in self._failed_peers]
             placed = self._cluster.placed()
-            chosen = least_loaded(fresh, placed, missing) if fresh else min(left, key=self._avoidance_rank)
+            chosen = least_loaded(fresh, placed, missing) if fresh else min(left, key=self._failure_order)
             with self._cluster.starting(chosen.peer):
                 try:
                     node = await self._cluster.at(chosen.peer)
@@ -207,8 +209,8 @@ class Roaming:
                 except refusals as error:
                     self._record_failure(failed, left, chosen, error)
                     continue
-                if chosen.peer in self._avoided_peers:
-                    self._avoided_peers.remove(chosen.peer)
+                if chosen.peer in self._failed_peers:
+                    self._failed_peers.remove(chosen.peer)
                 self._cluster.started(self.process)
                 return self.process
         raise BrokenError(f"could not run on any of {len(failed)} nodes: {'; '.join(failed[:8])}")
@@ -246,13 +248,20 @@ class Roaming:
         """Record why a node could not run the program."""
         failed.append(f"{node.peer}: {error}")
         left.remove(node)
-        self._avoid_node(node.peer)
+        self._record_failed_node(node.peer)
 
-    def _avoid_node(self, peer: str) -> None:
+    def _record_failed_node(self, peer: str) -> None:
         self._cluster.forget(peer)
-        if peer in self._avoided_peers:
-            self._avoided_peers.remove(peer)
-        self._avoided_peers.append(peer)
+        if peer in self._failed_peers:
+            self._failed_peers.remove(peer)
+        self._failed_peers.append(peer)
 
-    def _avoidance_rank(self, node: Candidate) -> int:
-        return self._avoided_peers.index(node.peer)
+    def _failure_order(self, node: Candidate) -> int:
+        """Return a sort key that puts first the node that failed longest ago."""
+        return self._failed_peers.index(node.peer)
+
+
+Roaming = FailoverSpawner
+"""The former name of `FailoverSpawner`."""
+Seen = RemoteCluster
+"""The former name of `RemoteCluster`."""

@@ -33,9 +33,9 @@ class FailoverStore(Store):
         self._client = client
         self.scope = (prefix, read_only)
         self._session: Session | None = None
-        self._current()  # raises now if the store was not granted
+        self._store_of_current_session()  # raises now if the store was not granted
 
-    def _current(self) -> Store:
+    def _store_of_current_session(self) -> Store:
         if self._session is not (session := self._client.session):
             root, (prefix, read_only) = store_of(session), self.scope or ("", False)
             self._store = root.narrowed(prefix, read_only=read_only) if prefix or read_only else root
@@ -45,20 +45,20 @@ class FailoverStore(Store):
     @property
     def capability(self) -> StoreClient:  # type: ignore[override]  # read-only here
         """The store's capability on the current connection."""
-        return self._current().capability
+        return self._store_of_current_session().capability
 
     async def get(self, key: str) -> Item | None:
-        return await self._client.repeat(lambda _: self._current().get(key))
+        return await self._client.repeat(lambda _: self._store_of_current_session().get(key))
 
     async def revision(self) -> int:
-        return await self._client.repeat(lambda _: self._current().revision())
+        return await self._client.repeat(lambda _: self._store_of_current_session().revision())
 
     async def changes(self, prefix: str, since: int) -> tuple[list[Event], int]:
-        return await self._client.repeat(lambda _: self._current().changes(prefix, since))
+        return await self._client.repeat(lambda _: self._store_of_current_session().changes(prefix, since))
 
     async def commit(self, **transaction: Any) -> Committed:
         await self._client.reached()
-        return await self._current().commit(**transaction)
+        return await self._store_of_current_session().commit(**transaction)
 
     def narrowed(self, prefix: str = "", *, read_only: bool = False) -> Store:
         outer, was_read_only = self.scope or ("", False)

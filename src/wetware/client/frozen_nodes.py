@@ -53,7 +53,9 @@ async def disconnect_frozen_nodes(client: LoggedInClient) -> None:
         await asyncio.sleep(POLL_INTERVAL_SECONDS)
         logins = client.logins()
         silent = [
-            peer for peer, (_, connection) in logins.items() if connection.silence >= SUSPECT_AFTER_SECONDS
+            peer
+            for peer, (_, connection) in logins.items()
+            if connection.seconds_since_last_received >= SUSPECT_AFTER_SECONDS
         ]
         for peer in silent:
             witness = next((session for other, (session, _) in logins.items() if other not in silent), None)

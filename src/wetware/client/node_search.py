@@ -20,7 +20,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.base.backoff import ExponentialBackoff
-from wetware.capnp.rpc.giver_network import GiverNetwork
+from wetware.capnp.rpc.giver_network import GiverOnlyNetwork
 from wetware.cluster.keys.cluster_key import KeyRing
 from wetware.cluster.keys.identity import PeerId
 from wetware.cluster.keys.key_paths import account_key, cluster_key_path, load_ring
@@ -86,7 +86,7 @@ class NodeSearch:
         self._peers = peers
         self._ns = ns
         self._tls = Tls(self.key)
-        self._handoffs = GiverNetwork(self.key.peer.binary)
+        self._handoffs = GiverOnlyNetwork(self.key.peer.binary)
         self._directory = RuntimeDirectory() if runtime is None else runtime
         self._ring = ring
         self._members: dict[PeerId, list[Address]] = {}
@@ -104,7 +104,7 @@ class NodeSearch:
         self._members = found
 
     async def find(self, timeout: float, *, lost: PeerId | None = None) -> NodeLogin:  # noqa: ASYNC109 - the error lists what was tried
-        """Return the first node that accepts this account's login.
+        """Try the candidate nodes, and return a session on the first one that accepts this account's login.
 
         Args:
             timeout: the overall timeout in seconds.
@@ -205,7 +205,7 @@ class NodeSearch:
         return [self._ring, own] if address.is_loopback else [self._ring]
 
     async def _try_node(self, address: Address, expected: PeerId | None, ring: KeyRing) -> NodeLogin:
-        """Try one node.
+        """Connect to the node at one address, and try to log in.
 
         Raises:
             WetwareError: the node rejected this account. A failure to reach it is recorded for the final
@@ -213,7 +213,7 @@ class NodeSearch:
         """
         try:
             secured = await dial(address, self._tls, ring, self._ns, expected=expected)
-            connection = self._vat.adopt(secured.transport)
+            connection = self._vat.connect_transport(secured.transport)
             self._handoffs.attach(connection, secured.peer.peer.binary, peer_accepts=True)
             try:
                 session = await log_in(connection, self.key)

@@ -33,7 +33,7 @@ from wetware.capnp.client import Client, unbatched
 from wetware.capnp.pending import await_or_undo
 from wetware.capnp.rpc.exceptions import MAX_REASON_LENGTH, DisconnectedError, UnimplementedError
 from wetware.client.old_nodes import check_protocol_revision, check_total_limits_supported
-from wetware.client.remote_process import RemoteProcess, Started
+from wetware.client.remote_process import RemoteProcess, SpawnResponse
 from wetware.client.remote_site import RemoteSite
 from wetware.client.slow_requests import wait_while_alive
 from wetware.cluster.keys.identity import PeerId
@@ -258,7 +258,7 @@ class RemoteNode(RemoteWorkMethods):
     async def spawn_run(
         self, program: ProgramGiven, **spec: Unpack[RemoteSpawnSpec]
     ) -> RemoteProcess | EndedRun:
-        """Like `spawn`, but return the result in the same round trip if the process exits immediately."""
+        """Start a process like `spawn`. If it exits immediately, the same response carries its result."""
         return await self._spawn_checked(program, spec, soon=True)
 
     async def _spawn_checked(
@@ -290,7 +290,7 @@ class RemoteNode(RemoteWorkMethods):
         capabilities = with_network_capabilities(
             spec.get("capabilities"), spec.pop("http", None), spec.pop("tcp", None)
         )
-        site = None if spec.get("serve") is None else await self._reserve(spec["serve"])
+        site = None if spec.get("serve") is None else await self._reserve_listening_address(spec["serve"])
         capabilities |= approval_notifier_for(capabilities.values())
         spec["capabilities"] = capabilities if site is None else {**capabilities, SERVE_GRANT: site}
         link = spec.pop("link", None)  # linked afterwards, since the other process may be on any node
@@ -316,7 +316,7 @@ class RemoteNode(RemoteWorkMethods):
             answer.process.kill()
 
         try:
-            begun = await self.ask_patiently(await_or_undo(answer, kill))
+            begun = await self.await_slow_request(await_or_undo(answer, kill))
             if request.isolated and not begun.isolated:
                 raise LocalError(f"{self.name} is too old to isolate programs in operating-system processes")
             if soon and begun.end.info.cid:
@@ -326,11 +326,11 @@ class RemoteNode(RemoteWorkMethods):
                     process_info_from_wire(begun.end.info), bytes(begun.end.stdout), bytes(begun.end.stderr)
                 )
             if begun.has_started:
-                spawned = RemoteProcess(self, begun.process, Started.read(begun.started, self.peer))
+                spawned = RemoteProcess(self, begun.process, SpawnResponse.read(begun.started, self.peer))
             else:  # an older node
-                spawned = await self._process(begun.process)
+                spawned = await self._wrap_process_capability(begun.process)
             if (usage := spec.get("usage")) is not None:
-                spawned.count_in(usage)
+                spawned.add_usage_to(usage)
             if link is not None:
                 await spawned.link(link)
         except BaseException:  # the caller never gets a handle with which to kill it
@@ -340,7 +340,7 @@ class RemoteNode(RemoteWorkMethods):
             spawned.site = RemoteSite(site, self.ask)
         return spawned
 
-    async def _reserve(self, serve: str | Serve | None) -> Site:
+    async def _reserve_listening_address(self, serve: str | Serve | None) -> Site:
         """Reserve a listening address on the node."""
         from wetware.serving.core.addresses import command_that_grants
         from wetware.serving.settings import Serve
@@ -409,7 +409,7 @@ class RemoteNode(RemoteWorkMethods):
         if program is None:
             program = await program_with_packages(packages, imports)
         cid, source = await _cid_and_source(program)
-        prepared = await self.ask_patiently(self.executor.prepare(cid=cid.binary, source=source))
+        prepared = await self.await_slow_request(self.executor.prepare(cid=cid.binary, source=source))
         if prepared.problem:
             raise NotRunnableError([RemoteError(prepared.problem[:MAX_REASON_LENGTH])])
         if compiles:
@@ -420,7 +420,7 @@ class RemoteNode(RemoteWorkMethods):
 
         Raises `RemoteError` if it does not exist or is not visible.
         """
-        return await self._process(self.executor.find(pid=pid).process)
+        return await self._wrap_process_capability(self.executor.find(pid=pid).process)
 
     async def ps(self) -> list[ProcessInfo]:
         """Return the live processes that the session can see, ordered by pid."""
@@ -486,7 +486,7 @@ class RemoteNode(RemoteWorkMethods):
         return Pool(SingleNodeProvider(self), per_node_concurrency=per_node_concurrency)
 
     async def repeat(self, question: Callable[[RemoteNode], Awaitable[T]]) -> T:
-        """Send a request to this node, once.
+        """Call `question` with this node, and return its result. The request is never retried.
 
         This mirrors `ClusterClient.repeat`, which repeats the request on another node after a failure.
         """
@@ -505,7 +505,7 @@ class RemoteNode(RemoteWorkMethods):
                 node=self.name,
             ) from None
 
-    async def ask_patiently(self, question: Awaitable[T]) -> T:
+    async def await_slow_request(self, question: Awaitable[T]) -> T:
         """Await a slow request, such as a compilation, without a fixed timeout.
 
         The wait continues for as long as the node still answers other requests.
@@ -517,7 +517,7 @@ class RemoteNode(RemoteWorkMethods):
             await self.ask(self.executor.find(pid=0))
         log.info("%s is still preparing the program after %.0f s", self.name, waited)
 
-    async def _process(self, capability: ProcessClient) -> RemoteProcess:
+    async def _wrap_process_capability(self, capability: ProcessClient) -> RemoteProcess:
         """Wrap a process capability, which may still be a promise. This takes one round trip."""
         return RemoteProcess(
             self, capability, process_info_from_wire((await self.ask(capability.info())).info)

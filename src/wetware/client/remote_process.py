@@ -33,10 +33,10 @@ if TYPE_CHECKING:
     from wetware.spawn.process_info import ProcessInfo
     from wetware.spawn.usage import Usage
 
-__all__ = ["RemoteProcess", "Started"]
+__all__ = ["RemoteProcess", "SpawnResponse"]
 
 
-class Started(NamedTuple):
+class SpawnResponse(NamedTuple):
     """The identity of a new process, and its exit reason if it had exited when its node responded."""
 
     pid: int
@@ -45,7 +45,7 @@ class Started(NamedTuple):
     reason: ExitReason | None
 
     @classmethod
-    def read(cls, wire: WireStarted, peer: str) -> Started:
+    def read(cls, wire: WireStarted, peer: str) -> SpawnResponse:
         """Decode the response of the node with this peer id."""
         reason = reason_of(wire.reason, peer) if wire.has_reason else None
         return cls(wire.pid, Cid(bytes(wire.cid)), wire.time / 1000, reason)
@@ -65,7 +65,9 @@ class RemoteProcess(ProcessHandle):
         site: the program's HTTP endpoint, if it was spawned with `serve`.
     """
 
-    def __init__(self, node: RemoteNode, capability: ProcessClient, info: ProcessInfo | Started) -> None:
+    def __init__(
+        self, node: RemoteNode, capability: ProcessClient, info: ProcessInfo | SpawnResponse
+    ) -> None:
         super().__init__(capability, node.ask)
         self.node = node
         self.capability = self.client
@@ -74,7 +76,7 @@ class RemoteProcess(ProcessHandle):
         self.created = info.created
         self.reason: ExitReason | None = None
         self.site: RemoteSite | None = None
-        self._reported = info.reason if isinstance(info, Started) else None
+        self._reported = info.reason if isinstance(info, SpawnResponse) else None
         self._share: RemoteUsage | None = None
         self._end: asyncio.Task[ExitReason] | None = None
         self._waiting = 0
@@ -138,7 +140,7 @@ class RemoteProcess(ProcessHandle):
             self._share.apply_totals(info.usage)
         return info
 
-    def count_in(self, usage: Usage) -> None:
+    def add_usage_to(self, usage: Usage) -> None:
         """Add the resources that the process and its descendants use to `usage`."""
         self._share = RemoteUsage(usage, self.info)
 
@@ -147,6 +149,6 @@ class RemoteProcess(ProcessHandle):
 
 
 def _as_capability(process: Any) -> Any:
-    """Return the capability of a local `Process`, and anything else unchanged."""
+    """Convert a local `Process` to its capability. Return any other value unchanged."""
     # Not `isinstance`: importing `Process` would load the engine into every client.
     return process.client if hasattr(process, "fiber") else process

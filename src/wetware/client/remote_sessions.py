@@ -111,6 +111,6 @@ class RemoteSessions:
     async def _call_without_timeout(self, question: Awaitable[Any]) -> Any:
         """Wait for a response with no timeout, since the node may first have to fetch the saved session."""
         try:
-            return await self._node.ask_patiently(question)
+            return await self._node.await_slow_request(question)
         except UnimplementedError:
             raise LocalError(f"{self._node.name} is too old to save sessions for remote clients") from None

@@ -31,7 +31,14 @@ import logging
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, Protocol, Self
 
-from wetware.client.core.supervision import Backoff, Finished, GaveUp, Start, Stop, Supervision
+from wetware.client.core.supervision import (
+    Backoff,
+    GaveUp,
+    StartChild,
+    StopChild,
+    Supervision,
+    SupervisionFinished,
+)
 from wetware.errors import BrokenError, LocalError, WetwareError
 from wetware.process.reasons import Exited
 
@@ -119,7 +126,7 @@ class Supervisor:
         self._begun: set[str] = set()
         self._events: asyncio.Queue[Callable[[float], list[Instruction]]] = asyncio.Queue()
         self._task: asyncio.Task[None] | None = None
-        self._outcome: Finished | GaveUp | None = None
+        self._outcome: SupervisionFinished | GaveUp | None = None
         self._changed = asyncio.Event()
         self._complete = False
         self._unexpected_error: Exception | None = None
@@ -190,7 +197,7 @@ class Supervisor:
             async with asyncio.TaskGroup() as tasks:
                 self._events.put_nowait(self._core.begin)
                 while self._outcome is None:
-                    happened = await self._next(loop)
+                    happened = await self._next_event(loop)
                     for instruction in happened(loop.time()):
                         self._execute_instruction(instruction, tasks)
                     self._complete = self._core.all_running and self._events.empty()
@@ -205,7 +212,7 @@ class Supervisor:
         self._changed.set()
         self._changed = asyncio.Event()
 
-    async def _next(self, loop: asyncio.AbstractEventLoop) -> Callable[[float], list[Instruction]]:
+    async def _next_event(self, loop: asyncio.AbstractEventLoop) -> Callable[[float], list[Instruction]]:
         """Wait for the next event for the state machine.
 
         If its deadline comes first, return a timer event.
@@ -219,13 +226,13 @@ class Supervisor:
 
     def _execute_instruction(self, instruction: Instruction, tasks: asyncio.TaskGroup) -> None:
         match instruction:
-            case Start(name):
+            case StartChild(name):
                 life = self._child_runs[name] = _ChildRun(self, self._children[name])
                 tasks.create_task(life.run(), name=f"child {name}")
-            case Stop(name):
+            case StopChild(name):
                 self.tell(f"{name} is stopped")
                 self._child_runs[name].stop()
-            case Finished() | GaveUp():
+            case SupervisionFinished() | GaveUp():
                 self._outcome = instruction
                 if isinstance(instruction, GaveUp):
                     self.tell(f"gave up: {instruction.why}")
@@ -244,7 +251,10 @@ class Supervisor:
         self._events.put_nowait(lambda now: self._core.started(name, now))
 
     def ended(self, name: str, why: str, *, normal: bool, mistake: Exception | None = None) -> None:
-        """Report that a child has exited or failed to start. `mistake` is an unexpected start error."""
+        """Report that a child has exited or failed to start.
+
+        If starting the child raised an unexpected exception, `mistake` is that exception.
+        """
         self.running.pop(name, None)
         self._complete = False
         self.tell(f"{name} {why}")

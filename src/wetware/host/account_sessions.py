@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError, RemoteError, WetwareError
 from wetware.host.cluster_services import ClusterServices
-from wetware.host.extension import errors_logged
+from wetware.host.extension import log_extension_errors
 from wetware.host.peering import PeeringServer
 from wetware.schema.core_capnp import Session
 from wetware.services.blobs.core.access import Principal
@@ -102,7 +102,7 @@ class AccountSessions:
         """Let the node's extensions restrict a capability, and return the restricted capability."""
         given = capability
         for extension in self._guests().extensions:
-            capability = extension.restrict(account, grant, name, capability)
+            capability = extension.restrict_capability(account, grant, name, capability)
         # Without this, a node that runs without the feature would ignore the rules and grant everything.
         if name in grant.leashes and given is not None and capability is given:
             raise LocalError(
@@ -122,11 +122,11 @@ class AccountSessions:
         previous = copy.copy(self._policy)
         self._policy.update(policy)
         for extension in self._guests().extensions:
-            with errors_logged(extension, "policy_changed"):
+            with log_extension_errors(extension, "policy_changed"):
                 extension.policy_changed(previous)
 
     def blob_rights(self, account: str) -> BlobRights:
-        """Return an account's current rights to blobs.
+        """Return the blob permissions that the current policy gives an account.
 
         An account that may not log in can read only its own blobs.
         """

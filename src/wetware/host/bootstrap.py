@@ -25,7 +25,7 @@ __all__ = ["NothingOfferedError", "Offer"]
 
 
 class NothingOfferedError(BrokenError):
-    """The process has ended, so its exported capability is no longer available.
+    """A capability was requested from a process that has ended, and so no longer exports one.
 
     Attributes:
         reason: the exit reason of the process.
@@ -49,7 +49,7 @@ class Offer:
         self.capability: Client | None = None
         self._waiting: list[asyncio.Future[Client | ExitReason]] = []
 
-    def give(self, capability: Client | None) -> None:
+    def set_capability(self, capability: Client | None) -> None:
         """Set the capability that the process exports, or withdraw it by passing None."""
         self.capability = capability
         if capability is not None:
@@ -57,7 +57,7 @@ class Offer:
                 if not answer.done():
                     answer.set_result(capability)
 
-    async def take(self, process: Process) -> Client:
+    async def wait_for_capability(self, process: Process) -> Client:
         """Wait until the process exports a capability, and return it. See `Process.capability`."""
         if self.capability is not None and process.entry.live:
             return self.capability

@@ -76,7 +76,7 @@ class ClientSession:
         self._narrowed_sessions: weakref.WeakSet[ClientSession] = weakref.WeakSet()
 
     def narrowed(self) -> ClientSession:
-        """Return a new session for the same account, with access only to processes spawned through it."""
+        """Return a new session for the same account, which can access only the processes that it spawns."""
         inner = ClientSession(self.account, self.owner, self.limits, self.blobs)
         inner.revoked = self.revoked
         self._narrowed_sessions.add(inner)
@@ -94,7 +94,7 @@ class ClientSession:
             inner.revoke(why)
 
     # --- processes ---
-    def spawned(self, process: Process, *, detached: bool) -> None:
+    def record_spawned_process(self, process: Process, *, detached: bool) -> None:
         """Record a process that was spawned through this session."""
         self._holders[process] = None if detached else 0
 

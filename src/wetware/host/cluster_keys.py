@@ -64,7 +64,7 @@ class ClusterKeys:
         return self.given or KeyRing(self.own)
 
     @property
-    def accepted(self) -> KeyRing:
+    def accepted_keys(self) -> KeyRing:
         """The keys that can open a connection to this node.
 
         This includes the run-time directory's key, because only the node's own user can read it.

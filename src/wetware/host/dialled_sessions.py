@@ -40,12 +40,12 @@ class _SessionMembrane(Membrane):
         super().__init__()
         self._peer = peer.binary
 
-    def cross(self, cap: Cap, *, inward: bool) -> Cap:
+    def wrap_or_unwrap(self, cap: Cap, *, inward: bool) -> Cap:
         if not inward and isinstance(cap, ImportCap) and cap.connection is not None:
             handoff = cap.connection.handoff
             if handoff is not None and handoff.peer == self._peer:
                 return cap  # otherwise the other node would get a proxy for its own object
-        return super().cross(cap, inward=inward)
+        return super().wrap_or_unwrap(cap, inward=inward)
 
 
 class DialledSessions:

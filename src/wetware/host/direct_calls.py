@@ -133,7 +133,7 @@ class DirectCalls:
                 return False
             self._calls[number] = call = _Call(number, name, target, method, arguments)
             self._queued.append(call)
-        self._schedule(waker)
+        self._schedule_delivery(waker)
         return True
 
     def take_reply(self, waker: Waker, number: int) -> str | None:
@@ -146,7 +146,7 @@ class DirectCalls:
             self._unread_bytes -= len(reply)
             self.replies_read += 1
         if self._queued:
-            self._schedule(waker)
+            self._schedule_delivery(waker)
         return reply
 
     def oldest_answered_call(self, waker: Waker) -> int | None:
@@ -164,9 +164,9 @@ class DirectCalls:
             call.is_cancelled = True
             self._unread_bytes -= len(self._replies.pop(number, ""))
             self._cancelled.append(call)
-        self._schedule(waker)
+        self._schedule_delivery(waker)
 
-    def _schedule(self, waker: Waker) -> None:
+    def _schedule_delivery(self, waker: Waker) -> None:
         if not self._is_scheduled:
             self._is_scheduled = True
             waker.call_on_loop(self.deliver)
@@ -247,10 +247,10 @@ class DirectCalls:
         if calls or clients:
             # Later, because this runs the callee's code, which may use the process table. With `call_soon`,
             # the loop would look busy, which sends the next run to another thread.
-            asyncio.get_running_loop().call_later(0, _release, calls, clients)
+            asyncio.get_running_loop().call_later(0, _cancel_calls_and_drop_clients, calls, clients)
 
 
-def _release(calls: Sequence[_Call], clients: list[HostObject]) -> None:
+def _cancel_calls_and_drop_clients(calls: Sequence[_Call], clients: list[HostObject]) -> None:
     _cancel_all(calls)
     clients.clear()
 

@@ -45,7 +45,7 @@ from wetware.process.stimuli import Kill, Released, ShutdownAll, Spawn, Started,
 from wetware.process.table import ProcessTable
 from wetware.services.outbound.grants import guest_network_for
 from wetware.spawn.process_info import ProcessInfo
-from wetware.spawn.waiting import deadline_excluding_approvals
+from wetware.spawn.waiting import deadline_excluding_approval_waits
 from wetware.wasm.engine import Engine
 from wetware.wasm.fiber import Fiber
 from wetware.wasm.limits import Limits
@@ -141,7 +141,10 @@ class Executor:
                 return self.start(plan)
             except LimitError as error:
                 until = until or time.monotonic() + CAPACITY_WAIT_SECONDS
-                waits = error.limit in ("maps", "processes", NODE_MEMORY_LIMIT_NAME) and self.expects_exits
+                waits = (
+                    error.limit in ("maps", "processes", NODE_MEMORY_LIMIT_NAME)
+                    and self.is_any_process_likely_to_exit_soon
+                )
                 if not waits or time.monotonic() >= until:
                     raise
             await asyncio.sleep(0.001)
@@ -176,12 +179,12 @@ class Executor:
             outputs.append(self._streams.output(plan.get("stderr", "inherit"), 2, writer))
             process = Process(self, plan, stdin, outputs[0], outputs[1], channel)
             process.above = self._ancestor_usages(plan)
-            fiber = self._fiber(process, plan, limits, (stdin, outputs[0], outputs[1]))
+            fiber = self._create_fiber(process, plan, limits, (stdin, outputs[0], outputs[1]))
             fiber.committed, fiber.counted = committed, counted
             capabilities = plan.get("capabilities")
             if capabilities:  # each process has its own names and sockets
                 fiber.network = guest_network_for(capabilities, process.usages)
-                fiber.deadline = deadline_excluding_approvals(limits.deadline, capabilities.values())
+                fiber.deadline = deadline_excluding_approval_waits(limits.deadline, capabilities.values())
                 # A trace lists the messages on the connection, so a traced process must send its calls there.
                 if connect is not None and isinstance(fiber, Fiber) and not plan.get("trace"):
                     fiber.calls = process.open_direct_calls(capabilities)
@@ -199,11 +202,11 @@ class Executor:
             fiber.budgets = self.table.budgets(spawn)
             self._scheduler.signal_mask.wrap_new_handlers()
             with self._scheduler.signal_mask:  # a signal handler raising here would leak the reservation
-                self._reserve(fiber)
+                self._reserve_memory(fiber)
                 try:
                     if FileOutput in (type(outputs[0]), type(outputs[1])):
                         self._open_output_files(spawn, outputs)
-                    self._begin(spawn)
+                    self._add_to_process_table(spawn)
                 except BaseException:
                     self._release_reservation(fiber)
                     raise
@@ -222,7 +225,7 @@ class Executor:
         return process
 
     def run_now(self, wake: Callable[[], object] | None = None) -> None:
-        """Call `wake`, and run the processes that are ready for this thread. See `Scheduler.run_now`."""
+        """Call the function `wake`, then run the ready processes on this thread. See `Scheduler.run_now`."""
         check_recursion_headroom()
         self._scheduler.run_now(wake)
 
@@ -243,7 +246,7 @@ class Executor:
                 found |= dict.fromkeys(process.usages)
         return tuple(found)
 
-    def _fiber(
+    def _create_fiber(
         self, process: Process, plan: SpawnPlan, limits: Limits, streams: tuple[Input, Output, Output]
     ) -> Fiber | IsolatedGuest:
         """Create the engine's execution context (fiber) for a new process."""
@@ -255,7 +258,7 @@ class Executor:
             wasi = WasiSetup(words, plan.get("env"), dirs)
         fiber: Fiber | IsolatedGuest
         if isolated is None:
-            fiber = self._ahead.fiber(program, limits, streams, wasi, process)
+            fiber = self._ahead.take_or_create_fiber(program, limits, streams, wasi, process)
         else:
             from wetware.wasm.isolation.guest import IsolatedGuest  # most nodes never need it
 
@@ -265,7 +268,7 @@ class Executor:
             fiber.attach_request_stream(requests, plan.get("application", ""))
         return fiber
 
-    def _reserve(self, fiber: Fiber | IsolatedGuest) -> None:
+    def _reserve_memory(self, fiber: Fiber | IsolatedGuest) -> None:
         """Atomically reserve the memory maps and the memory that a process may need.
 
         Raises `LimitError`.
@@ -323,13 +326,13 @@ class Executor:
         if process.executor is not self:
             raise LocalError(f"process {process.pid} runs on another node; use a process of this node")
 
-    def _begin(self, spawn: Spawn) -> None:
+    def _add_to_process_table(self, spawn: Spawn) -> None:
         if self._handling:  # pragma: no cover - no instruction spawns a process
             raise RuntimeError(
                 "cannot spawn while the executor is in the middle of another update of its process table"
             )
         self._execute(self.table.handle(spawn))
-        self._drain_stimulus_queue()
+        self._handle_queued_events()
 
     # --- the table and the engine ---
     def apply(self, stimulus: Stimulus) -> None:
@@ -342,9 +345,9 @@ class Executor:
             if instructions:
                 self._execute(instructions)
             if self._stimuli and not self._handling:
-                self._drain_stimulus_queue()
+                self._handle_queued_events()
 
-    def _drain_stimulus_queue(self) -> None:
+    def _handle_queued_events(self) -> None:
         stimuli, handle = self._stimuli, self.table.handle
         self._handling = True
         try:
@@ -401,9 +404,9 @@ class Executor:
         if reason is None:
             self._stimuli.append(Started(entry))
         else:
-            self._ended(fiber, entry, reason)
+            self._on_process_ended(fiber, entry, reason)
 
-    def _ended(self, fiber: Fiber | IsolatedGuest, entry: Entry, reason: ExitReason) -> None:
+    def _on_process_ended(self, fiber: Fiber | IsolatedGuest, entry: Entry, reason: ExitReason) -> None:
         self.exits["error" if isinstance(reason, Exited) and reason.code else reason.kind] += 1
         entry.cpu_seconds = fiber.cpu_ns / 1e9
         entry.memory_bytes = fiber.memory_bytes
@@ -423,12 +426,12 @@ class Executor:
         if fiber.owner is None and isinstance(fiber, Fiber):
             self._ahead.ended(fiber)
             return
-        self._ended(fiber, fiber.owner.entry, reason)
-        self._drain_stimulus_queue()
+        self._on_process_ended(fiber, fiber.owner.entry, reason)
+        self._handle_queued_events()
 
     # --- queries ---
     @property
-    def expects_exits(self) -> bool:
+    def is_any_process_likely_to_exit_soon(self) -> bool:
         """Whether any process is likely to exit soon: it has used little CPU time and is not blocked."""
         return any(_is_short_lived(_process_of_entry(entry).fiber) for entry in self.table)
 

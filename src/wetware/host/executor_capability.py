@@ -113,7 +113,7 @@ class ExecutorFacade(Executor_Server):
         if self.client_session is not None:
             self.client_session.release_executor()
 
-    async def _load(self, source: bytes | Cid, elsewhere: BytecodeCache | None = None) -> Program:
+    async def _load_program(self, source: bytes | Cid, elsewhere: BytecodeCache | None = None) -> Program:
         """Load a program that the caller has uploaded or identified by CID.
 
         Compilations run one at a time and can be cancelled. A program that is already loaded is returned
@@ -214,7 +214,7 @@ class ExecutorFacade(Executor_Server):
         """
 
         async def begin() -> ProcessFacade:
-            program = await self._load(source)
+            program = await self._load_program(source)
             isolated = await self.worker_code_if_isolated(program, asked=False)
             if self.root is None or not self.root.numbered:
                 return self._start(program, isolated, session, ppid, args)
@@ -235,7 +235,7 @@ class ExecutorFacade(Executor_Server):
             raise
 
     async def _await_session(self, process: Process) -> None:
-        """Release the start lock once the process requests its session or exits, or after a timeout.
+        """Delay the next spawn until this process requests its session or exits, or a timeout expires.
 
         This spaces out process starts, as the Go middleware does by compiling each program on every start.
         Its crawler depends on that delay: if several members join a Raft group at once, all but one are
@@ -324,9 +324,9 @@ class ExecutorFacade(Executor_Server):
             program = await self._resumed_program(request)
         elif (requested := request.program).which == "cid":
             source = request.source if "source" in given else None
-            program = await self._load(Cid(bytes(requested.cid)), source or None)
+            program = await self._load_program(Cid(bytes(requested.cid)), source or None)
         else:
-            program = await self._load(bytes(requested.bytecode))
+            program = await self._load_program(bytes(requested.bytecode))
         if link and self.root is None:
             raise LocalError(
                 "cannot link: the caller is not a process of this node; use `Process.link` after spawning"
@@ -372,7 +372,7 @@ class ExecutorFacade(Executor_Server):
 
     async def prepare(self, *, cid: Any, source: BytecodeCache, context: Any) -> Any:
         try:
-            await self._load(Cid(bytes(cid)), source or None)
+            await self._load_program(Cid(bytes(cid)), source or None)
         except NotRunnableError as problem:
             return {"problem": str(problem)}
         return {}

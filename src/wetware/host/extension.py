@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from wetware.host.process import Process
     from wetware.host.spawn_plan import SpawnPlan
 
-__all__ = ["ClusterContext", "Extension", "create_extension", "errors_logged"]
+__all__ = ["ClusterContext", "Extension", "create_extension", "log_extension_errors"]
 
 log: Final = logging.getLogger("wetware.extensions")
 
@@ -112,8 +112,8 @@ class Extension:
         """
         return {}
 
-    def restrict(self, account: PeerId, grant: Grant, name: str, capability: Any) -> Any:
-        """Return a capability of a new session, wrapped if this feature restricts it."""
+    def restrict_capability(self, account: PeerId, grant: Grant, name: str, capability: Any) -> Any:
+        """Restrict a capability that is being added to a new session. By default, return it unchanged."""
         return capability
 
     def peer_capability(self, method: str, account: PeerId) -> Server | None:
@@ -147,7 +147,10 @@ class Extension:
         return ()
 
     def policy_changed(self, previous: Policy) -> None:
-        """Apply a reloaded policy. Accounts that lose a capability have already been revoked."""
+        """Apply a reloaded policy.
+
+        By the time of this call, the node has revoked the access of every account that lost a capability.
+        """
 
     def keys_changed(self, keys: KeyRing) -> None:
         """Apply rotated cluster keys."""
@@ -178,7 +181,7 @@ def create_extension(factory: Callable[[Guests], Extension], guests: Guests) -> 
 
 
 @contextlib.contextmanager
-def errors_logged(extension: Extension, method: str) -> Iterator[None]:
+def log_extension_errors(extension: Extension, method: str) -> Iterator[None]:
     """Log an error of an extension's method instead of raising it, so that the remaining steps still run."""
     try:
         yield

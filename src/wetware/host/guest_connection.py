@@ -137,7 +137,7 @@ class GuestConnection:
         self._pause_delivered = False  # whether the last event delivered was a pause
         self._grace: asyncio.TimerHandle | None = None  # suspends a guest that does not pause itself
         self._backpressured = False  # whether the channel is paused by backpressure from the connection
-        channel.receive(self._on_guest_data, self._ended)
+        channel.receive(self._on_guest_data, self._on_channel_closed)
 
     # --- bytes ---
     def _on_guest_data(self, content: bytes) -> None:
@@ -153,7 +153,7 @@ class GuestConnection:
             self._connection.trace(self._trace)
             self._connection.link.peer.connection.answers.watch = self._count_call
             self._pipe = pipe
-        if not pipe.feed(content) and not pipe.at_end:
+        if not pipe.feed(content) and not pipe.has_ended:
             self._backpressured = True
             self._channel.pause()
 
@@ -181,7 +181,7 @@ class GuestConnection:
         pipe = self._pipe
         if pipe is None or self._closed:
             return
-        if pipe.at_end:
+        if pipe.has_ended:
             self._end()
         elif pipe.waiting > GUEST_CONNECTION_OPTIONS.limits.send_bytes + SEND_MARGIN_BYTES:
             # The excess consists of rejections and echoes of unknown messages, which no other limit counts.
@@ -193,7 +193,7 @@ class GuestConnection:
             self._backpressured = False
             self._channel.resume()
 
-    def _ended(self) -> None:
+    def _on_channel_closed(self) -> None:
         """Called when the guest has exited or has closed its end of the channel."""
         if self._pipe is not None:
             self._pipe.end("the guest has closed its connection")
@@ -207,7 +207,7 @@ class GuestConnection:
         self._closed = True
         self._channel.close()
         self.session = Session.new()
-        self.process.offer.give(None)
+        self.process.offer.set_capability(None)
         self.unregister_event_handler()
         if self._connection is not None:
             error = self._connection.link.peer.connection.exceeded
@@ -221,7 +221,7 @@ class GuestConnection:
     def provide(self, capability: Client | None) -> None:
         """Set the capability that the guest exports, or withdraw it by passing None."""
         if not self._closed:
-            self.process.offer.give(capability or None)
+            self.process.offer.set_capability(capability or None)
 
     def handle(self, events: Events | None) -> None:
         """Register the guest's event handler, or unregister it with None."""

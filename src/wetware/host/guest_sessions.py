@@ -23,7 +23,7 @@ from wetware.cluster.net.view import DeniedViewServer
 from wetware.errors import WetwareError
 from wetware.host.client_session import ClientSession
 from wetware.host.executor_capability import ExecutorFacade, ProcessFacade
-from wetware.host.extension import errors_logged
+from wetware.host.extension import log_extension_errors
 from wetware.host.guest_connection import GUEST_CONNECTION_OPTIONS, GuestConnection
 from wetware.host.process import Process
 from wetware.host.remote_nodes import RemoteNodes
@@ -108,7 +108,7 @@ class Guests:
         self.blobs = blobs
         self.states: Callable[[str, int | None], Any] | None = None
         self._vat = Vat(options=GUEST_CONNECTION_OPTIONS, max_connections=1 << 20)
-        self.remote_nodes = RemoteNodes(executor, self._run, blobs, self._vat)
+        self.remote_nodes = RemoteNodes(executor, self._start_task_ignoring_errors, blobs, self._vat)
         self.cap_store: NodeCapStore[PeerId] = NodeCapStore()
         self.channels: NodeChannels[PeerId] = NodeChannels()
         self.extensions: list[Extension] = []
@@ -159,7 +159,7 @@ class Guests:
         self.channels.revoke(account, why)
         self.blobs.revoke(account, why)
         for extension in self.extensions:
-            with errors_logged(extension, "revoke"):
+            with log_extension_errors(extension, "revoke"):
                 extension.revoke(account, why)
         self.remote_nodes.revoke(account, why)
         self.end_processes(account, why)
@@ -203,7 +203,7 @@ class Guests:
     def attach(
         self, process: Process, session: Session_Builder, trace: Callable[[str], None] | None = None
     ) -> None:
-        """Create a process's RPC connection, unless its spawner has taken the channel for raw bytes.
+        """Create a process's RPC connection, unless the spawner uses its channel as a raw byte stream.
 
         `trace` is called with one line per message.
         """
@@ -214,7 +214,7 @@ class Guests:
                 self._vat,
                 session,
                 lambda: ProcessFacade(ExecutorFacade(self, process), process),
-                self._run,
+                self._start_task_ignoring_errors,
                 trace,
             )
 
@@ -226,7 +226,7 @@ class Guests:
         detached: bool = False,
         volumes: Sequence[tuple[str, VolumeServer]] = (),
     ) -> Process:
-        """Spawn a process on behalf of the executor capability `view`.
+        """Spawn a process on behalf of a caller. `view` is the executor capability that the caller used.
 
         The process gets the capabilities in `plan` and the given volumes.
         """
@@ -260,9 +260,9 @@ class Guests:
         # For a web application, `process` is the leader, which outlives the request workers.
         self._in_use.record_mounts(process, dirs)
         if held := [volume for _, volume in volumes if volume.KEEP_UNTIL_PROCESS_EXITS]:
-            self._run(partial(_hold_volumes, held, process))
+            self._start_task_ignoring_errors(partial(_hold_volumes, held, process))
         if client_session is not None:
-            client_session.spawned(process, detached=detached)
+            client_session.record_spawned_process(process, detached=detached)
             if detached:
                 self._retain_detached_process(process, client_session.owner)
         return process
@@ -284,7 +284,7 @@ class Guests:
             await process.monitor()
             following.cancel()
 
-        self._run(follow_until_exit)
+        self._start_task_ignoring_errors(follow_until_exit)
 
     def _retain_detached_process(self, process: Process, owner: Owner | None) -> None:
         """Retain a detached process's exit reason and output, evicting the oldest retained ones if needed."""
@@ -329,13 +329,15 @@ class Guests:
             reason = await process.monitor()
             await handler.ended(reason=ExitReason.new(**exit_reason_fields(reason)))
 
-        self._run(notify)
+        self._start_task_ignoring_errors(notify)
 
     def _deliver_pause_or_resume(self, process: Process, pause: bool) -> None:
         if process.connection is not None:
             process.connection.deliver(paused=pause)
 
-    def _run(self, work: Callable[[], Coroutine[Any, Any, None]]) -> asyncio.Task[None]:
+    def _start_task_ignoring_errors(
+        self, work: Callable[[], Coroutine[Any, Any, None]]
+    ) -> asyncio.Task[None]:
         async def run_ignoring_errors() -> None:
             with contextlib.suppress(WetwareError):  # a guest's handler that fails harms only that guest
                 await work()
@@ -343,7 +345,7 @@ class Guests:
         return self.create_task(run_ignoring_errors())
 
     def create_task(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
-        """Run a coroutine in a task that is cancelled when this object closes."""
+        """Run a coroutine in a background task, which `close` cancels."""
         task = asyncio.get_running_loop().create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
@@ -352,13 +354,13 @@ class Guests:
     async def drain(self) -> None:
         """Let the extensions finish the requests in progress."""
         for extension in reversed(self.extensions):
-            with errors_logged(extension, "drain"):
+            with log_extension_errors(extension, "drain"):
                 await extension.drain()
 
     async def stop(self) -> None:
         """Make the extensions stop starting processes. Call this before `Executor.close`."""
         for extension in reversed(self.extensions):
-            with errors_logged(extension, "stop"):
+            with log_extension_errors(extension, "stop"):
                 await extension.stop()
 
     async def close(self) -> None:
@@ -367,7 +369,7 @@ class Guests:
         await self.blobs.close()
         await self.cap_store.stop_sharing_names()
         for extension in reversed(self.extensions):
-            with errors_logged(extension, "close"):
+            with log_extension_errors(extension, "close"):
                 await extension.close()
         self.cap_store.close()
         for task in self._tasks:

@@ -30,7 +30,7 @@ from wetware.capnp.rpc.core.promise import PromiseCap
 from wetware.capnp.rpc.core.remote import ImportCap
 from wetware.capnp.rpc.delegations import Delegations
 from wetware.capnp.rpc.exceptions import DisconnectedError
-from wetware.capnp.rpc.giver_network import GiverNetwork
+from wetware.capnp.rpc.giver_network import GiverOnlyNetwork
 from wetware.capnp.rpc.membrane import unwrap_membranes
 from wetware.capnp.rpc.transport import StreamLink
 from wetware.capnp.server_base import ServerBase
@@ -55,7 +55,7 @@ RETRY_INTERVAL_SECONDS: Final = 10.0
 """How long to wait after a failed connection attempt before dialling the same host for another handoff."""
 
 
-class NodeHandoffs(GiverNetwork):
+class NodeHandoffs(GiverOnlyNetwork):
     """A node's `Network` for three-party handoff, in which a capability is passed between nodes.
 
     The node can take each role: the giver passes the capability on, the host serves its object, and the
@@ -96,14 +96,14 @@ class NodeHandoffs(GiverNetwork):
     # --- authority ---
     def allows_giver(self, giver: bytes) -> bool:
         """Return whether an account may hand off capabilities. Tenants and denied accounts may not."""
-        grant = self._grant(giver)
+        grant = self._grant_of_account(giver)
         return grant is not None and (not grant.tenant or "exec" in grant)
 
     def allows_recipient(self, recipient: bytes) -> bool:
         """Return whether another node may log in to this node."""
-        return self._grant(recipient) is not None
+        return self._grant_of_account(recipient) is not None
 
-    def _grant(self, account: bytes) -> Grant | None:
+    def _grant_of_account(self, account: bytes) -> Grant | None:
         peer = _peer_id(account)
         return None if peer is None else self._policy.grant_of(peer)
 
@@ -128,7 +128,7 @@ class NodeHandoffs(GiverNetwork):
         """
         return self._delegations.delegate(cap, giver)
 
-    def accepted(self, cap: Cap, giver: bytes) -> None:
+    def on_handoff_accepted(self, cap: Cap, giver: bytes) -> None:
         """Record which account handed off an imported capability, so that `revoke` can find it."""
         if isinstance(cap, ImportCap):
             self._givers[cap] = giver
@@ -145,7 +145,7 @@ class NodeHandoffs(GiverNetwork):
 
     # --- reconnection ---
     def is_resumable(self, cap: Cap) -> bool:
-        """Return whether to retain a handed-off local object after the node that imported it disconnects."""
+        """Return whether a handed-off local object is kept for its recipient after a disconnection."""
         end = unwrap_membranes(cap)
         return (
             isinstance(end, LocalCap)
@@ -155,10 +155,10 @@ class NodeHandoffs(GiverNetwork):
             and type(end.server).released is ServerBase.released
         )
 
-    def resumed(self, old: ImportCap) -> None:
+    def on_import_resumed(self, old: ImportCap) -> None:
         """Record that the import which replaced `old` after a reconnection has the same giver as `old`."""
         if (giver := self._givers.get(old)) is not None:
-            self.accepted(old.resolved(), giver)
+            self.on_handoff_accepted(old.resolved(), giver)
 
     # --- reaching a host ---
     def connect(self, host: bytes, done: Callable[[Tables | None], None]) -> None:
@@ -219,7 +219,7 @@ async def fetch_export_by_handoff(process: Process, host: bytes) -> Client | Non
         The capability if it is now connected directly to `host`. Otherwise None, for example if one of the
             nodes is too old for handoff.
     """
-    holder = _peer_of(process)
+    holder = _peer_hosting(process)
     if holder is None or holder == host:
         return None
     try:
@@ -231,10 +231,10 @@ async def fetch_export_by_handoff(process: Process, host: bytes) -> Client | Non
         ended = asyncio.Event()
         pending.watch(asyncio.Event.set, ended)
         await ended.wait()
-    return offered if _peer_of(offered) == host else None
+    return offered if _peer_hosting(offered) == host else None
 
 
-def _peer_of(client: Client) -> bytes | None:
+def _peer_hosting(client: Client) -> bytes | None:
     """Return the id of the node or client that receives a capability's calls, or None if there is none."""
     hook = hook_of(client)
     end = None if hook is None else hook.resolved()

@@ -1,21 +1,21 @@
 """Links between processes on different nodes.
 
-Each node stores its half of a link in its process table. It watches the other process through a *witness*, a
-capability on the connection over which the link was made. The end of a process, a node or a connection
-therefore all look the same: the call to the witness returns or fails.
+Each node stores its end of a link in its process table. It watches the other process through a *witness*, a
+capability on the connection over which the link was made. A process's exit and the loss of a node or
+connection therefore look the same: the call to the witness returns or fails.
 
 Invariants:
 
-1. Both halves exist or neither does, whichever node gets the request. One node coordinates, and handles
+1. Both ends exist or neither does, whichever node gets the request. One node coordinates, and handles
    requests one at a time (`core/link_pairs.py`). Requests for the same two processes through one capability
    are handled in order.
 2. Concurrent links in opposite directions cannot deadlock: the coordinator waits only for the other node,
    which responds immediately.
 3. Linking to an unreachable process is the same as linking to one that has ended, because it is unknown
-   whether its half was created.
+   whether its end was created.
 4. A remote process is identified by its own node, over an authenticated connection, so no capability can
    impersonate another node's process.
-5. If a caller disappears before its request completes, no half is leaked.
+5. If a caller disappears before its request completes, no end is leaked.
 6. A witness grants no control over the process and holds no reference to it, so a link does not keep an
    abandoned process alive.
 
@@ -40,7 +40,7 @@ from wetware.host.core.link_pairs import (
     KillLinkedProcess,
     LinkCoordinator,
     RemoveLink,
-    RemoveLocalHalf,
+    RemoveLocalLinkEnd,
 )
 from wetware.process.reasons import Linked, NodeLost
 from wetware.process.stimuli import (
@@ -113,13 +113,13 @@ class _LinkChangeRequest:
 
 @dataclass(slots=True)
 class _LocalLinkEnd:
-    """This node's half of a link between a local process and a process on another node.
+    """This node's end of a link between a local process and a process on another node.
 
     Attributes:
         watch: the task that waits for the remote process to end.
-        theirs: the other node's half of the link, if this node coordinates the link.
+        theirs: the other node's end of the link, if this node coordinates the link.
         ours: if the other node coordinates the link, the capability through which that node accesses this
-            half.
+            end.
     """
 
     watch: asyncio.Task[None]
@@ -188,7 +188,7 @@ class Links:
         if self.is_coordinator_for(peer):
             theirs = await peering.process(reference=reference)
             name = RemoteProcessId(peer.text, theirs.id, theirs.pid)
-            await self.coordinate(process, name, theirs.end, linked=linked)
+            await self.link_or_unlink_in_order(process, name, theirs.end, linked=linked)
         else:
             end = LinkEndServer(self, process, peer)
             await peering.decide(reference=reference, linked=linked, id=process.id, pid=process.pid, end=end)
@@ -210,27 +210,27 @@ class Links:
         """Return whether this node coordinates the links with processes on `peer`."""
         return self._remote_nodes.cluster.me.binary < peer.binary
 
-    async def coordinate(
+    async def link_or_unlink_in_order(
         self, process: Process, name: RemoteProcessId, end: LinkEnd, *, linked: bool
     ) -> None:
         """Link or unlink two processes, once all earlier requests for the same pair have completed."""
         pair = process.entry, name
         request = _LinkChangeRequest(process, end, asyncio.get_running_loop().create_future())
-        self._execute(self._pairs.request(pair, request, linked=linked))
+        self._execute_instructions(self._pairs.request(pair, request, linked=linked))
         try:
             await request.answer
         except asyncio.CancelledError:
-            self._pairs.withdraw(pair, request)
+            self._pairs.cancel_request(pair, request)
             raise
 
-    def _execute(self, instructions: Sequence[Instruction[Pair, _LinkChangeRequest]]) -> None:
+    def _execute_instructions(self, instructions: Sequence[Instruction[Pair, _LinkChangeRequest]]) -> None:
         for instruction in instructions:
             match instruction:
                 case CreateLink(pair, request):
                     self._start_linking(pair, request)
                 case RemoveLink((entry, name) as pair):
                     self._start_unlinking(pair, self._local_halves[name][entry].theirs)
-                case RemoveLocalHalf((entry, name)):
+                case RemoveLocalLinkEnd((entry, name)):
                     self._remove_local_link(entry, name)
                 case KillLinkedProcess((entry, name)):
                     log.info("process %d is linked with process %s, which is lost", entry.pid, name)
@@ -257,11 +257,11 @@ class Links:
             witness = _ExitMonitorServer(process)
             half = (await end.link(id=process.id, pid=process.pid, witness=witness)).half
         except BrokenError as error:
-            self._execute(self._pairs.on_connection_lost(pair, error))
+            self._execute_instructions(self._pairs.on_connection_lost(pair, error))
         except WetwareError as error:
-            self._execute(self._pairs.on_step_refused(pair, error))
+            self._execute_instructions(self._pairs.on_step_refused(pair, error))
         else:
-            self._execute(
+            self._execute_instructions(
                 self._pairs.on_step_done(pair, stands=self._start_watching(entry, name, half, theirs=half))
             )
 
@@ -270,15 +270,17 @@ class Links:
             if half is not None:
                 await half.undo()
         except BrokenError as error:
-            self._execute(self._pairs.on_connection_lost(pair, error))
+            self._execute_instructions(self._pairs.on_connection_lost(pair, error))
         except WetwareError as error:
-            self._execute(self._pairs.on_step_refused(pair, error))
+            self._execute_instructions(self._pairs.on_step_refused(pair, error))
         else:
-            self._execute(self._pairs.on_step_done(pair))
+            self._execute_instructions(self._pairs.on_step_done(pair))
 
     # --- when the other node coordinates ---
-    def create_half(self, process: Process, name: RemoteProcessId, witness: Witness) -> _LinkEndServer:
-        """Create this node's half of a link between a local process and a remote process.
+    def create_local_link_end(
+        self, process: Process, name: RemoteProcessId, witness: Witness
+    ) -> _LinkEndServer:
+        """Create this node's end of a link between a local process and a remote process.
 
         Raises `LimitError` if the process has too many links or monitors.
         """
@@ -291,13 +293,13 @@ class Links:
         self._start_watching(process.entry, name, witness, ours=half)
         return half
 
-    def remove_half(self, entry: Entry, name: RemoteProcessId, half: _LinkEndServer) -> None:
-        """Remove this node's half of a link, unless a newer link of the same processes has replaced it."""
+    def remove_local_link_end(self, entry: Entry, name: RemoteProcessId, half: _LinkEndServer) -> None:
+        """Remove this node's end of a link, unless a newer link of the same processes has replaced it."""
         kept = self._local_halves.get(name, {}).get(entry)
         if kept is not None and kept.ours is half:
             self._remove_local_link(entry, name)
 
-    # --- this node's halves ---
+    # --- this node's ends ---
     def _start_watching(
         self,
         entry: Entry,
@@ -309,12 +311,12 @@ class Links:
     ) -> bool:
         """Start monitoring the remote process of a link.
 
-        Return False if this node's half of the link no longer exists.
+        Return False if this node's end of the link no longer exists.
         """
         if name not in (entry.foreign or ()):
             return False
         self._stop_watching(entry, name)
-        watch = self._run(lambda: self._watch(name, witness))
+        watch = self._run(lambda: self._monitor_remote_process(name, witness))
         self._local_halves.setdefault(name, {})[entry] = _LocalLinkEnd(watch, theirs, ours)
         return True
 
@@ -330,7 +332,7 @@ class Links:
             if not of_name:
                 del self._local_halves[name]
 
-    async def _watch(self, name: RemoteProcessId, witness: Witness) -> None:
+    async def _monitor_remote_process(self, name: RemoteProcessId, witness: Witness) -> None:
         reason: ExitReason
         try:
             reason = reason_of((await witness.ended()).reason, name.node)
@@ -343,7 +345,7 @@ class Links:
         for entry, kept in self._local_halves.pop(name, {}).items():
             if kept.watch is not me:
                 kept.watch.cancel()
-            self._pairs.on_half_removed((entry, name))
+            self._pairs.on_local_link_end_removed((entry, name))
         self._executor.apply(ForeignEnded(name, reason))
 
     def _on_linked_exit(self, entry: Entry, peer: Hashable, _reason: ExitReason) -> None:
@@ -354,11 +356,11 @@ class Links:
         """
         name = cast("RemoteProcessId", peer)
         self._stop_watching(entry, name)
-        self._pairs.on_half_removed((entry, name))
+        self._pairs.on_local_link_end_removed((entry, name))
 
 
 class _ExitMonitorServer(Witness_Server):
-    """A monitor that reports a process's exit. The constructor raises `LimitError` at the monitor limit."""
+    """Reports a process's exit over RPC. Creating one raises `LimitError` if there are too many monitors."""
 
     __slots__ = ("_answer", "_process")
 
@@ -376,7 +378,7 @@ class _ExitMonitorServer(Witness_Server):
 
 
 class _LinkEndServer(_ExitMonitorServer, Half_Server):
-    """The capability with which the coordinating node monitors and removes this node's half of a link."""
+    """The capability with which the coordinating node monitors and removes this node's end of a link."""
 
     __slots__ = ("_links", "_name")
 
@@ -386,7 +388,7 @@ class _LinkEndServer(_ExitMonitorServer, Half_Server):
         self._name = name
 
     async def undo(self, *, context: Any) -> Any:
-        self._links.remove_half(self._process.entry, self._name, self)
+        self._links.remove_local_link_end(self._process.entry, self._name, self)
 
 
 class LinkEndServer(LinkEnd_Server):
@@ -405,4 +407,4 @@ class LinkEndServer(LinkEnd_Server):
                 "protocol error: the called node, not the caller, coordinates the links between the two nodes"
             )
         name = RemoteProcessId(self._peer.text, id, pid)
-        return {"half": self._links.create_half(self._process, name, witness)}
+        return {"half": self._links.create_local_link_end(self._process, name, witness)}

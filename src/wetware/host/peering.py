@@ -80,7 +80,9 @@ class PeeringServer(Peering_Server):
                 "protocol error: the caller, not the called node, coordinates the links between the two nodes"
             )
         process = self._process_by_reference(reference).process
-        await links.coordinate(process, RemoteProcessId(self._peer.text, id, pid), end, linked=linked)
+        await links.link_or_unlink_in_order(
+            process, RemoteProcessId(self._peer.text, id, pid), end, linked=linked
+        )
 
     async def offered(self, *, reference: Any, context: Any) -> Any:
         return {"capability": await self._guests.remote_nodes.offered(bytes(reference))}

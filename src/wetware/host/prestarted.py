@@ -1,4 +1,4 @@
-"""Pre-started processes, which block on their standard input until a spawn adopts them.
+"""Processes that are started in advance, and block on their standard input until a spawn uses them.
 
 Invariants:
 
@@ -73,7 +73,7 @@ class PrestartedProcesses:
         self._last_requested_at = 0.0  # when a process was last requested
         self._all_ended: asyncio.Event | None = None
 
-    def fiber(
+    def take_or_create_fiber(
         self,
         program: Program,
         limits: Limits,
@@ -103,7 +103,7 @@ class PrestartedProcesses:
 
     @property
     def ready_count(self) -> int:
-        """The number of pre-started processes that are ready to be used by a spawn."""
+        """The number of pre-started processes that have finished starting and are waiting to be used."""
         return sum(fiber.state == "waiting" for fiber in self._prestarted)
 
     def discard(self, process: Process | None) -> None:

@@ -233,11 +233,11 @@ class Process:
             LocalError: the process has no connection, so it cannot offer anything.
             LimitError: too many callers are waiting for this process.
         """
-        offered = await self.offer.take(self)
+        offered = await self.offer.wait_for_capability(self)
         return offered if kind is None else offered._as(kind)  # noqa: SLF001 - a client has no public names
 
     def kill(self) -> CompletedAwaitable:
-        """Kill the process and its descendants the next time that they yield to the scheduler.
+        """Kill the process and its descendants. Each one stops when it next yields to the scheduler.
 
         Does nothing if the process has already ended.
         """

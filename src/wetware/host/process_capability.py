@@ -52,30 +52,30 @@ class ProcessFacade(Process_Server):
         return {"exit_code": await self.process.wait()}
 
     async def kill(self, *, context: Any) -> Any:
-        self._apply(Kill(self.process.entry, by=self.caller))
+        self._send_to_process_table(Kill(self.process.entry, by=self.caller))
 
     async def link(self, *, other: ProcessClient, roundtrip: bool, context: Any) -> Any:
         theirs = await self._local_process(other)
         if theirs is None:
             await self._executor_facade.remote_nodes.links.link(self, other)
         else:
-            self._apply(Link(self.process.entry, theirs.entry, self.caller))
+            self._send_to_process_table(Link(self.process.entry, theirs.entry, self.caller))
 
     async def unlink(self, *, other: ProcessClient, roundtrip: bool, context: Any) -> Any:
         theirs = await self._local_process(other)
         if theirs is None:
             await self._executor_facade.remote_nodes.links.unlink(self, other)
         else:
-            self._apply(Unlink(self.process.entry, theirs.entry, self.caller))
+            self._send_to_process_table(Unlink(self.process.entry, theirs.entry, self.caller))
 
     async def link_local(self, *, other: int, context: Any) -> Any:
-        self._apply(Link(self.process.entry, self._process_by_pid(other), self.caller))
+        self._send_to_process_table(Link(self.process.entry, self._process_by_pid(other), self.caller))
 
     async def unlink_local(self, *, other: int, context: Any) -> Any:
         entry = self.process.executor.table.find(other)
         # Unlinking a process that is not linked, or has ended, is not an error.
         if entry is not None and self._executor_facade.is_visible(entry):
-            self._apply(Unlink(self.process.entry, entry, self.caller))
+            self._send_to_process_table(Unlink(self.process.entry, entry, self.caller))
 
     async def monitor(self, *, context: Any) -> Any:
         return {"event": str(await self.process.monitor())}
@@ -84,13 +84,13 @@ class ProcessFacade(Process_Server):
         return {"reason": exit_reason_fields(await self.process.monitor())}
 
     async def pause(self, *, context: Any) -> Any:
-        self._apply(Pause(self.process.entry, force=False, by=self.caller))
+        self._send_to_process_table(Pause(self.process.entry, force=False, by=self.caller))
 
     async def suspend(self, *, context: Any) -> Any:
-        self._apply(Pause(self.process.entry, force=True, by=self.caller))
+        self._send_to_process_table(Pause(self.process.entry, force=True, by=self.caller))
 
     async def resume(self, *, context: Any) -> Any:
-        self._apply(Resume(self.process.entry, self.caller))
+        self._send_to_process_table(Resume(self.process.entry, self.caller))
 
     async def id(self, *, context: Any) -> Any:
         return {"id": self.process.id}
@@ -108,10 +108,10 @@ class ProcessFacade(Process_Server):
             self.process.stdin.write_eof()
 
     async def read_stdout(self, *, limit: int, context: Any) -> Any:
-        return {"content": await _read(self.process.stdout, limit)}
+        return {"content": await _read_output(self.process.stdout, limit)}
 
     async def read_stderr(self, *, limit: int, context: Any) -> Any:
-        return {"content": await _read(self.process.stderr, limit)}
+        return {"content": await _read_output(self.process.stderr, limit)}
 
     async def bootstrap(self, *, context: Any) -> Any:
         return {"capability": await self.process.capability()}
@@ -129,7 +129,7 @@ class ProcessFacade(Process_Server):
         self._executor_facade.check()
         return self._executor_facade.remote_nodes.address_of(self)
 
-    def _apply(self, stimulus: Any) -> None:
+    def _send_to_process_table(self, stimulus: Any) -> None:
         self._executor_facade.check()
         self.process.executor.apply(stimulus)
 
@@ -159,7 +159,7 @@ async def local_process_of(capability: ProcessClient, executor: Executor) -> Pro
     return None
 
 
-async def _read(stream: Any, limit: int) -> bytes:
+async def _read_output(stream: Any, limit: int) -> bytes:
     if stream is None:
         raise LocalError(
             "cannot read the output: the process was not spawned with the output mode 'capture' or 'pipe'"

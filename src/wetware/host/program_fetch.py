@@ -75,7 +75,7 @@ class Fetcher:
         self.cluster_peers: ClusterPeers | None = None
         self.patience = patience
         self.max_bytes = max_bytes
-        self.budget = Budget(max_kept)
+        self.budget = BufferBudget(max_kept)
         self._in_progress: dict[Cid, _SharedProgramFetch] = {}
         self._closed = False
 
@@ -117,7 +117,7 @@ class Fetcher:
             await asyncio.wait(tasks)
 
 
-class Budget:
+class BufferBudget:
     """Limits the bytes that transfers buffer at one time.
 
     If no other transfer is running, a transfer of any size is admitted. An oversized transfer would otherwise

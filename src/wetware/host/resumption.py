@@ -158,7 +158,7 @@ class Resumption:
                 if one.which == "capability" and one.capability:
                     cap.resume(cast("Cap", hook_of(one.capability)))
                     if self.handoffs is not None:
-                        self.handoffs.resumed(cap)
+                        self.handoffs.on_import_resumed(cap)
                 elif one.which == "ended":
                     cap.resume(
                         BrokenCap(DisconnectedError("the program that offered this capability has ended"))

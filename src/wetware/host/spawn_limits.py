@@ -43,7 +43,9 @@ def effective_limits(asked: WireLimits, allowed: Limits, *, strict: bool = False
     """
     if asked._is_blank():  # noqa: SLF001 - the common case: skip reading nine fields
         return _default_limits(allowed)
-    return _capped_limits(tuple([getattr(asked, name) for name in _LIMIT_NAMES]), allowed, strict=strict)
+    return _cached_effective_limits(
+        tuple([getattr(asked, name) for name in _LIMIT_NAMES]), allowed, strict=strict
+    )
 
 
 @lru_cache(maxsize=64)
@@ -56,11 +58,11 @@ def cap_limits(asked: Limits, allowed: Limits) -> Limits:
         0 if getattr(asked, name) == getattr(DEFAULT_LIMITS, name) else getattr(asked, name)
         for name in _LIMIT_NAMES
     )
-    return _capped_limits(tuple(values), allowed, strict=True)
+    return _cached_effective_limits(tuple(values), allowed, strict=True)
 
 
 @lru_cache(maxsize=64)
-def _capped_limits(values: tuple[Any, ...], allowed: Limits, *, strict: bool) -> Limits:
+def _cached_effective_limits(values: tuple[Any, ...], allowed: Limits, *, strict: bool) -> Limits:
     """Implement `effective_limits` on hashable values. Cached, since runs often request the same limits."""
     asked = dict(zip(_LIMIT_NAMES, values, strict=True))
     for name in _LIMIT_NAMES if strict else ():

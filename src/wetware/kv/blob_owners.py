@@ -11,7 +11,7 @@ from wetware.errors import WetwareError
 from wetware.services.blobs.core.access import Hold
 from wetware.services.blobs.core.blob_cid import BlobCid
 
-__all__ = ["blob_hold_for_key", "key_owner", "parse_holds"]
+__all__ = ["eviction_hold_for_key", "key_owner", "parse_holds"]
 
 _OWNED_KEY_PATTERN: Final = re.compile(rf"\0(?:work|secret)/([^/]+)/|{TENANT_PREFIX_ROOT}(\w{{46,}})/")
 
@@ -25,7 +25,7 @@ def key_owner(key: str) -> str:
     return "" if found is None else found[1] or found[2]
 
 
-def blob_hold_for_key(key: str, writer: str) -> Hold:
+def eviction_hold_for_key(key: str, writer: str) -> Hold:
     """Return the `Hold` record that protects the blobs referenced by a key's value from eviction.
 
     Unless the key is shared, the hold also hides the blobs from other accounts.
@@ -40,5 +40,5 @@ def parse_holds(key: str, record: bytes) -> list[tuple[BlobCid, Hold]]:
     for line in record.decode(errors="replace").splitlines():
         cid, _, owner = line.partition(" ")
         with contextlib.suppress(WetwareError):
-            holds.append((BlobCid.parse(cid), blob_hold_for_key(key, owner)))
+            holds.append((BlobCid.parse(cid), eviction_hold_for_key(key, owner)))
     return holds

@@ -87,9 +87,9 @@ class ClusterNames:
         self._lease = 0
         self._lease_lock = asyncio.Lock()
         self._tasks: set[asyncio.Task[None]] = set()
-        self._run(self._follow())
+        self._start_background_task(self._watch_name_records())
 
-    def _run(self, work: Coroutine[Any, Any, None]) -> None:
+    def _start_background_task(self, work: Coroutine[Any, Any, None]) -> None:
         task = asyncio.get_running_loop().create_task(work, name="names of the cluster")
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
@@ -136,7 +136,9 @@ class ClusterNames:
         for attempt in range(2):
             async with self._lease_lock:
                 if not self._lease:
-                    self._lease = await self._store.grant(Lease(_LEASE_SECONDS, self._store.service.home))
+                    self._lease = await self._store.grant_lease(
+                        Lease(_LEASE_SECONDS, self._store.service.home)
+                    )
                 lease = self._lease
             try:
                 return await self._store.commit(Transaction(expected or {}, value, (), lease))
@@ -170,7 +172,7 @@ class ClusterNames:
             return
         del self._local[record.location.number]
         deleted = not any(entry.name == name for entry in self._node.table.page(name)[0])
-        self._run(self._withdraw_name(name, record, deleted=deleted))
+        self._start_background_task(self._withdraw_name(name, record, deleted=deleted))
 
     async def _withdraw_name(self, name: str, record: _NameRecord, *, deleted: bool) -> None:
         with contextlib.suppress(WetwareError):  # if the store is unreachable, the lease expires
@@ -222,7 +224,7 @@ class ClusterNames:
         """See `SharedNames.fetch`."""
         return await self._store.fetch_named_capability(location.home, location.number)
 
-    async def _follow(self) -> None:
+    async def _watch_name_records(self) -> None:
         since: int | None = None
         while True:
             try:
@@ -255,7 +257,7 @@ class ClusterNames:
             local = self._local.get(location.number)
             if local is None and location.home == self._store.service.home:
                 self._records[name] = _NameRecord(version, location)
-                self._run(
+                self._start_background_task(
                     self._withdraw_name(name, self._records[name], deleted=False)
                 )  # from an earlier start
                 return
@@ -274,7 +276,7 @@ class ClusterNames:
             del self._records[name]
             local = self._local.get(old.location.number)
             if local is not None and not is_lost(local.capability):
-                self._run(self._reregister(name, local))
+                self._start_background_task(self._reregister(name, local))
             if table.version(name):
                 table.mark_lost(name, table.get(name)[0])
         else:

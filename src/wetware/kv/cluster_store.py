@@ -27,8 +27,8 @@ from wetware.errors import (
     WetwareError,
 )
 from wetware.kv.backup.server import BackupServer
-from wetware.kv.core.group import ETCD, ReplicaState, choose_route
-from wetware.kv.core.inherited_voters import RECORDING_START_SECONDS
+from wetware.kv.core.group import ETCD_STORE_ID, ReplicaState, choose_route
+from wetware.kv.core.pre_upgrade_voters import MIN_UPTIME_TO_RECORD_VOTERS_SECONDS
 from wetware.kv.core.transaction import CompactedError
 from wetware.kv.etcd import EtcdAddress, EtcdEngine
 from wetware.kv.etcd.member import check_setup
@@ -122,7 +122,7 @@ class ClusterStore:
 
     # --- lifecycle
     async def open(self) -> None:
-        """Open this node's replica, if it has one, so that its first heartbeat reports it."""
+        """Open this node's replica, if it has one, in time for the first heartbeat to announce it."""
         if self._etcd is not None:
             check_setup(self._etcd)
         await self.own.open()
@@ -159,10 +159,10 @@ class ClusterStore:
         self.service.home = f"{peers.me}/{start:x}"
         self.service.operations = Operations(self, self._neighbours)
         self.own.join(self._neighbours)
-        self.blobs.follow(self._neighbours)
+        self.blobs.start_replicating(self._neighbours)
         if self.sessions is not None:
             self.sessions.neighbours = self._neighbours
-        self._monitor_task = asyncio.create_task(self._monitor(), name="store monitor")
+        self._monitor_task = asyncio.create_task(self._monitor_nodes_and_quorum(), name="store monitor")
         self._replica_check_task = asyncio.create_task(
             self._check_replica(self._neighbours), name="replica checks"
         )
@@ -172,7 +172,7 @@ class ClusterStore:
         if self._leases:
             with contextlib.suppress(WetwareError, TimeoutError):  # otherwise the leader ends them
                 async with asyncio.timeout(_POLL_INTERVAL_SECONDS):
-                    await self.end(self._leases)
+                    await self.revoke_leases(self._leases)
         self._closing.set()
         await self.blobs.close()
         self.service.operations = None
@@ -200,7 +200,7 @@ class ClusterStore:
     def replica_state(self) -> ReplicaState | None:
         """The state of this node's replica; None if the node cannot hold one."""
         if self._etcd is not None:
-            return ReplicaState(ETCD, 0, empty=False)
+            return ReplicaState(ETCD_STORE_ID, 0, empty=False)
         return self.own.state
 
     @property
@@ -239,11 +239,11 @@ class ClusterStore:
                     advance_revision_to(self, revision), name="skipping versions"
                 )
             if (
-                neighbours.uptime > RECORDING_START_SECONDS + _POLL_INTERVAL_SECONDS
-            ):  # inherited voters are recorded by then
+                neighbours.uptime > MIN_UPTIME_TO_RECORD_VOTERS_SECONDS + _POLL_INTERVAL_SECONDS
+            ):  # pre-upgrade voters are recorded by then
                 neighbours.log_policy_problems()
 
-    async def _monitor(self) -> None:
+    async def _monitor_nodes_and_quorum(self) -> None:
         """Periodically detect new nodes, fail calls if the quorum is lost, and reopen a failed replica."""
         assert self._neighbours is not None, "this node is in a cluster"
         while True:
@@ -482,16 +482,16 @@ class ClusterStore:
         self.service.write_seconds.observe(perf_counter() - started)
         return outcome
 
-    async def grant(self, lease: Lease) -> int:
-        """See `Engine.grant`."""
-        number = await self._write(lambda engine: engine.grant(lease))
+    async def grant_lease(self, lease: Lease) -> int:
+        """See `Engine.grant_lease`."""
+        number = await self._write(lambda engine: engine.grant_lease(lease))
         self._leases.add(number)
         return number
 
-    async def end(self, leases: Iterable[int]) -> None:
-        """See `Engine.end`."""
+    async def revoke_leases(self, leases: Iterable[int]) -> None:
+        """See `Engine.revoke_leases`."""
         numbers = tuple(leases)
-        await self._write(lambda engine: engine.end(numbers))
+        await self._write(lambda engine: engine.revoke_leases(numbers))
         self._leases.difference_update(numbers)
 
     # --- requests to and from other nodes

@@ -25,7 +25,7 @@ from wetware.kv.core.entries import (
     encode_snapshot_parts,
     outcome_of,
     read_snapshot,
-    success_revision,
+    revision_if_successful,
 )
 from wetware.kv.core.keyspace import Keyspace
 from wetware.kv.watches import AwaitedWatch, Watches
@@ -153,7 +153,7 @@ class CommitAnswer(DeferredAnswer):
     def set_result(self, value: Answer) -> None:
         """Respond to the RPC call. For speed, the response to a successful commit is prebuilt."""
         self.latency.observe(perf_counter() - self.started)
-        if value.verdict is Verdict.DONE and (revision := success_revision(value.result)) is not None:
+        if value.verdict is Verdict.DONE and (revision := revision_if_successful(value.result)) is not None:
             self._context.finish(
                 MessageBuilder(_COMMIT_RESULTS_PREFIX + revision + _COMMIT_RESULTS_SUFFIX), None
             )
@@ -212,9 +212,9 @@ class EmbeddedEngine:
     ) -> None:
         self._machine = _StoreStateMachine()
         if founder and not log.last_index():
-            step = log.prepare(snapshot=Snapshot.founding((member,), data=content))
+            step = log.prepare(snapshot=Snapshot.for_new_cluster((member,), data=content))
             log.flush(step)
-            log.adopt(step)
+            log.publish_batch(step)
         self._first_write_index_at_start = _first_write_index(log)
         self.node = RaftNode(member, lookup, machine=self._machine, store=log, options=options)
         self.node.before_responses = self._machine.answer_watches
@@ -304,10 +304,10 @@ class EmbeddedEngine:
         finally:
             self.watches.discard(watch)
 
-    async def grant(self, lease: Lease) -> int:
-        """See `Engine.grant`."""
+    async def grant_lease(self, lease: Lease) -> int:
+        """See `Engine.grant_lease`."""
         return (await self._commit_log_entry(encode_grant_lease_entry(lease))).revision
 
-    async def end(self, leases: Iterable[int]) -> None:
-        """See `Engine.end`."""
+    async def revoke_leases(self, leases: Iterable[int]) -> None:
+        """See `Engine.revoke_leases`."""
         await self._commit_log_entry(encode_revoke_leases_entry(leases))

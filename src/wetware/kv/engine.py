@@ -19,7 +19,7 @@ class Engine(Protocol):
     """A storage engine. All operations are linearizable.
 
     Every method raises `BrokenError` if the store cannot be reached in time. An `OutcomeUnknownError` from
-    `commit`, `grant` or `end` means that the change may have been applied.
+    `commit`, `grant_lease` or `revoke_leases` means that the change may have been applied.
     """
 
     async def get(self, keys: Sequence[str]) -> tuple[list[Item], int]:
@@ -45,8 +45,8 @@ class Engine(Protocol):
             CompactedError: some of the events were compacted.
         """
 
-    async def grant(self, lease: Lease) -> int:
+    async def grant_lease(self, lease: Lease) -> int:
         """Grant a lease, and return its number."""
 
-    async def end(self, leases: Iterable[int]) -> None:
+    async def revoke_leases(self, leases: Iterable[int]) -> None:
         """End leases. Those that have already ended are ignored."""

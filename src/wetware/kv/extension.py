@@ -89,14 +89,19 @@ class KvExtension(Extension):
         assert peers is not None, "the node is a member"
         try:
             await self.store.join(
-                peers, cluster.members, cluster.start, cluster.namespace, cluster.announce, self._is_node
+                peers,
+                cluster.members,
+                cluster.start,
+                cluster.namespace,
+                cluster.announce,
+                self._has_peering_grant,
             )
             yield
         finally:
             await self.store.leave()  # while the connections are still open: a leader hands over
 
-    def _is_node(self, peer: PeerId) -> bool:
-        """Return whether the policy admits a peer as a node."""
+    def _has_peering_grant(self, peer: PeerId) -> bool:
+        """Return whether the policy grants `peering` to a peer, and so treats it as a node of the cluster."""
         from wetware.host.cluster_peers import PEERING_GRANT
 
         grant = self._cluster.policy.grant_of(peer)

@@ -36,7 +36,7 @@ async def advance_revision_to(store: ClusterStore, revision: int) -> None:
     while True:
         try:
             if granted:
-                await store.end(granted)
+                await store.revoke_leases(granted)
             missing = revision - (await store.get(()))[1]
             if missing <= 0:
                 return
@@ -49,7 +49,7 @@ async def advance_revision_to(store: ClusterStore, revision: int) -> None:
                 )
                 return
             grants = [
-                store.grant(Lease(1.0, store.service.home))
+                store.grant_lease(Lease(1.0, store.service.home))
                 for _ in range(min(missing, LEASE_GRANTS_PER_BATCH))
             ]
             results = await asyncio.gather(*grants, return_exceptions=True)

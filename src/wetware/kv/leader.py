@@ -26,7 +26,7 @@ from wetware.kv.core.group import ReplicaState, next_change
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from wetware.kv.core.history import History
+    from wetware.kv.core.history import HistoryByMember
     from wetware.kv.embedded import EmbeddedEngine
     from wetware.schema.store_capnp import Member
 
@@ -61,7 +61,7 @@ class Neighbours(Protocol):
         """Connect to another node's `Member`. Raises `BrokenError` if the node is unreachable."""
 
     def was_reached(self, peer: str) -> bool:
-        """Return whether `member` has ever succeeded for a node."""
+        """Return whether this node has ever connected to the `Member` capability of the given node."""
 
 
 class Leader:
@@ -71,11 +71,15 @@ class Leader:
         store: the store's id.
         engine: this member.
         neighbours: the other nodes.
-        history: returns the startup history of each member, which identifies the member's node.
+        history: returns the recorded incarnations of each member, which identify the member's node.
     """
 
     def __init__(
-        self, store: str, engine: EmbeddedEngine, neighbours: Neighbours, history: Callable[[], History]
+        self,
+        store: str,
+        engine: EmbeddedEngine,
+        neighbours: Neighbours,
+        history: Callable[[], HistoryByMember],
     ) -> None:
         self._history = history
         self._arrival_times: dict[str, float] = {}
@@ -127,9 +131,9 @@ class Leader:
             if (
                 replaceable and now - since >= REPLACE_MEMBER_AFTER_SECONDS
             ) or await self._rejoined_without_replica(member, copies):
-                silent[member] = group.LOST_AFTER_SECONDS
+                silent[member] = group.VOTER_LOST_AFTER_SECONDS
                 self._silent_since[member] = (
-                    now - group.LOST_AFTER_SECONDS
+                    now - group.VOTER_LOST_AFTER_SECONDS
                 )  # still lost once its replacement votes
         # A node that refuses to join must not block the others.
         self._join_refusals = {
@@ -156,25 +160,25 @@ class Leader:
         log.info("node %s is now a %s of the store", change.peer or f"{change.member:x}", change.goal)
 
     async def _rejoined_without_replica(self, member: int, copies: Mapping[str, ReplicaState]) -> bool:
-        """Return whether an unreachable member's node has rejoined the cluster without its replica."""
-        lineage = self._history().get(member)
-        if lineage is None or lineage.peer not in copies:
+        """Return whether an unreachable Raft member's node is back in the cluster, but has lost its data."""
+        incarnations = self._history().get(member)
+        if incarnations is None or incarnations.peer not in copies:
             return False
         # Its heartbeat may be stale, so ask it.
-        return (await (await self._neighbours.member(lineage.peer)).copy()).member != member
+        return (await (await self._neighbours.member(incarnations.peer)).copy()).member != member
 
     # --- leases
     def _watch_lease_owners(self) -> None:
         homes = {lease.home for lease in self._engine.keyspace.leases.values()}
         for home in homes - self._home_watchers.keys():
-            task = asyncio.create_task(self._watch(home), name=f"leases of {home}")
+            task = asyncio.create_task(self._revoke_leases_when_node_dies(home), name=f"leases of {home}")
             self._home_watchers[home] = task
             task.add_done_callback(partial(self._forget_lease_owner, home))
 
     def _forget_lease_owner(self, home: str, _task: asyncio.Task[None]) -> None:
         self._home_watchers.pop(home, None)
 
-    async def _watch(self, home: str) -> None:
+    async def _revoke_leases_when_node_dies(self, home: str) -> None:
         """Monitor a node whose clients hold leases, and revoke those leases if the node dies.
 
         If the node is only unreachable, each lease ends when its time to live has passed.
@@ -201,6 +205,6 @@ class Leader:
                     continue
             if expired:
                 with contextlib.suppress(WetwareError):
-                    await self._engine.end(expired)
+                    await self._engine.revoke_leases(expired)
             else:
                 await asyncio.sleep(_CONNECTION_REFUSED_SECONDS)

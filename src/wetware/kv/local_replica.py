@@ -20,12 +20,12 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
 from wetware.kv.core.group import ReplicaState, must_drop_replica
-from wetware.kv.core.inherited_voters import (
-    RECORDING_END_SECONDS,
-    RECORDING_START_SECONDS,
-    select_inherited_voters,
-)
 from wetware.kv.core.keyspace import State
+from wetware.kv.core.pre_upgrade_voters import (
+    MAX_UPTIME_TO_RECORD_VOTERS_SECONDS,
+    MIN_UPTIME_TO_RECORD_VOTERS_SECONDS,
+    select_pre_upgrade_voters,
+)
 from wetware.kv.core.transaction import VERSIONS_SKIPPED_ON_RESTORE
 from wetware.kv.embedded import EmbeddedEngine, describe_failure, encode_initial_snapshot
 from wetware.kv.leader import Leader
@@ -69,7 +69,7 @@ class LocalReplica:
         self.abandoned_revision = 0
         self._upgraded = False
         self._ever_granted_members: set[int] = set()
-        self._inherited_voters: dict[int, str] = {}
+        self._pre_upgrade_voters: dict[int, str] = {}
         self._closed_state = ReplicaState()
         self._directory = None if data is None else ReplicaDirectory(data)
         self._identity: Identity | None = None
@@ -122,7 +122,7 @@ class LocalReplica:
 
     @property
     def is_voter(self) -> bool:
-        """Whether this node is a voter, according to its own log."""
+        """Whether this node is a Raft voter, according to the membership in its own log."""
         return self.engine is not None and self.engine.node.id in self.engine.node.member.conf_state.voters
 
     @property
@@ -212,7 +212,7 @@ class LocalReplica:
         )
         await engine.start()
         self._identity, self.engine = identity, engine
-        self._inherited_voters = self._directory.inherited_voters()
+        self._pre_upgrade_voters = self._directory.pre_upgrade_voters()
         self._opened_at = asyncio.get_running_loop().time()
         self._start_cluster_tasks()
 
@@ -223,36 +223,41 @@ class LocalReplica:
             guard = self.guard = ReplicaGuard(self._identity, self.engine, self._directory, self._neighbours)
             leader = Leader(self._identity.store, self.engine, self._neighbours, lambda: guard.history)
             self._leader_task = asyncio.create_task(leader.run(), name="duties of the store's leader")
-            self._admit_inherited_voters()
+            self._allow_pre_upgrade_voters_to_connect()
             self._neighbours.announce()
 
-    def _admit_inherited_voters(self) -> None:
-        """Admit nodes without the `peering` grant that were voters before an upgrade and are still voters.
+    def _allow_pre_upgrade_voters_to_connect(self) -> None:
+        """Let voters from before an upgrade connect without the `peering` grant, while they remain voters.
 
-        See `core/inherited_voters.py`.
+        See `core/pre_upgrade_voters.py`.
         """
         if self._neighbours is not None and self.engine is not None and self._identity is not None:
             store, voters = self._identity.store, self.engine.node.status().voters
-            self._neighbours.inherited = {
-                peer: (store, member) for member, peer in self._inherited_voters.items() if member in voters
+            self._neighbours.pre_upgrade_voters = {
+                peer: (store, member) for member, peer in self._pre_upgrade_voters.items() if member in voters
             }
 
-    def _record_inherited_voters(self, store: str, neighbours: StoreNeighbours) -> None:
-        recording = self._upgraded and RECORDING_START_SECONDS <= neighbours.uptime <= RECORDING_END_SECONDS
-        if self._directory is None or self.engine is None or not (recording or self._inherited_voters):
+    def _record_pre_upgrade_voters(self, store: str, neighbours: StoreNeighbours) -> None:
+        recording = (
+            self._upgraded
+            and MIN_UPTIME_TO_RECORD_VOTERS_SECONDS
+            <= neighbours.uptime
+            <= MAX_UPTIME_TO_RECORD_VOTERS_SECONDS
+        )
+        if self._directory is None or self.engine is None or not (recording or self._pre_upgrade_voters):
             return
         previous, claims, granted = (
-            self._inherited_voters,
+            self._pre_upgrade_voters,
             neighbours.claimed_member_ids(store),
             neighbours.admitted_peers(),
         )
-        # Otherwise a voter whose grant is revoked within the recording period would be inherited.
+        # Otherwise a voter whose grant is revoked within the recording period would keep its vote.
         self._ever_granted_members |= {member for peer, member in claims.items() if peer in granted}
         voters = {*self.engine.node.status().voters} - self._ever_granted_members if recording else ()
-        self._inherited_voters = select_inherited_voters(previous, voters, claims, granted)
-        self._admit_inherited_voters()
-        if self._inherited_voters != previous:
-            self._directory.save_inherited_voters(self._inherited_voters)
+        self._pre_upgrade_voters = select_pre_upgrade_voters(previous, voters, claims, granted)
+        self._allow_pre_upgrade_voters_to_connect()
+        if self._pre_upgrade_voters != previous:
+            self._directory.save_pre_upgrade_voters(self._pre_upgrade_voters)
 
     async def recover(self, content: bytes = b"") -> str:
         """Start a new store with the data of this node's replica, and return the new store's id.
@@ -308,8 +313,8 @@ class LocalReplica:
         mine, neighbours, guard = self.state, self._neighbours, self.guard
         if mine is None or guard is None or neighbours is None:
             return
-        self._record_inherited_voters(mine.store, neighbours)
-        if guard.has_revoked_link:
+        self._record_pre_upgrade_voters(mine.store, neighbours)
+        if guard.is_connected_to_revoked_node:
             await self._retire_replica(guard, None)
             return
         for peer, other in neighbours.replicas().items():
@@ -337,7 +342,7 @@ class LocalReplica:
             assert self._directory is not None, "a replica has a directory"
             assert self._neighbours is not None, "a guard exists only in a cluster"
             await self.close()
-            if verdict is None or (verdict.rival and await guard.quorum_at(verdict.rival) is None):
+            if verdict is None or (verdict.rival and await guard.quorum_seen_by(verdict.rival) is None):
                 await self._open(identity)
                 return
             if verdict.reason:
@@ -349,7 +354,7 @@ class LocalReplica:
                 self.abandoned_revision = space.revision + max(status.last_index - status.applied, 0)
             else:
                 self._directory.move_to_backup()
-            self._identity, self._neighbours.inherited = None, {}
+            self._identity, self._neighbours.pre_upgrade_voters = None, {}
             self._neighbours.announce()
 
 

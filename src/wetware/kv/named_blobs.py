@@ -26,7 +26,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import BrokenError, LimitError, WetwareError
-from wetware.kv.blob_owners import blob_hold_for_key, parse_holds
+from wetware.kv.blob_owners import eviction_hold_for_key, parse_holds
 from wetware.kv.core.group import (
     DEFAULT_VOTER_COUNT,
     LARGE_CLUSTER_MIN_NODES,
@@ -99,15 +99,19 @@ class ReferencedBlobs:
             LimitError: one of them would exceed the account's limit.
         """
         found = list(dict.fromkeys(map(BlobCid, cids)))
-        holds = {key: blob_hold_for_key(key, writer) for key in keys}
+        holds = {key: eviction_hold_for_key(key, writer) for key in keys}
         lines: dict[Hold, bytes] = {}
         for hold in set(holds.values()):
-            named = [each for cid in found if (each := await self._authorize_hold(cid, hold, writer))]
+            named = [
+                each for cid in found if (each := await self._authorize_eviction_hold(cid, hold, writer))
+            ]
             await asyncio.gather(*(self._replicate(*each, limited=bool(writer)) for each in named))
             lines[hold] = "\n".join(f"{cid} {each.owner}".rstrip() for cid, each in named).encode()
         return {RECORD_PREFIX + key: lines[hold] for key, hold in holds.items()}
 
-    async def _authorize_hold(self, cid: BlobCid, hold: Hold, writer: str) -> tuple[BlobCid, Hold] | None:
+    async def _authorize_eviction_hold(
+        self, cid: BlobCid, hold: Hold, writer: str
+    ) -> tuple[BlobCid, Hold] | None:
         """Check that `writer` may protect a blob from eviction, and return the blob's CID and `Hold`.
 
         Return None if the writer is the node itself and the blob must be skipped.
@@ -206,10 +210,12 @@ class ReferencedBlobs:
         )
 
     # --- while a value names a blob
-    def follow(self, neighbours: StoreNeighbours) -> None:
+    def start_replicating(self, neighbours: StoreNeighbours) -> None:
         """Start replicating the blobs that values in the key-value store refer to."""
         self._neighbours = neighbours
-        self._following = asyncio.create_task(self._follow(), name="blobs that the store names")
+        self._following = asyncio.create_task(
+            self._replicate_periodically(), name="blobs that the store names"
+        )
 
     async def close(self) -> None:
         """Stop replicating."""
@@ -230,7 +236,7 @@ class ReferencedBlobs:
             await asyncio.sleep(0.05)
         return False
 
-    async def _follow(self) -> None:
+    async def _replicate_periodically(self) -> None:
         while True:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(SCAN_INTERVAL_SECONDS):
@@ -257,7 +263,7 @@ class ReferencedBlobs:
             if self._neighbours.me in candidates[:wanted]:
                 mine.add(cid)
         fetcher = await self._blobs.ensure_open()
-        held = await asyncio.to_thread(_reference_holds, fetcher.store)
+        held = await asyncio.to_thread(_blobs_held_by_store_values, fetcher.store)
         # A copy that is here already needs all its holds too, or an earlier version's pin stays unclaimed.
         for cid in mine | {cid for cid, _ in held if cid in named}:
             try:
@@ -332,5 +338,5 @@ async def _is_saved_session_blob(store: BlobStore, cid: BlobCid) -> bool:
     return cid.hex in await asyncio.to_thread(store.saved_session_digests)
 
 
-def _reference_holds(store: BlobStore) -> set[tuple[BlobCid, Hold]]:
+def _blobs_held_by_store_values(store: BlobStore) -> set[tuple[BlobCid, Hold]]:
     return {(cid, hold) for cid, holds in store.all_holds() for hold in holds if hold.kind == "named"}

@@ -7,7 +7,13 @@ import contextlib
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import LocalError, RemoteError, WetwareError
-from wetware.kv.core.group import ETCD, LOST_AFTER_SECONDS, ReplicaState, choose_route, next_change
+from wetware.kv.core.group import (
+    ETCD_STORE_ID,
+    VOTER_LOST_AFTER_SECONDS,
+    ReplicaState,
+    choose_route,
+    next_change,
+)
 from wetware.kv.etcd import EtcdEngine
 
 if TYPE_CHECKING:
@@ -67,7 +73,7 @@ class Operations:
     async def status(self) -> dict[str, Any]:
         """Return the result of `Store.status`. It needs no quorum, and creates no store."""
         neighbours, copy = self._neighbours, self._store.replica_state
-        if copy is not None and copy.store == ETCD:
+        if copy is not None and copy.store == ETCD_STORE_ID:
             return await self._etcd_status()
         copies, problems = neighbours.replicas(), list[str]()
         if copies:
@@ -103,9 +109,11 @@ class Operations:
             )
         guard = self._store.own.guard
         for member, role in roles.items():
-            lineage = None if guard is None else guard.history.get(member)
-            names = {} if lineage is None else {"peer": lineage.peer, "name": lineage.name}
-            if copies.get(names.get("peer", ""), ReplicaState()).store != ETCD:  # else it is listed already
+            incarnations = None if guard is None else guard.history.get(member)
+            names = {} if incarnations is None else {"peer": incarnations.peer, "name": incarnations.name}
+            if (
+                copies.get(names.get("peer", ""), ReplicaState()).store != ETCD_STORE_ID
+            ):  # else it is listed already
                 rows.append({**names, "member": member, "role": role, "reachable": False})
         return {"store": copies[first["peer"]].store, "nodes": rows, "problems": problems}
 
@@ -113,7 +121,7 @@ class Operations:
         engine, problems = await self._store.engine(), self._neighbours.policy_problems()
         assert isinstance(engine, EtcdEngine), "the store is in etcd"
         try:
-            problems += filter(None, [await engine.compactor.problem()])
+            problems += filter(None, [await engine.compactor.history_growth_warning()])
         except WetwareError as error:
             problems.append(str(error))
         health, current = await engine.keys.connection.health(), engine.keys.connection.current
@@ -126,10 +134,10 @@ class Operations:
             for each, error in health.items()
         ]
         problems += [f"etcd at {each.endpoint}: {error}" for each, error in health.items() if error]
-        return {"store": ETCD, "nodes": rows, "problems": problems}
+        return {"store": ETCD_STORE_ID, "nodes": rows, "problems": problems}
 
     def _refuse_if_etcd(self, command: str) -> None:
-        if (self._store.replica_state or ReplicaState()).store == ETCD:
+        if (self._store.replica_state or ReplicaState()).store == ETCD_STORE_ID:
             raise LocalError(f"the store is in etcd, which manages its own members: see `{command} --help`")
 
     async def recover(self) -> str:
@@ -203,7 +211,7 @@ class Operations:
             self._ready_member_id = None
             return failure
         # Readiness is not withdrawn with the quorum: programs still run, and load balancers need the node.
-        if copy is None or copy.store == ETCD or self._ready_member_id == copy.member:
+        if copy is None or copy.store == ETCD_STORE_ID or self._ready_member_id == copy.member:
             return ""
         try:
             async with asyncio.timeout(READY_TIMEOUT_SECONDS):
@@ -228,7 +236,9 @@ class Operations:
             voters = [row["member"] for row in rows if row["role"] in ("leader", "voter")]
             learners = [row["member"] for row in rows if row["role"] == "learner"]
             lost = {
-                row["member"]: LOST_AFTER_SECONDS for row in rows if "member" in row and not row["reachable"]
+                row["member"]: VOTER_LOST_AFTER_SECONDS
+                for row in rows
+                if "member" in row and not row["reachable"]
             }
             store = next((each.store for each in copies.values() if each.member in voters), "")
             change = next_change(store, voters, learners, copies, lost)

@@ -101,10 +101,10 @@ class RemoteEngine:
         """See `Engine.commit`."""
         return await self._commit_log_entry(encode_commit_entry(transaction))
 
-    async def grant(self, lease: Lease) -> int:
-        """See `Engine.grant`."""
+    async def grant_lease(self, lease: Lease) -> int:
+        """See `Engine.grant_lease`."""
         return (await self._commit_log_entry(encode_grant_lease_entry(lease))).revision
 
-    async def end(self, leases: Iterable[int]) -> None:
-        """See `Engine.end`."""
+    async def revoke_leases(self, leases: Iterable[int]) -> None:
+        """See `Engine.revoke_leases`."""
         await self._commit_log_entry(encode_revoke_leases_entry(leases))

@@ -4,7 +4,7 @@
         identity        the ids of the store, of the member, and of the stores that it has replaced
         log/            the member's durable log, with its snapshots
         history         the starts of all members (`core/history.py`)
-        inherited       voters that predate the check of the policy (`core/inherited_voters.py`)
+        inherited       voters that predate the check of the policy (`core/pre_upgrade_voters.py`)
     store.before/       a replica that was set aside; further ones are store.before.2 and so on
         REASON          present if it may hold data that the store lacks; it is then never deleted
     store.known         the id of the last store with data that the node has used
@@ -26,7 +26,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from wetware.base.private_directory import private_directory
 from wetware.base.secret_files import read_private, write_private
 from wetware.errors import LocalError, RemoteError
-from wetware.kv.core.history import History, decode, encode
+from wetware.kv.core.history import HistoryByMember, decode, encode
 from wetware.raft.log import DurableLog
 from wetware.raft.log.errors import CorruptLogError
 
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
     from pathlib import Path
 
-__all__ = ["Identity", "ReplicaDirectory", "new_member_id", "new_store_id", "new_token"]
+__all__ = ["Identity", "ReplicaDirectory", "new_incarnation_token", "new_member_id", "new_store_id"]
 
 _HEADER: Final = "wetware store 1"
 
@@ -44,8 +44,8 @@ def new_store_id() -> str:
     return secrets.token_hex(8)
 
 
-def new_token() -> str:
-    """Generate a random token that identifies one startup of a replica."""
+def new_incarnation_token() -> str:
+    """Generate the random token that identifies a replica's incarnation (its run from start to stop)."""
     return secrets.token_hex(8)
 
 
@@ -144,16 +144,16 @@ class ReplicaDirectory:
         notes = sorted(self._path.parent.glob("store.before*/REASON"))
         return {str(note.parent): note.read_text(errors="replace")[:1000].strip() for note in notes}
 
-    def history(self) -> History:
-        """Read the startup history of the Raft members. Raises `LocalError` if the file is damaged."""
+    def history(self) -> HistoryByMember:
+        """Read the recorded incarnations of each Raft member. Raises `LocalError` if the file is damaged."""
         path = self._path / "history"
         try:
             return decode(read_private(path, 1 << 20)) if path.exists() else {}
         except RemoteError:
             raise self._damage_error(f"{path} is damaged") from None
 
-    def save_history(self, history: History) -> None:
-        """Write the startup history of the Raft members durably. Raises `LocalError` on failure."""
+    def save_history(self, history: HistoryByMember) -> None:
+        """Durably write the recorded incarnations of each Raft member. Raises `LocalError` on failure."""
         write_private(self._path / "history", encode(history), replace=True)
         try:  # if a power failure undid the rename, the replica would look like an old copy
             descriptor = os.open(self._path, os.O_RDONLY)
@@ -164,7 +164,7 @@ class ReplicaDirectory:
         except OSError as error:
             raise LocalError(f"cannot sync {self._path}: {error.strerror}") from error
 
-    def inherited_voters(self) -> dict[int, str]:
+    def pre_upgrade_voters(self) -> dict[int, str]:
         """Read the voters that were kept from before an upgrade, as peer ids by member id.
 
         Damaged lines are skipped.
@@ -174,7 +174,7 @@ class ReplicaDirectory:
         pairs = (line.partition(" ") for line in lines)
         return {int(member): peer for member, _, peer in pairs if member.isdigit()}
 
-    def save_inherited_voters(self, voters: Mapping[int, str]) -> None:
+    def save_pre_upgrade_voters(self, voters: Mapping[int, str]) -> None:
         """Write the voters that were kept from before an upgrade. Raises `LocalError` on failure."""
         lines = (f"{member} {peer}\n" for member, peer in voters.items())
         write_private(self._path / "inherited", "".join(lines).encode(), replace=True)

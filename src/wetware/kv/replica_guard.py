@@ -19,11 +19,11 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.errors import BrokenError, WetwareError
-from wetware.kv.core.history import StartupHistory, decode, diverged_members, encode, merge_histories
-from wetware.kv.replica_directory import new_token
+from wetware.kv.core.history import IncarnationHistory, decode, diverged_members, encode, merge_histories
+from wetware.kv.replica_directory import new_incarnation_token
 
 if TYPE_CHECKING:
-    from wetware.kv.core.history import History
+    from wetware.kv.core.history import HistoryByMember
     from wetware.kv.embedded import EmbeddedEngine
     from wetware.kv.replica_directory import Identity, ReplicaDirectory
     from wetware.kv.store_neighbours import StoreNeighbours
@@ -61,11 +61,11 @@ class RetirementDecision(NamedTuple):
 
 
 class ReplicaGuard:
-    """Detects rolled-back or cloned replicas by comparing startup histories with the other replicas.
+    """Detects rolled-back or cloned replicas, by comparing the replicas' records of every member's restarts.
 
     Attributes:
-        history: the startup history of each Raft member.
-        conflicts: the members whose startup histories conflict, keyed by the peer that disagrees.
+        history: the recorded incarnations (starts) of each Raft member.
+        conflicts: the members whose incarnation histories conflict, keyed by the peer that disagrees.
     """
 
     def __init__(
@@ -84,19 +84,21 @@ class ReplicaGuard:
         self._history_lock = asyncio.Lock()
         self._checkpoint = asyncio.get_running_loop().time(), engine.node.status().last_index
         self._no_quorum_since: float | None = None
-        mine = self.history.get(identity.member, StartupHistory())
-        started = mine.started(new_token(), neighbours.me, neighbours.name(neighbours.me))
+        mine = self.history.get(identity.member, IncarnationHistory())
+        started = mine.with_new_incarnation(
+            new_incarnation_token(), neighbours.me, neighbours.name(neighbours.me)
+        )
         with contextlib.suppress(WetwareError):  # the disk is full: never announce an unsaved start
             directory.save_history(self.history | {identity.member: started})
             self.history[identity.member] = started
 
-    async def _save_history(self, history: History) -> None:
+    async def _save_history(self, history: HistoryByMember) -> None:
         with contextlib.suppress(WetwareError):
             await asyncio.to_thread(self._directory.save_history, history)
             self.history = history
 
     async def receive(self, peer: str, member: int, data: bytes) -> bool:
-        """Merge another replica's startup history into the local one. Return False if the two conflict."""
+        """Merge another replica's record of restarts into the local one. Return False if they conflict."""
         theirs = decode(data)
         async with self._history_lock:
             if forked := diverged_members(self.history, theirs) | ({member} & {self._identity.member}):
@@ -105,11 +107,11 @@ class ReplicaGuard:
                 self.conflicts[peer] = forked
                 return False
             self.conflicts.pop(peer, None)
-            known = self.history.get(member, StartupHistory()).peer or peer
+            known = self.history.get(member, IncarnationHistory()).peer or peer
             if known != peer and self._neighbours.is_store_member(known, self._identity.store, member):
                 return False  # a clone: recording its start would make the original look like an old copy
             # `member` may come from a stale heartbeat, so a clone can also respond under another member id.
-            cloned = {each for each, lineage in theirs.items() if self._is_clone(each, lineage)}
+            cloned = {each for each, incarnations in theirs.items() if self._is_clone(each, incarnations)}
             if any(theirs[each].peer == peer for each in cloned):
                 return False
             theirs = {each: theirs[each] for each in theirs.keys() - (cloned - {self._identity.member})}
@@ -121,26 +123,26 @@ class ReplicaGuard:
                 await self._save_history(history)
             return True
 
-    def _is_clone(self, member: int, lineage: StartupHistory) -> bool:
+    def _is_clone(self, member: int, incarnations: IncarnationHistory) -> bool:
         """Return whether a node was cloned from another node, and that original is still running.
 
         Args:
             member: the member ID that the node claims.
-            lineage: the node's record of the times that its replica was started.
+            incarnations: the node's record of the times that its replica was started.
         """
         known = self.history.get(member)
-        if known is None or known.peer == lineage.peer or not lineage.extends(known):
+        if known is None or known.peer == incarnations.peer or not incarnations.equals_or_continues(known):
             return False
         return self._neighbours.is_store_member(known.peer, self._identity.store, member)
 
     def describe(self, peer: str) -> str:
-        """Explain to the operator how this replica's startup history conflicts with the one on `peer`."""
+        """Explain to the operator how this replica's record of restarts conflicts with that of `peer`."""
         return (
             f"this node's replica of the store conflicts with that of {peer}: a data directory was restored "
             "from an old copy, or cloned. If no side regains a quorum, run `ww kv recover` on the newest"
         )
 
-    async def _compare_histories(self, peer: str, member: int) -> bool:
+    async def _exchange_and_compare_histories(self, peer: str, member: int) -> bool:
         remote, (store, me, *_) = await self._neighbours.member(peer), self._identity
         try:
             answer = await remote.compare(
@@ -153,25 +155,25 @@ class ReplicaGuard:
     async def link(self, member: int) -> Raft | None:
         """Open a Raft connection to another member.
 
-        Raises `BrokenError` if the startup histories conflict.
+        Raises `BrokenError` if the incarnation histories conflict.
         """
         store, neighbours = self._identity.store, self._neighbours
         peers = [peer for peer, copy in neighbours.replicas().items() if copy[:2] == (store, member)]
         if not peers:
             return None
-        known = self.history.get(member, StartupHistory()).peer
+        known = self.history.get(member, IncarnationHistory()).peer
         peer = min(peers, key=lambda each: (each in self.conflicts, each != known))
-        if not await self._compare_histories(peer, member):
+        if not await self._exchange_and_compare_histories(peer, member):
             raise BrokenError(self.describe(peer))
         self._linked_peers.add(peer)
         return (await (await neighbours.member(peer)).raft(store=store, member=self._identity.member)).raft
 
     @property
-    def has_revoked_link(self) -> bool:
+    def is_connected_to_revoked_node(self) -> bool:
         """Whether this Raft member is connected to a node that the policy no longer admits."""
         return not self._linked_peers.isdisjoint(self._neighbours.unadmitted_peers())
 
-    async def quorum_at(self, peer: str) -> Quorum | None:
+    async def quorum_seen_by(self, peer: str) -> Quorum | None:
         """Return the Raft group's state at a node, or None if that node cannot confirm a quorum."""
         with contextlib.suppress(WetwareError, TimeoutError):
             async with asyncio.timeout(PROBE_TIMEOUT_SECONDS):
@@ -183,7 +185,7 @@ class ReplicaGuard:
                 )
         return None
 
-    async def _sync_history(self, peer: str, member: int) -> None:
+    async def _exchange_histories_with_timeout(self, peer: str, member: int) -> None:
         with contextlib.suppress(WetwareError, TimeoutError):
             async with asyncio.timeout(PROBE_TIMEOUT_SECONDS):
                 if await asyncio.shield(self._compare_ignoring_errors(peer, member)):
@@ -191,12 +193,12 @@ class ReplicaGuard:
 
     async def _compare_ignoring_errors(self, peer: str, member: int) -> bool:
         try:
-            return await self._compare_histories(peer, member)
+            return await self._exchange_and_compare_histories(peer, member)
         except WetwareError:
             return False
 
     async def check(self) -> RetirementDecision | None:
-        """Exchange startup histories with the other replicas, and decide whether to discard this replica."""
+        """Compare the recorded restarts with the other replicas, and decide whether to discard this one."""
         node, neighbours, now = self._engine.node, self._neighbours, asyncio.get_running_loop().time()
         copies = neighbours.replicas().items()
         others = {p: c.member for p, c in copies if c.store == self._identity.store and p != neighbours.me}
@@ -210,7 +212,11 @@ class ReplicaGuard:
             each for each in self._synced_replicas & others.items() if each[0] not in self.conflicts
         }
         await asyncio.gather(
-            *(self._sync_history(*each) for each in others.items() if each not in self._synced_replicas)
+            *(
+                self._exchange_histories_with_timeout(*each)
+                for each in others.items()
+                if each not in self._synced_replicas
+            )
         )
         self.conflicts = {peer: forked for peer, forked in self.conflicts.items() if peer in others}
         if node.lost_entries:
@@ -226,18 +232,18 @@ class ReplicaGuard:
     async def _decide_retirement(self, others: dict[str, int], now: float) -> RetirementDecision | None:
         """Decide whether to discard this replica.
 
-        There are two reasons to discard it: its startup history conflicts with another replica's, or it was
-        removed from the Raft group.
+        There are two reasons to discard it: its record of restarts conflicts with another replica's, or it
+        was removed from the Raft group.
 
-        If startup histories conflict, this replica is discarded only if the other replica has a quorum.
+        If the records conflict, this replica is discarded only if the other replica has a quorum.
         """
         me, member = self._neighbours.me, self._identity.member
-        mine = await self.quorum_at(me)
+        mine = await self.quorum_seen_by(me)
         self._no_quorum_since = None if mine else self._no_quorum_since or now
         if mine is None and now - (self._no_quorum_since or now) < NO_QUORUM_GRACE_SECONDS:
             return None
         for peer in list(others if mine is None else self.conflicts):
-            if (theirs := await self.quorum_at(peer)) is None:
+            if (theirs := await self.quorum_seen_by(peer)) is None:
                 continue
             status = self._engine.node.status()
             if peer not in self.conflicts:

@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from wetware.kv.engine import Engine
     from wetware.kv.operations import Operations
     from wetware.kv.watch_call import ResumeWatch
-    from wetware.raft.node.ports import Token
+    from wetware.raft.node.ports import OutcomeReceiver
     from wetware.raft.sessions import Answer
     from wetware.schema.store_capnp import Transaction as TransactionMessage
 
@@ -127,7 +127,7 @@ class StoreService(Generic[K]):
         self._holders: weakref.WeakSet[_AccountState] = weakref.WeakSet()
         self._lease_end_tasks: set[asyncio.Task[None]] = set()
         self._usages: dict[str, Usage] = {}
-        self._pending_writes: list[Token] = []
+        self._pending_writes: list[OutcomeReceiver] = []
         self._quorum_check_task: asyncio.Task[None] | None = None
 
     def close(self) -> None:
@@ -210,7 +210,7 @@ class StoreService(Generic[K]):
             raise LocalError("this node has no replica to recover the store from")
         return await self._recover()
 
-    def track_write(self, answer: Token) -> None:
+    def track_write(self, answer: OutcomeReceiver) -> None:
         """Track a write that the engine has not answered yet.
 
         `_check_quorum` fails the tracked writes if the store loses its quorum.
@@ -245,15 +245,17 @@ class StoreService(Generic[K]):
 
     def revoke_lease_in_background(self, lease: int) -> None:
         """End a lease in the background, after its client has released it or disconnected."""
-        task = asyncio.get_running_loop().create_task(self._end(lease), name=f"end of lease {lease}")
+        task = asyncio.get_running_loop().create_task(
+            self._revoke_lease_with_retries(lease), name=f"end of lease {lease}"
+        )
         self._lease_end_tasks.add(task)
         task.add_done_callback(self._lease_end_tasks.discard)
 
-    async def _end(self, lease: int) -> None:
+    async def _revoke_lease_with_retries(self, lease: int) -> None:
         # A lease does not expire while its node is alive: without retries, a lock would stay held.
         while True:
             try:
-                await self.engine().end([lease])
+                await self.engine().revoke_leases([lease])
             except BrokenError:
                 await asyncio.sleep(_QUORUM_CHECK_SECONDS)
             except WetwareError:
@@ -435,7 +437,7 @@ class StoreHandle(Store_Server):
         engine, holder = self._engine(()), self.holder
         holder.quota.acquire(_LEASE_QUOTA)
         try:
-            number = await engine.grant(Lease(seconds, self._service.home))
+            number = await engine.grant_lease(Lease(seconds, self._service.home))
         except BaseException:
             holder.quota.add(_LEASE_QUOTA, -1)
             raise
@@ -491,7 +493,7 @@ class _LeaseHandle(Lease_Server):
     async def end(self, *, context: Any) -> None:
         if not self._ended:
             try:
-                await self._service.engine().end([self._number])
+                await self._service.engine().revoke_leases([self._number])
             except BrokenError:
                 self.released()  # retries in the background
                 raise

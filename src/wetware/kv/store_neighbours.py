@@ -70,7 +70,7 @@ class StoreNeighbours:
         self._all_records = records
         self._admits = admits
         self._logged_problems: set[str] = set()
-        self.inherited: Mapping[str, tuple[str, int]] = {}
+        self.pre_upgrade_voters: Mapping[str, tuple[str, int]] = {}
         """The voters that are admitted without the `peering` grant: (store id, member id) by peer id."""
         self.me = peers.me.text
         self.start = start
@@ -83,18 +83,21 @@ class StoreNeighbours:
         """Replica states from direct responses, with their time. They override heartbeats, which lag."""
 
     def _records(self) -> list[Record]:
-        """Return the records of admitted nodes only. Any holder of the cluster key can send heartbeats."""
+        """Return the routing table records of the nodes that the policy allows to take part in the store.
+
+        A heartbeat alone proves nothing, because any holder of the cluster key can send one.
+        """
         return [
             each
             for each in self._all_records()
-            if self._has_peering_grant(each) or self._is_inherited_voter(each)
+            if self._has_peering_grant(each) or self._is_pre_upgrade_voter(each)
         ]
 
     def _has_peering_grant(self, record: Record) -> bool:
         return record.beat.peer == self._peers.me or self._admits(record.beat.peer)
 
-    def _is_inherited_voter(self, record: Record) -> bool:
-        expected = self.inherited.get(record.beat.peer.text)
+    def _is_pre_upgrade_voter(self, record: Record) -> bool:
+        expected = self.pre_upgrade_voters.get(record.beat.peer.text)
         return (
             expected is not None
             and (ReplicaState.from_meta(record.beat.meta) or ReplicaState())[:2] == expected
@@ -127,14 +130,14 @@ class StoreNeighbours:
         """Return a warning, with the remedy, for each live node that lacks the `peering` grant."""
         missing = [each for each in self._all_records() if not self._has_peering_grant(each)]
         problems = []
-        for record in sorted(missing, key=lambda each: not self._is_inherited_voter(each))[
+        for record in sorted(missing, key=lambda each: not self._is_pre_upgrade_voter(each))[
             :MAX_POLICY_PROBLEMS
         ]:
             peer = record.beat.peer.text
             name = self.name(peer)
             node = f"node {peer} ({name!r})" if name else f"node {peer}"
             remedy = f'set grant = "all" under [accounts."{peer}"] in the policy of every node'
-            if self._is_inherited_voter(record):
+            if self._is_pre_upgrade_voter(record):
                 problems.append(
                     f"{node} lacks 'peering' in this node's policy, and stays a voter only because it was "
                     f"one before the upgrade: {remedy}, or run `ww kv remove {peer}`"
@@ -191,7 +194,7 @@ class StoreNeighbours:
         return {peer: entry.removeprefix("zone=") for peer, entry in reported if entry.startswith("zone=")}
 
     def others(self) -> list[str]:
-        """Return the other admitted nodes, with or without replicas."""
+        """Return the other nodes that may take part in the store, whether or not they have a replica."""
         return [peer.text for peer in self._peers.peer_ids() if self._admits(peer)]
 
     async def member(self, peer: str) -> Member:
@@ -247,7 +250,7 @@ class StoreNeighbours:
         return self.replicas().get(peer, ReplicaState())[:2] == (store, member)
 
     def replica_connector(self, peer: str) -> ReplicaConnector:
-        """Return the functions that connect to a node's replica, for a `RemoteEngine`."""
+        """Return the functions with which a `RemoteEngine` connects to the replica on another node."""
 
         async def raft() -> Raft:
             member = await self.member(peer)

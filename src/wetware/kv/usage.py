@@ -1,4 +1,4 @@
-"""Tracks the bytes that accounts store, and enforces their limits.
+"""Tracks how many bytes each account has in the key-value store, and enforces its storage limits.
 
     key in the store     the internal record held/ACCOUNT/HASH, written in the same transaction as KEY
     value                the size of KEY and its value, then KEY
@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.errors import BrokenError, LimitError, WetwareError
 from wetware.kv.core.transaction import (
-    MAX_TRANSACTION,
+    MAX_TRANSACTION_BYTES,
     MAX_TRANSACTION_KEYS,
     Committed,
     CompactedError,
@@ -101,7 +101,7 @@ class Usage:
                 f"but this one has {len(own) + len(deletes)}: split it",
                 limit="keys of a transaction",
             )
-        await self._follow()
+        await self._ensure_records_are_watched()
         sizes = {key: key_size(key) + len(puts[key]) for key in own} | dict.fromkeys(deletes, 0)
         for key in own if internal else ():  # a value's blob record counts with its key
             sizes[key] += len(puts.get(_BLOB_RECORD_PREFIX + key, b""))
@@ -172,7 +172,7 @@ class Usage:
         left = sorted(self._counted_keys.items())
         while left:
             some, size = dict[str, _CountedKey](), 0
-            while left and len(some) < MAX_TRANSACTION_KEYS and size < MAX_TRANSACTION:
+            while left and len(some) < MAX_TRANSACTION_KEYS and size < MAX_TRANSACTION_BYTES:
                 some.update([left.pop()])
                 size += next(reversed(some.values())).size
             expected = {held.key: held.version for held in some.values() if held.size}
@@ -191,24 +191,26 @@ class Usage:
                     self._apply_record_change(record, b"", deleted.revision)
 
     # --- writes through all nodes
-    async def _follow(self) -> None:
+    async def _ensure_records_are_watched(self) -> None:
         """Start watching the account's usage records if necessary, and wait until they are loaded."""
         loop = asyncio.get_running_loop()
         self._last_write_at = loop.time()
         if self._following is None or self._following.done():
             self._loaded = loop.create_future()
-            self._following = loop.create_task(self._watch(self._loaded), name="store usage of an account")
+            self._following = loop.create_task(
+                self._watch_usage_records(self._loaded), name="store usage of an account"
+            )
         assert self._loaded is not None, "it is made with the task"
         await asyncio.shield(self._loaded)
 
-    async def _watch(self, loaded: asyncio.Future[int]) -> None:
+    async def _watch_usage_records(self, loaded: asyncio.Future[int]) -> None:
         loop = asyncio.get_running_loop()
         since = None
         try:
             while True:
                 try:
                     if since is None:
-                        since = await self._read()
+                        since = await self._read_usage_records()
                         if not loaded.done():
                             loaded.set_result(since)
                     async with asyncio.timeout(IDLE_SECONDS):
@@ -232,7 +234,7 @@ class Usage:
                 loaded.exception()  # otherwise asyncio logs it if no caller is waiting
             self._on_idle()
 
-    async def _read(self) -> int:
+    async def _read_usage_records(self) -> int:
         """Read all of the account's usage records, and return the revision from which to watch them."""
         since, after, more = None, "", True
         found = {}

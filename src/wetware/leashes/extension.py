@@ -55,7 +55,7 @@ class LeashExtension(Extension):
             return {}
         return {_QUESTIONS_GRANT: self._questions.cluster_source(account)}
 
-    def restrict(self, account: PeerId, grant: Grant, name: str, capability: Any) -> Any:
+    def restrict_capability(self, account: PeerId, grant: Grant, name: str, capability: Any) -> Any:
         return self._leashes.apply_leash(account, grant, name, capability)
 
     def peer_capability(self, method: str, account: PeerId) -> Server | None:

@@ -82,7 +82,7 @@ class NodeProvider(Protocol):
     def starting(self, peer: str) -> AbstractContextManager[None]:
         """Include a starting process in a node's load for the duration of the `with` block."""
 
-    async def starter(
+    async def create_spawner(
         self, program: Any, where: Sequence[Condition | str], spec: dict[str, Any]
     ) -> Callable[[], Awaitable[Any]]:
         """Return a function that starts a program, choosing the best matching node on each call."""
@@ -104,7 +104,7 @@ class SingleNodeProvider:
     def starting(self, _peer: str) -> AbstractContextManager[None]:
         return nullcontext()
 
-    async def starter(
+    async def create_spawner(
         self, program: Any, _where: Sequence[Condition | str], spec: dict[str, Any]
     ) -> Callable[[], Awaitable[Any]]:
         if isinstance(self._node, RemoteNode):
@@ -281,7 +281,7 @@ class Pool:
         if replicas < 1:
             raise LocalError(f"replicas must be at least 1, not {replicas}")
         piped: dict[str, Any] = {**spec, "serve": serve, "stdout": "pipe", "stderr": "pipe"}
-        start = await self._nodes.starter(program, self._where, piped)
+        start = await self._nodes.create_spawner(program, self._where, piped)
         return await PoolSite(start, replicas, serve.scheme, on_output).open(parse_address(address))
 
     def _notify_run_waiters(self, orders: list[Instruction]) -> None:

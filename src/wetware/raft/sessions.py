@@ -124,7 +124,7 @@ class Sessions:
     def __len__(self) -> int:
         return len(self._table)
 
-    def decide(self, index: int, data: bytes) -> Execute | Answer:
+    def interpret_entry(self, index: int, data: bytes) -> Execute | Answer:
         """Interpret a committed entry. Return a command to execute, or the answer if there is nothing to run.
 
         Args:
@@ -167,10 +167,10 @@ class Sessions:
         return tuple.__new__(Execute, (number, sequence, data[_COMMAND_HEADER_BYTES:]))
 
     def record(self, execute: Execute, result: bytes, *, ok: bool = True) -> Answer:
-        """Record a command's outcome. Call this before the next `decide`.
+        """Record a command's outcome. Call this before the next `interpret_entry`.
 
         Args:
-            execute: the command that `decide` returned.
+            execute: the command that `interpret_entry` returned.
             result: the state machine's result, or its reason for refusing.
             ok: whether the command succeeded. A refusal must be the same on every replica.
         """
@@ -264,7 +264,7 @@ class ClientSession:
         """The sequence number up to which all commands have been answered."""
         return self._done
 
-    def next(self) -> int:
+    def next_sequence_number(self) -> int:
         """Return the sequence number for a new command."""
         self._last += 1
         return self._last

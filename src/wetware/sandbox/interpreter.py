@@ -53,7 +53,7 @@ from wetware.sandbox.session_streams import SessionStreams
 from wetware.sandbox.snapshots.saved import saved_sessions_of
 from wetware.sandbox.tracing import trace_calls, traced_snippet
 from wetware.spawn.spec import capability_of
-from wetware.spawn.waiting import timeout_excluding_approvals
+from wetware.spawn.waiting import timeout_excluding_approval_waits
 from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
@@ -384,7 +384,7 @@ class Interpreter:
             if (reply := streams.reply_if_complete()) is not None:
                 await asyncio.sleep(0)  # or a loop of short snippets would starve other tasks
             else:
-                async with timeout_excluding_approvals(seconds, self._granted_clients) as limit:
+                async with timeout_excluding_approval_waits(seconds, self._granted_clients) as limit:
                     if not is_sent:
                         await streams.send(message)
                     reply = await streams.wait_for_reply(self._output_limit, checked=True)

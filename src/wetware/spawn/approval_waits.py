@@ -36,13 +36,17 @@ def approval_notifier_for(capabilities: Iterable[object]) -> dict[str, Asking_Se
 
 
 class _ApprovalWaitNotifier(Asking_Server):
-    """Reports whether any call is waiting for approval. During a wait, a stopwatch in `watches` runs."""
+    """Tells a remote node whether any call is waiting for approval, as shown by the stopwatches `watches`."""
 
     def __init__(self, watches: list[Stopwatch]) -> None:
         self._watches = watches
 
     async def changed(self, *, asked: bool, context: Any) -> Any:
-        """Wait until "a call is waiting for approval" differs from the bool `asked`; return the new value."""
+        """Wait until the waiting state differs from `asked`, and return the new state.
+
+        The state is True while any call is waiting for approval. `asked` is the state that the caller last
+        saw.
+        """
         changed_event = asyncio.Event()
         for watch in self._watches:
             watch.watchers.append(changed_event.set)

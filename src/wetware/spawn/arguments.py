@@ -88,7 +88,7 @@ _CHECK_BY_ARGUMENT: Final[Mapping[str, Callable[[Any], None]]] = {
 
 
 def check_arguments(spec: Mapping[str, Any], declared: type) -> None:
-    """Check the arguments of a spawn.
+    """Validate the names and values of the keyword arguments of a `spawn` call.
 
     Args:
         spec: the arguments.

@@ -139,7 +139,7 @@ def as_capability(given: object) -> Client | Server:
 
 
 def exported_method_names(held: Client | Server) -> Collection[str] | None:
-    """Return the method names of an exported object, or None if `held` is another kind of capability.
+    """Return the method names of an exported host object, or None for any other kind of capability.
 
     An exported function has one method, whose name is "".
     """

@@ -79,7 +79,7 @@ def bind(
 
 
 def _signature_and_hints(function: Callable[..., Any]) -> _SignatureAndHints:
-    """Return a function's signature and type hints. Reading them takes longer than the rest of a call."""
+    """Return a function's signature and type hints. They are cached, because inspection is slow."""
     cache, key = (_methods, function.__func__) if inspect.ismethod(function) else (_functions, function)
     is_cacheable = inspect.isfunction(key)
     found = cache.get(key) if is_cacheable else None

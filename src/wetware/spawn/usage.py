@@ -103,7 +103,7 @@ class Usage:
 
     # --- called by the executor
     def begun(self, process: ResourceCounters) -> None:
-        """Start counting a process."""
+        """Start counting the resources that a process uses."""
         self._live.add(process)
 
     def ended(self, process: ResourceCounters) -> None:

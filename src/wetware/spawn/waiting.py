@@ -16,10 +16,10 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Iterable
     from contextlib import AbstractAsyncContextManager
 
-__all__ = ["deadline_excluding_approvals", "timeout_excluding_approvals"]
+__all__ = ["deadline_excluding_approval_waits", "timeout_excluding_approval_waits"]
 
 
-def deadline_excluding_approvals(seconds: float | None, given: Iterable[object]) -> Deadline | None:
+def deadline_excluding_approval_waits(seconds: float | None, given: Iterable[object]) -> Deadline | None:
     """Return a deadline that pauses while any of the `given` capabilities waits for approval.
 
     Returns None if there is no time limit, or if no capability can wait for approval.
@@ -32,11 +32,11 @@ def deadline_excluding_approvals(seconds: float | None, given: Iterable[object])
     return Deadline(seconds, lambda: sum(watch.seconds for watch in watches)) if watches else None
 
 
-def timeout_excluding_approvals(
+def timeout_excluding_approval_waits(
     seconds: float, given: Iterable[object]
 ) -> AbstractAsyncContextManager[asyncio.Timeout]:
     """Like `asyncio.timeout`, but pause while any of the `given` capabilities waits for approval."""
-    deadline = deadline_excluding_approvals(seconds, given) if given else None
+    deadline = deadline_excluding_approval_waits(seconds, given) if given else None
     return asyncio.timeout(seconds) if deadline is None else _pausing_time_limit(seconds, deadline)
 
 

@@ -86,8 +86,8 @@ def new_spawn_request(
     """
     given, own = cast("dict[str, Any]", spec), spawner.session
     request = SpawnRequest.new(
-        stdout=_output(given.get("stdout", output), inherits=inherits),
-        stderr=_output(given.get("stderr", output), inherits=inherits),
+        stdout=_output_mode_to_wire(given.get("stdout", output), inherits=inherits),
+        stderr=_output_mode_to_wire(given.get("stderr", output), inherits=inherits),
         isolated=is_isolated(given.get("isolation", "shared")),
     )
     # Empty fields stay null, which reads the same and takes no time to write or read.
@@ -97,7 +97,7 @@ def new_spawn_request(
         request.args = list(given["args"])
     if given.get("env"):
         request.env = [{"name": name, "value": value} for name, value in given["env"].items()]
-    if limits := _limits(given.get("limits")):
+    if limits := _limits_to_wire(given.get("limits")):
         request.limits = limits
     for name in given.keys() - _TRANSLATED_ARGUMENTS:
         if given[name] is not None and hasattr(SpawnRequest, name):
@@ -130,14 +130,14 @@ def new_spawn_request(
     return request
 
 
-def _output(kind: Any, *, inherits: bool) -> SpawnRequest.Output:
+def _output_mode_to_wire(kind: Any, *, inherits: bool) -> SpawnRequest.Output:
     if not isinstance(kind, str) or kind not in _OUTPUT_MODES_TO_WIRE or (kind == "inherit" and not inherits):
         kinds = [name for name in _OUTPUT_MODES_TO_WIRE if inherits or name != "inherit"]
         raise LocalError(f"unsupported output {kind!r}; choose {' or '.join(map(repr, kinds))}")
     return _OUTPUT_MODES_TO_WIRE[kind]
 
 
-def _limits(limits: Limits | Limits_Fields | None) -> Limits_Fields:
+def _limits_to_wire(limits: Limits | Limits_Fields | None) -> Limits_Fields:
     """Return the limits that differ from the defaults. The node caps them at the spawner's limits."""
     if limits is None or not is_dataclass(limits):
         return limits or {}

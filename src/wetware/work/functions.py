@@ -31,7 +31,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, TypeVar, Unpack
 from wetware.base.units import format_duration
 from wetware.errors import LimitError, LocalError
 from wetware.kv.client import Store
-from wetware.kv.core.transaction import MAX_TRANSACTION, CompactedError
+from wetware.kv.core.transaction import MAX_TRANSACTION_BYTES, CompactedError
 from wetware.process.reasons import Exited, Killed, Trapped
 from wetware.sandbox.function_source import last_function_name, source_of
 from wetware.sandbox.source_text import reject_file_name
@@ -79,7 +79,7 @@ __all__ = ["FunctionSpec", "FunctionState", "Functions"]
 
 T = TypeVar("T")
 
-MAX_DEFINITION_BYTES: Final = MAX_TRANSACTION - 8192
+MAX_DEFINITION_BYTES: Final = MAX_TRANSACTION_BYTES - 8192
 """The maximum size of a function's source, arguments and settings, which one transaction writes."""
 _NEEDS_NEW_RUNTIME_PATTERN: Final = re.compile(r"\b(approve|timedelta)\b")
 MAX_NAME_LENGTH: Final = 100

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, ClassVar, Final, TypeVar
 from wetware.base import plain_data
 from wetware.errors import LocalError
 from wetware.kv.client import Store, item_from_message
-from wetware.kv.core.transaction import MAX_PAGE_ITEMS, MAX_TRANSACTION, CompactedError, Item
+from wetware.kv.core.transaction import MAX_PAGE_ITEMS, MAX_TRANSACTION_BYTES, CompactedError, Item
 from wetware.work.core.records import ATTEMPT_HISTORY_PREFIX, DONE_PREFIX, JOB_PREFIX
 from wetware.work.core.waiting import WAITING_REASON_PREFIX, WaitingReason
 from wetware.work.job_records import read_attempts, read_result_and_blob
@@ -175,4 +175,4 @@ class QueueRecords:
 def _may_be_full_page(events: list[Event]) -> bool:
     """Return whether a watch response is so large that more changes may already be waiting."""
     size = sum(len(event.value) for event in events if event.value)
-    return len(events) > MAX_PAGE_ITEMS // 2 or size > MAX_TRANSACTION // 2
+    return len(events) > MAX_PAGE_ITEMS // 2 or size > MAX_TRANSACTION_BYTES // 2

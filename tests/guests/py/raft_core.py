@@ -8,7 +8,7 @@ ids = (1, 2, 3)
 nodes, stores, applied = {}, {}, {i: [] for i in ids}
 chance = random.Random(1)
 for i in ids:
-    stores[i] = MemoryStorage(Snapshot.founding(ids))
+    stores[i] = MemoryStorage(Snapshot.for_new_cluster(ids))
     nodes[i] = RawNode(Config(id=i), stores[i], chance.randrange)
 
 

@@ -67,7 +67,7 @@ class Imports:
         module = module_name(path)
         folder = PurePosixPath(path).parent.parts
         bound = module if name == module else f"{module} as {name}"
-        if path.startswith("/capnp/") and is_standard(module):
+        if path.startswith("/capnp/") and is_standard_schema_module(module):
             return [f"from wetware.capnp.standard import {bound}"]
         if path.startswith("/wetware/"):
             return [f"from {'.'.join(folder[1:])} import {bound}"]
@@ -86,6 +86,6 @@ class Imports:
         ]
 
 
-def is_standard(module: str) -> bool:
+def is_standard_schema_module(module: str) -> bool:
     """Return whether a module is part of `wetware.capnp.standard`."""
     return (files("wetware.capnp.standard") / f"{module}.py").is_file()

@@ -35,7 +35,7 @@ class InterfaceWriter:
         self.node = node
         self.brand = brand
         self.name = plan.name(node.id, brand)
-        names = Names(frozenset(self.inherited()))
+        names = Names(frozenset(self.inherited_method_names()))
         self.methods = [
             (number, m, names.reserve(method_name(m.name))) for number, m in enumerate(node.methods)
         ]
@@ -43,7 +43,7 @@ class InterfaceWriter:
         self.old = {name: names.reserve(old) for name, old in second if old and names.is_free(old)}
         self.nested = plan.aliases(node, brand, self.inherited_nested_names())
 
-    def inherited(self) -> set[str]:
+    def inherited_method_names(self) -> set[str]:
         """Return the names of the methods that this interface inherits."""
         out: set[str] = set()
         for base in self.ancestors(self.node):
@@ -61,7 +61,7 @@ class InterfaceWriter:
             out |= {base.id} | self.ancestors(found)
         return out
 
-    def nested_in(self, base: int) -> set[str]:
+    def type_names_nested_in(self, base: int) -> set[str]:
         """Return the names of the types that are nested in the superclass `base`."""
         prefix = self.plan.local_name(base) + "_"
         inner = self.plan.nested_nodes(self.plan.nodes[base])
@@ -70,11 +70,11 @@ class InterfaceWriter:
 
     def inherited_nested_names(self) -> frozenset[str]:
         """Return the names of the types that are nested in any superclass of this interface."""
-        return frozenset().union(*(self.nested_in(base) for base in self.ancestors(self.node)))
+        return frozenset().union(*(self.type_names_nested_in(base) for base in self.ancestors(self.node)))
 
     def ignore_comment(self) -> str:
         """Return a `type: ignore` comment if several superclasses have nested types of the same name."""
-        names = [name for base in self.ancestors(self.node) for name in self.nested_in(base)]
+        names = [name for base in self.ancestors(self.node) for name in self.type_names_nested_in(base)]
         return (
             "  # type: ignore[misc]"
             if len(set(names)) < len(names) and len(self.node.superclasses) > 1

@@ -44,10 +44,10 @@ def write_module(nodes: Mapping[int, Node], file: RequestedFile, *, package: boo
     plan = NamingPlan(nodes, file, package)
     plan.assign()
     units: dict[str, GeneratedNode] = {}
-    for node in plan.order():
+    for node in plan.nodes_in_output_order():
         write_node(plan, node, (), units)
     ordered = sort_bases_first(units)
-    constants = [constant(plan, node) for node in plan.order() if isinstance(node, ConstNode)]
+    constants = [constant(plan, node) for node in plan.nodes_in_output_order() if isinstance(node, ConstNode)]
     out = docstring(
         f"Generated from {Path(file.filename).name} by "
         "`python -m wetware.capnp.generate`; do not edit."

@@ -51,7 +51,7 @@ def method_name(name: str) -> str:
 
 
 def legacy_alias(name: str) -> str:
-    """Return this member's legacy name from version 1, which has a trailing underscore.
+    """Return the name that version 1 of wetware gave to this member: `name` with a trailing underscore.
 
     Return an empty string if the member has no legacy name.
     """

@@ -109,7 +109,7 @@ class NamingPlan:
     def __post_init__(self) -> None:
         self.imports = Imports(self.nodes, self.file, package=self.package)
 
-    def order(self) -> list[Node]:
+    def nodes_in_output_order(self) -> list[Node]:
         """Return the module's nodes in output order: enums first, and nested nodes before outer nodes.
 
         An interface always comes after its superclasses.
@@ -156,14 +156,14 @@ class NamingPlan:
 
     def assign(self) -> None:
         """Assign a Python name to every schema node of this file."""
-        self.assign_in(self.nodes[self.file.id], "")
-        for node in self.order():
+        self.assign_nested_names(self.nodes[self.file.id], "")
+        for node in self.nodes_in_output_order():
             if isinstance(node, ConstNode):
                 outer = self.flat.get(node.scope_id)
                 name = f"{outer}_{constant_name(node.name)}" if outer else constant_name(node.name)
                 self.constants[node.id] = self.names.reserve(name)
 
-    def assign_in(self, node: Node, prefix: str) -> None:
+    def assign_nested_names(self, node: Node, prefix: str) -> None:
         """Recursively assign names to the nodes that are nested in `node`."""
         for name, child in node.nested:
             if isinstance(self.nodes.get(child), (StructNode, EnumNode, InterfaceNode)):
@@ -202,7 +202,7 @@ class NamingPlan:
         self.flat[node_id] = self.names.reserve(name)
         for suffix in CLASS_SUFFIXES:
             self.names.reserve(f"{self.flat[node_id]}_{suffix}")
-        self.assign_in(self.nodes[node_id], self.flat[node_id] + "_")
+        self.assign_nested_names(self.nodes[node_id], self.flat[node_id] + "_")
 
     def defining_file_id(self, node_id: int) -> int:
         """Return the id of the file that defines a schema node."""

@@ -39,7 +39,7 @@ class Member:
 
     @property
     def is_packed(self) -> bool:
-        """Whether the member is a data field outside a union, and therefore always has a value."""
+        """Whether the member is a scalar or enum field outside a union. Such a field always has a value."""
         return self.field.tag is None and self.type is not None and self.type.kind in (*SCALARS, "enum")
 
 
@@ -209,7 +209,7 @@ class StructWriter:
         return [*out, f"class {self.name}_Promise({inherit}_rt.PendingCall[{self.name}]): __slots__ = ()"]
 
     def capabilities(self) -> list[str]:
-        """Return the source lines that declare the fields that can be used before the struct arrives."""
+        """Return the source lines that declare the pipelined fields (those usable before a call returns)."""
         out = []
         names = Names(frozenset({"done", "cancel"}))
         for one in self.members:

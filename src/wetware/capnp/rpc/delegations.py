@@ -55,7 +55,7 @@ class Delegations:
         if givers not in self._membranes:
             self._membranes[givers] = Membrane()
             self._givers[self._membranes[givers]] = givers
-        return self._membranes[givers].cross(cap, inward=True)
+        return self._membranes[givers].wrap_or_unwrap(cap, inward=True)
 
     def __contains__(self, cap: Cap) -> bool:
         """Return whether `cap` was handed off, or was obtained through a handed-off capability."""

@@ -16,10 +16,10 @@ if TYPE_CHECKING:
     from wetware.capnp.rpc.core.connection import Connection as Tables
     from wetware.capnp.rpc.vat import Connection
 
-__all__ = ["GiverNetwork"]
+__all__ = ["GiverOnlyNetwork"]
 
 
-class GiverNetwork:
+class GiverOnlyNetwork:
     """A `Network` for a program that can hand off capabilities, but is never their host or recipient.
 
     It uses the running event loop.
@@ -64,5 +64,5 @@ class GiverNetwork:
         """Report every host as unreachable."""
         done(None)
 
-    def accepted(self, cap: Cap, giver: bytes) -> None:
+    def on_handoff_accepted(self, cap: Cap, giver: bytes) -> None:
         """Do nothing: this network accepts no capability."""

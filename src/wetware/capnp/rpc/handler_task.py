@@ -106,13 +106,13 @@ class HandlerTask:
             error = None  # as in `_resume`
 
     def _fail_call(self, call: LocalCall, failure: BaseException) -> None:
-        """Fail the call. If it is a streaming call that was not cancelled, later calls fail too."""
+        """Fail a call. If it is an uncancelled streaming call, later calls to the same object fail too."""
         cancelled = call.done
         settle_with_error(call, failure, self._failures)
         if self.streaming is not None:
             self.streaming.end(None if cancelled else call.failure)
 
-    def adopt(self, handler: Coroutine[Any, Any, Any], first: Any, call: LocalCall) -> None:
+    def take_over_handler(self, handler: Coroutine[Any, Any, Any], first: Any, call: LocalCall) -> None:
         """Continue running a suspended handler in this task."""
         self.handler = handler
         self.first = first

@@ -93,7 +93,7 @@ class Crossing:
 
     @property
     def params(self) -> MessageReader:
-        """The params: `crossing.params.root(Kind)`."""
+        """A reader for the call's parameters. Use it as in `crossing.params.root(ParamsClass)`."""
         return self.content.reader()
 
 
@@ -217,9 +217,9 @@ class Membrane:
         end = hook.resolved()
         if not isinstance(end, Cap):
             raise LocalError(f"cannot wrap a capability of the type {type(end).__name__}")
-        return self.cross(end, inward=True)
+        return self.wrap_or_unwrap(end, inward=True)
 
-    def cross(self, cap: Cap, *, inward: bool) -> Cap:
+    def wrap_or_unwrap(self, cap: Cap, *, inward: bool) -> Cap:
         """Wrap or unwrap `cap` for use on the other side of the membrane.
 
         `inward` is true if calls on the returned capability go into the membrane.
@@ -243,19 +243,21 @@ class Membrane:
         """The number of wrapped capabilities that are still referenced, in both directions."""
         return len(self._wrappers)
 
-    def cross_all(self, content: Content, *, inward: bool) -> Content:
-        """Return the content with `cross` applied to each of its capabilities."""
+    def wrap_or_unwrap_all(self, content: Content, *, inward: bool) -> Content:
+        """Return the content with `wrap_or_unwrap` applied to each of its capabilities."""
         caps = content.caps
         if not caps:
             return content
         crossed = copy(content)
-        crossed.caps = [None if cap is None else self._cross_hook(cap, inward=inward) for cap in caps]
+        crossed.caps = [
+            None if cap is None else self._wrap_or_unwrap_hook(cap, inward=inward) for cap in caps
+        ]
         return crossed
 
-    def _cross_hook(self, hook: hooks.Hook, *, inward: bool) -> Cap:
+    def _wrap_or_unwrap_hook(self, hook: hooks.Hook, *, inward: bool) -> Cap:
         end = hook.resolved()
         if isinstance(end, Cap):
-            return self.cross(end, inward=inward)
+            return self.wrap_or_unwrap(end, inward=inward)
         return BrokenCap(LocalError("an unsupported capability type cannot cross a membrane"))
 
     def send(
@@ -289,14 +291,14 @@ class Membrane:
     ) -> Answer:
         """Forward a call that was allowed."""
         if content.caps:
-            content = self.cross_all(content, inward=not inward)
+            content = self.wrap_or_unwrap_all(content, inward=not inward)
         inner = cap.send(interface_id, method_id, content, hints)
         answer = _ForwardedAnswer(self, crossing, inner, inward)
         self.under_way.add(answer)
         if inner.__class__ is LocalCall:
-            inner._listeners = [answer.arrived]  # noqa: SLF001 - as `listen` does for a call just made
+            inner._listeners = [answer.on_forwarded_call_done]  # noqa: SLF001 - as `listen` does for a call just made
         else:
-            inner.listen(answer.arrived)
+            inner.listen(answer.on_forwarded_call_done)
         return answer
 
     def _apply_check(self, crossing: Crossing) -> Answer | Awaitable[Content | None] | None:
@@ -392,7 +394,7 @@ class _WrappedCapability(Cap):
         if inner.__class__ is not LocalCap:
             end = inner.resolved()
             if end is not inner:
-                wrapped = self.membrane.cross(end, inward=self.inward)
+                wrapped = self.membrane.wrap_or_unwrap(end, inward=self.inward)
                 return wrapped.send(interface_id, method_id, content, hints)
         return self.membrane.send(inner, interface_id, method_id, content, hints, self.inward)
 
@@ -401,7 +403,7 @@ class _WrappedCapability(Cap):
         if inner.__class__ is LocalCap:
             return self
         end = inner.resolved()
-        return self if end is inner else self.membrane.cross(end, inward=self.inward)
+        return self if end is inner else self.membrane.wrap_or_unwrap(end, inward=self.inward)
 
     def unwrapped(self) -> Cap:
         return self.inner.resolved().unwrapped() if self.membrane.TRANSPARENT else self
@@ -431,7 +433,7 @@ class _ForwardedAnswer(Answer):
         self._inward = inward
         self._forwarded_answer: Answer | None = within
 
-    def arrived(self, answer: hooks.Answer) -> None:
+    def on_forwarded_call_done(self, answer: hooks.Answer) -> None:
         """Complete this answer with the outcome of the forwarded call."""
         within = self._forwarded_answer
         if self.done or within is None:
@@ -440,7 +442,7 @@ class _ForwardedAnswer(Answer):
         membrane.under_way.discard(self)
         content, error = within.content, answer.failure
         if content is not None and content.caps:
-            content = membrane.cross_all(content, inward=self._inward)
+            content = membrane.wrap_or_unwrap_all(content, inward=self._inward)
         self.settle(content, error)
         if self._crossing is not None:
             self._crossing.results = content
@@ -460,13 +462,13 @@ class _ForwardedAnswer(Answer):
         inner = self._forwarded_answer
         if inner is None:
             return BrokenCap(self.failure or CallCancelledError("the call was cancelled"))
-        return self._membrane.cross(inner.pipe(path).resolved(), inward=self._inward)
+        return self._membrane.wrap_or_unwrap(inner.pipe(path).resolved(), inward=self._inward)
 
     def pipeline(self, path: Path) -> Cap:
         inner = self._forwarded_answer
         if inner is None:
             return BrokenCap(self.failure or CallCancelledError("the call was cancelled"))
-        return self._membrane.cross(inner.pipeline(path).resolved(), inward=self._inward)
+        return self._membrane.wrap_or_unwrap(inner.pipeline(path).resolved(), inward=self._inward)
 
     def _try_cancel(self, *, after_delivery: bool) -> Answer | None:
         if self._forwarded_answer is not None:

@@ -98,7 +98,7 @@ class Pipe(Link):
         put: a callback that consumes all the given bytes for the peer, and returns whether it can accept
             more. After returning False, the callback receives no more bytes until `resume_sending` is called,
             except for the final bytes of the connection.
-        changed: called when `accepts_input` or `at_end` changes, or `waiting` changes while `put` is full.
+        changed: called when `accepts_input` or `has_ended` changes, or `waiting` changes while `put` is full.
     """
 
     def __init__(
@@ -134,15 +134,15 @@ class Pipe(Link):
     @property
     def waiting(self) -> int:
         """The number of bytes queued for the peer."""
-        return self.peer.encoder.queued
+        return self.peer.encoder.queued_bytes
 
     @property
-    def at_end(self) -> bool:
+    def has_ended(self) -> bool:
         """Whether the pipe has ended."""
         return self._is_shut_down
 
     def resume_sending(self) -> None:
-        """Resume sending, because the `put` callback accepts bytes again."""
+        """Resume sending, because the pipe's output callback (`put`) accepts bytes again."""
         self._full = False
         self.peer.encoder.probe = None
         if self._unsent:
@@ -151,7 +151,7 @@ class Pipe(Link):
         self.drained()
 
     def send(self, pieces: list[Any]) -> None:
-        """Pass the bytes to the `put` callback, or queue them if the callback cannot accept more."""
+        """Pass bytes to the pipe's output callback (`put`), or queue them while that callback is full."""
         if self._is_shut_down:
             return
         content = pieces[0] if len(pieces) == 1 else b"".join(pieces)

@@ -169,7 +169,7 @@ class Runner:
             if blocks_other_calls(call):
                 spare_task.streaming = streaming_order_of(cap)
                 spare_task.streaming.begin()
-            spare_task.adopt(handler, waits_for, call)
+            spare_task.take_over_handler(handler, waits_for, call)
             if call.cancel_requested:
                 self.agenda.post(LocalCall.cancel_if_unused, call)
         finally:
@@ -177,7 +177,7 @@ class Runner:
             if outer is not None:
                 _enter(loop, outer)
 
-    def dropped(self, server: Any) -> None:
+    def on_server_unreferenced(self, server: Any) -> None:
         """Notify `server` that its last reference is gone."""
         try:
             server.released()
@@ -218,7 +218,7 @@ def server_of(hook: hooks.Hook | None) -> Any:
 
 
 def _write_before_waiting(_answer: hooks.Answer) -> None:
-    """Flush a call's message before its task suspends, unless other writes could join it in one batch."""
+    """Send a call's message before the calling task waits, unless it could be batched with other writes."""
     runner = _cached_runner[0]
     if runner is not None and runner._ident == threading.get_ident():  # noqa: SLF001 - of this file
         runner.turns.flush_if_idle()

@@ -29,7 +29,7 @@ _HIGH_WATER_BYTES: Final = 64 << 10
 
 
 class SocketTransport:
-    """The transport of a stream socket. It extends no asyncio class, so that it can be compiled.
+    """The transport of a stream socket. It has no asyncio base class, which would prevent compiling it.
 
     Args:
         sock: a connected socket, which the transport closes.

@@ -32,10 +32,10 @@ __all__ = [
     "DEFAULT_WINDOW_BYTES",
     "StreamingCall",
     "drained",
+    "flow_control_waiter",
     "null_client_error",
     "send_streaming_call",
     "set_window",
-    "window_waiter",
 ]
 
 DEFAULT_WINDOW_BYTES: Final = 256 << 10
@@ -53,7 +53,7 @@ class _FlowControl:
         self.error: BaseException | None = None
         self.waiting: deque[tuple[int, asyncio.Future[None]]] = deque()
 
-    def sent(self, answer: hooks.Answer, size: int) -> None:
+    def record_sent_call(self, answer: hooks.Answer, size: int) -> None:
         self.bytes += size
         answer.listen(lambda answer: self._on_response(answer, size))
 
@@ -106,7 +106,7 @@ def send_streaming_call(
     flow = _flow_control_of(hook)
     if flow.error is None:
         size = sum(map(len, content.segments_for_sending()))
-        flow.sent(hook.send(interface_id, method_id, content, 1), size)
+        flow.record_sent_call(hook.send(interface_id, method_id, content, 1), size)
     return StreamingCall(flow)
 
 
@@ -117,7 +117,7 @@ def set_window(client: Client, window: int) -> None:
         _flow_control_of(hook).window = window
 
 
-def window_waiter(client: Client) -> StreamingCall:
+def flow_control_waiter(client: Client) -> StreamingCall:
     """Return a reusable awaitable that waits until flow control allows another streaming call.
 
     Raises:

@@ -1,4 +1,4 @@
-"""Adapts compiled classes to asyncio's protocol interface."""
+"""An asyncio protocol that forwards to a compiled class, which cannot extend `asyncio.Protocol` itself."""
 
 from __future__ import annotations
 

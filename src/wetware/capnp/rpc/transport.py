@@ -149,7 +149,7 @@ class Link:
 
     @property
     def blocked(self) -> bool:
-        """Whether reading is paused because the peer is not reading the responses to its calls."""
+        """Whether this side has paused reading, because the peer leaves the results of its calls unread."""
         encoder = self.peer.encoder
         return bool(encoder.backlog) and encoder.queued_result_bytes > self.options.limits.pause_bytes
 
@@ -167,7 +167,7 @@ class Link:
         self.update_flow_control()
 
     def ended(self, why: str) -> None:
-        """Handle the end of the incoming stream."""
+        """End the connection, because the peer's byte stream has ended."""
         self.peer.end(why)
         self.flush()
         self.close_gracefully()

@@ -67,7 +67,10 @@ class WriteBatcher:
         self.last = not (self.reading or self._callbacks.ready)
 
     def call_soon(self, what: Callable[[], object]) -> None:
-        """Schedule a callback to run before the event loop next blocks (rule 1 in the module docstring)."""
+        """Schedule a callback to run before the event loop next waits for I/O.
+
+        See rule 1 in the module docstring.
+        """
         if self.reading:
             self._callbacks.pending.append(what)
         else:
@@ -98,7 +101,7 @@ class WriteBatcher:
             callbacks.reschedule_on_loop()
 
     def write_soon(self, connection: _Flushable) -> None:
-        """Schedule a flush of a connection's output. The connection does not call this again until then."""
+        """Schedule a flush of a connection's output. Call this once per connection between two flushes."""
         self._pending_writers.append(connection)
         if not self._flush_due:
             self._flush_due = True

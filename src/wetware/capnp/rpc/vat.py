@@ -118,7 +118,7 @@ class Connection:
         return self.link.peer.connection.idle
 
     @property
-    def silence(self) -> float:
+    def seconds_since_last_received(self) -> float:
         """The seconds since the peer last sent anything; 0 if this connection does not track that."""
         return float(getattr(self.link, "silent", 0.0))
 
@@ -220,7 +220,7 @@ class Vat:
         )
         return connection
 
-    async def connect_by(self, opening: Callable[[Callable[[], StreamProtocol]], Any]) -> Connection:
+    async def connect_with_opener(self, opening: Callable[[Callable[[], StreamProtocol]], Any]) -> Connection:
         """Connect over a custom transport.
 
         Args:
@@ -244,7 +244,9 @@ class Vat:
                 return connection
         raise BrokenError("the connection closed immediately after it was established")
 
-    def adopt(self, transport: asyncio.Transport | SocketTransport, received: bytes = b"") -> Connection:
+    def connect_transport(
+        self, transport: asyncio.Transport | SocketTransport, received: bytes = b""
+    ) -> Connection:
         """Use a connected transport, such as one on which TLS has been negotiated.
 
         Args:
@@ -274,18 +276,18 @@ class Vat:
     ) -> Connection:
         """Connect to `host` and `port`, with TLS if `tls` is given."""
         loop = asyncio.get_running_loop()
-        return await self.connect_by(
+        return await self.connect_with_opener(
             lambda make: loop.create_connection(make, host, port, ssl=tls, server_hostname=server_hostname)
         )
 
     async def connect_unix(self, path: str, *, tls: ssl.SSLContext | None = None) -> Connection:
         """Connect to the Unix socket at `path`."""
         loop = asyncio.get_running_loop()
-        return await self.connect_by(lambda make: loop.create_unix_connection(make, path, ssl=tls))
+        return await self.connect_with_opener(lambda make: loop.create_unix_connection(make, path, ssl=tls))
 
     async def connect_socket(self, sock: socket.socket) -> Connection:
         """Use a connected socket, such as one of a socket pair."""
-        return self.adopt(SocketTransport(sock))
+        return self.connect_transport(SocketTransport(sock))
 
     def connect_memory(self, other: Vat) -> tuple[Connection, Connection]:
         """Connect to another vat on the same loop; return this vat's end and the other's."""

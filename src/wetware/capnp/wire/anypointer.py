@@ -37,7 +37,7 @@ class AnyPointerBuilder(AnyPointerReader):
         super().__init__(m, s, p, 64)
 
     def as_data(self) -> memoryview:
-        """Return a copy of the bytes. A view would prevent the segment from growing."""
+        """Return a copy of the target bytes. A `memoryview` would prevent the segment from being resized."""
         s, o, e = blob_at(self._m, self._s, self._p, self._d)
         return memoryview(bytes(s[o:e]) if e >= 0 else b"")
 
@@ -50,7 +50,7 @@ class AnyPointerBuilder(AnyPointerReader):
         return new_struct(kind, self._m, self._s, self._p)
 
     def get_struct(self, kind: type[B]) -> B:
-        """Return a builder for the target struct, allocating it if the pointer is null."""
+        """Return a builder for the struct that this pointer points to. If it is null, allocate the struct."""
         return get_struct(kind, self._m, self._s, self._p)
 
     def init_list(self, kind: ListType[T], count: int) -> ListBuilder[T]:

@@ -62,7 +62,7 @@ class Arena:
 
     @property
     def segments(self) -> list[bytearray]:
-        """All segments; the first one is `segment`."""
+        """All segments of the message, starting with the one in the attribute `segment`."""
         return [self.segment] if self.more is None else [self.segment, *self.more]
 
     def allocate(self, segment: bytearray, size: int) -> tuple[bytearray, int]:

@@ -58,10 +58,10 @@ def put_struct(out: Arena, p: int, value: StructReader) -> None:
     """Write a struct, and set the pointer at byte `p` to point to it."""
     dw, pw = truncated_section_sizes(value)
     s, o = allocate_and_point(out, out.segment, p, dw + pw, 0, dw >> 3 | pw >> 3 << 16)
-    fill(out, s, o, dw, pw, value)
+    write_struct_content(out, s, o, dw, pw, value)
 
 
-def fill(out: Arena, s: bytearray, o: int, dw: int, pw: int, value: StructReader) -> None:
+def write_struct_content(out: Arena, s: bytearray, o: int, dw: int, pw: int, value: StructReader) -> None:
     """Write a struct's first `dw` bytes of data and `pw` bytes of pointers, then the pointers' targets."""
     n = min(value._p - value._o, dw)
     s[o : o + n] = value._s[value._o : value._o + n]
@@ -115,5 +115,5 @@ def put_list(out: Arena, p: int, m: MessageReader | Arena, found: ListLocation, 
     pack_pointer(s, o, n << 2 if n < 1 << 29 else (n << 2) - (1 << 32), data >> 3 | pointers >> 3 << 16)
     o += WORD_BYTES
     for e in places:
-        fill(out, s, o, data, pointers, element(e))
+        write_struct_content(out, s, o, data, pointers, element(e))
         o += data + pointers

@@ -38,7 +38,7 @@ __all__ = [
     "copy_struct",
     "reallocate_undersized_struct",
     "snapshot",
-    "wipe",
+    "zero_struct_recursively",
 ]
 
 B = TypeVar("B", bound="StructBuilder")
@@ -88,7 +88,7 @@ def copy_into_struct(target: StructBuilder, value: object) -> None:
     m, t, o, q, e = target._m, target._s, target._o, target._p, target._e
     if value._m is m:
         value = snapshot(value)
-    wipe(target)
+    zero_struct_recursively(target)
     copy_fields(m, t, o, q, e, value)
 
 
@@ -116,7 +116,7 @@ def snapshot(value: R) -> R:
     return type(value)(message, found._s, found._o, found._p, found._e, 64)
 
 
-def wipe(target: StructBuilder) -> None:
+def zero_struct_recursively(target: StructBuilder) -> None:
     """Zero a struct and everything that it points to."""
     m, t, o, q, e = target._m, target._s, target._o, target._p, target._e
     for p in range(q, e, 8):

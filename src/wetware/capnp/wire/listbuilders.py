@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from wetware.capnp.client import hook_of
 from wetware.capnp.errors import refusal
-from wetware.capnp.wire.copying import copy_if_aliased, copy_into_struct, wipe
+from wetware.capnp.wire.copying import copy_if_aliased, copy_into_struct, zero_struct_recursively
 from wetware.capnp.wire.lists import (
     AnyPointerList,
     BoolList,
@@ -147,7 +147,7 @@ class StructListBuilder(StructList[T], ListBuilder[T]):
         element: Any = self._get(index)
         if isinstance(value, dict):
             value = copy_if_aliased(self._m, value)
-            wipe(element)
+            zero_struct_recursively(element)
             element._fill(**value)
         else:
             copy_into_struct(element, value)

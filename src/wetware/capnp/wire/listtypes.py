@@ -67,14 +67,14 @@ class ListType(Generic[T]):
     def __repr__(self) -> str:
         return self.name
 
-    def fits(self, found: ListLocation) -> bool:
+    def is_compatible_list(self, found: ListLocation) -> bool:
         """Whether a list of this encoding may be read as this type."""
         return found[4] >= self.data and found[5] >= self.pointers and found[6] != 1
 
     def find(self, m: MessageReader | Arena, s: Segment, p: int, depth: int) -> ListLocation | None:
         """Follow the pointer and check the element type."""
         found = list_at(m, s, p, depth)
-        if found is not None and not self.fits(found):
+        if found is not None and not self.is_compatible_list(found):
             raise DecodeError(f"expected {self.name}, but the message contains a list of another type")
         return found
 
@@ -166,7 +166,7 @@ class VoidListType(ListType[None]):
     list_reader = read.VoidList
     list_builder = build.VoidListBuilder
 
-    def fits(self, found: ListLocation) -> bool:  # noqa: ARG002 - only the length is read
+    def is_compatible_list(self, found: ListLocation) -> bool:  # noqa: ARG002 - only the length is read
         """Accept any list, since only its length is read."""
         return True
 
@@ -179,7 +179,7 @@ class BoolListType(ListType[bool]):
     list_reader = read.BoolList
     list_builder = build.BoolListBuilder
 
-    def fits(self, found: ListLocation) -> bool:
+    def is_compatible_list(self, found: ListLocation) -> bool:
         """Accept only bit lists, because Cap'n Proto cannot convert between bit lists and other lists."""
         return found[6] == 1
 

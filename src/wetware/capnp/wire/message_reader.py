@@ -126,7 +126,7 @@ _NULL_STRUCTS: dict[type[StructReader], StructReader] = {}
 
 
 def null_struct(kind: type[S], default: bytes | None = None) -> S:
-    """Return the struct that a null pointer stands for.
+    """Return the struct that a reader sees in a struct field whose pointer is null.
 
     This is the field's default if the field has one, and otherwise a struct in which all fields have their
     default values.

@@ -27,9 +27,9 @@ Invariants:
    (gives-up). Exits that the supervisor caused do not count.
 5. A child that fails repeatedly is restarted with exponential backoff, which is reset once it has run for
    `steady` seconds (backs-off).
-6. Every `Start` is followed by one `started` or one `ended`, and every `started` by one `ended`. A `Stop` may
-   be issued while a child is starting; the child is then ended as soon as it has started.
-7. The last instruction is a single `Finished` or `GaveUp`, issued once no child is running.
+6. Every `StartChild` is followed by one `started` or one `ended`, and every `started` by one `ended`. A
+   `StopChild` may be issued while a child is starting; the child is then ended as soon as it has started.
+7. The last instruction is a single `SupervisionFinished` or `GaveUp`, issued once no child is running.
 8. An event takes O(log n) time for n children, unless it affects all of them
    (test_cost_of_supervision_grows_linearly_with_the_number_of_children).
 
@@ -52,14 +52,14 @@ if TYPE_CHECKING:
 
 __all__ = [
     "Backoff",
-    "Finished",
     "GaveUp",
     "Instruction",
     "Restart",
-    "Start",
-    "Stop",
+    "StartChild",
+    "StopChild",
     "Strategy",
     "Supervision",
+    "SupervisionFinished",
 ]
 
 Strategy = Literal["one-for-one", "one-for-all", "rest-for-one"]
@@ -98,21 +98,21 @@ class Backoff:
 
 
 @dataclass(frozen=True, slots=True)
-class Start:
+class StartChild:
     """An instruction to start a child process."""
 
     name: str
 
 
 @dataclass(frozen=True, slots=True)
-class Stop:
+class StopChild:
     """An instruction to stop a child process that is running or starting."""
 
     name: str
 
 
 @dataclass(frozen=True, slots=True)
-class Finished:
+class SupervisionFinished:
     """The supervisor has finished: no child is running or due to be restarted."""
 
 
@@ -127,7 +127,7 @@ class GaveUp:
     why: str
 
 
-Instruction = Start | Stop | Finished | GaveUp
+Instruction = StartChild | StopChild | SupervisionFinished | GaveUp
 
 _STATE_DOWN: Final = "down"
 _STATE_STARTING: Final = "starting"
@@ -317,7 +317,7 @@ class Supervision:
         if last is not None:
             last.to_stop = False
             self._set_state(last, _STATE_STOPPING)
-            return [Stop(last.name)]
+            return [StopChild(last.name)]
         due = []
         while (child := self._next_child_to_start()) is not None:
             if (child.not_before if self._one_for_one else self._not_before) > now:
@@ -326,10 +326,10 @@ class Supervision:
             self._set_state(child, _STATE_STARTING)
             due.append(child.at)
         if due:
-            return [Start(self._children[at].name) for at in sorted(due)]
+            return [StartChild(self._children[at].name) for at in sorted(due)]
         if self._finished_count == len(self._children):
             self._finished = True
-            return [GaveUp(self._give_up_reason)] if self._give_up_reason else [Finished()]
+            return [GaveUp(self._give_up_reason)] if self._give_up_reason else [SupervisionFinished()]
         return []
 
     # --- the state of children ---
@@ -352,7 +352,7 @@ class Supervision:
             self._queue_first_start()
 
     def _queue_first_start(self) -> None:
-        """Queue the next child for its first start, now that all earlier children have been started once."""
+        """Queue the first child that has never been started. All children before it have been started."""
         if self._first_unstarted < len(self._children):
             heappush(self._to_start, (0.0, self._first_unstarted))
 

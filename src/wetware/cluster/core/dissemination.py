@@ -22,7 +22,7 @@ from wetware.cluster.core.messages import split_into_messages
 
 if TYPE_CHECKING:
     from wetware.cluster.core.heartbeat import Heartbeat
-    from wetware.cluster.core.messages import News
+    from wetware.cluster.core.messages import MembershipUpdates
     from wetware.cluster.core.routing_table import Record, Table
     from wetware.cluster.core.tombstones import Tombstones
     from wetware.cluster.keys.identity import PeerId
@@ -87,7 +87,7 @@ class Dissemination:
 
     def round(
         self, table: Table, tombstones: Tombstones, now: float, *, at: float, batch_delay: float
-    ) -> list[News]:
+    ) -> list[MembershipUpdates]:
         """Return the messages for one gossip round.
 
         Args:

@@ -53,12 +53,12 @@ from wetware.cluster.core.messages import (
     Instruction,
     Joined,
     Left,
+    MembershipUpdates,
     Message,
-    News,
     Obituary,
     Probe,
     Recovered,
-    Send,
+    SendMessage,
     Superseded,
     Suspected,
     Updated,
@@ -149,7 +149,7 @@ class Gossip:
     @property
     def members(self) -> list[PeerId]:
         """The other nodes, in ring order (sorted by peer id)."""
-        return self._ring.others()
+        return self._ring.other_members()
 
     @property
     def epoch(self) -> int:
@@ -161,8 +161,8 @@ class Gossip:
         """The overload level that this node publishes, from 0 (not overloaded) to `MAX_LAG_LEVEL`."""
         return self._local_health.lag
 
-    def is_news(self, beat: Heartbeat, *, spread: bool = False) -> bool:
-        """Return whether a heartbeat has new information. If not, its signature need not be verified."""
+    def is_new_heartbeat(self, beat: Heartbeat, *, spread: bool = False) -> bool:
+        """Return whether a heartbeat has new information. Callers skip the signature check if it has none."""
         if beat.peer == self.me:
             return beat.version > (self.epoch, self._own.seq)
         known = self.member_list.version(beat.peer)
@@ -180,7 +180,7 @@ class Gossip:
         now = self._clock.read(now)
         if not self._own.seq:
             self._own.renew(now, self.lag)
-        return [News((self._own.current(now),), spread=True), Digest(self._buckets.hashes)]
+        return [MembershipUpdates((self._own.current(now),), spread=True), Digest(self._buckets.hashes)]
 
     def leave(self, now: float) -> list[Instruction]:
         """Return the messages that announce this node's departure. No method may be called afterwards."""
@@ -189,7 +189,7 @@ class Gossip:
         told = self.members
         if len(told) > 4 * self.settings.fanout:
             told = self._random.sample(told, 4 * self.settings.fanout)
-        return [Send(peer, News(obituaries=(obituary,), spread=True)) for peer in told]
+        return [SendMessage(peer, MembershipUpdates(obituaries=(obituary,), spread=True)) for peer in told]
 
     def connection_lost(self, peer: PeerId, now: float) -> list[Instruction]:
         """Suspect and probe a node immediately, because a connection to it was lost."""
@@ -223,8 +223,10 @@ class Gossip:
             self._own.renew(now, self.lag)
             wait = settings.interval * self._random.uniform(0.9, 1.0)
             self._next_beat = machine + wait * (1 + self.lag)
-            beat = News((self._own.current(now),))
-            self._instructions += [Send(peer, beat) for peer in self._ring.successors(settings.observers)]
+            beat = MembershipUpdates((self._own.current(now),))
+            self._instructions += [
+                SendMessage(peer, beat) for peer in self._ring.successors(settings.observers)
+            ]
         if machine >= self._next_refresh:
             if len(self._ring) > settings.observers + 1:  # otherwise every node is an observer
                 self._dissemination.forward_renewal(Record(self._own.current(now)[0], now))
@@ -263,7 +265,7 @@ class Gossip:
         for message in self._dissemination.round(
             self.table, self._tombstones, now, at=machine, batch_delay=batch_delay
         ):
-            self._instructions += [Send(peer, message) for peer in targets]
+            self._instructions += [SendMessage(peer, message) for peer in targets]
 
     def _detect_failures(self, now: float) -> None:
         """Remove expired and dead nodes, and probe new suspects."""
@@ -286,7 +288,7 @@ class Gossip:
                 self._declare_dead(peer, now, isolated=isolated)
         if unheard >= self.settings.dead_after * patience:
             # no node was heard at all, so this one is isolated: remove unwatched nodes too
-            for peer in self._ring.others():
+            for peer in self._ring.other_members():
                 self._declare_dead(peer, now, isolated=True)
 
     # --- coming and going ------------------------------------------------------------------------------
@@ -338,7 +340,7 @@ class Gossip:
 
     def _send(self, to: PeerId, message: Message) -> None:
         if to != self.me:
-            self._instructions.append(Send(to, message))
+            self._instructions.append(SendMessage(to, message))
 
     def _take_instructions(self) -> list[Instruction]:
         out, self._instructions = self._instructions, []
@@ -350,7 +352,7 @@ class Gossip:
         absent = [peer for peer in (*self.contacts, *self._tombstones) if peer not in self.table]
         if absent:
             called = self._random.choice(absent)
-            self._send(called, News((self._own.current(now),), spread=True))
+            self._send(called, MembershipUpdates((self._own.current(now),), spread=True))
             self._send(called, Digest(self._buckets.hashes))
 
     # --- what comes in ---------------------------------------------------------------------------------
@@ -362,7 +364,7 @@ class Gossip:
             return []
         self._last_heard = now
         match message:
-            case News():
+            case MembershipUpdates():
                 for beat, age in message.beats:
                     self._handle_heartbeat(sender, beat, max(age, 0.0), now, spread=message.spread)
                 for obituary in message.obituaries:
@@ -389,7 +391,7 @@ class Gossip:
             )
             if beat.version <= tombstone.version or not fresh:
                 if tombstone.obituary is not None and beat.version <= tombstone.version and sender != peer:
-                    self._send(sender, News(obituaries=(tombstone.obituary,)))
+                    self._send(sender, MembershipUpdates(obituaries=(tombstone.obituary,)))
                 return
         try:
             outcome = self.member_list.apply_heartbeat(beat, now, now - age)
@@ -400,12 +402,12 @@ class Gossip:
             if beat.epoch < known[0][0].epoch:
                 # The node restarted with an older epoch than its last one and would be ignored, so send it
                 # the newer epoch.
-                self._send(sender, News(tuple(known)))
+                self._send(sender, MembershipUpdates(tuple(known)))
         if spread and outcome in _OUTCOMES_WITHOUT_CHANGE and not self._dissemination.has_forwarded(beat):
             # As an observer, this node already has a newer heartbeat. It still forwards the older one,
             # because nodes that already have that would spread a newer one again.
             self._dissemination.forward_renewal(Record(beat, now - age))
-        if not outcome.is_news:
+        if not outcome.was_stored:
             return
         if outcome is UpsertOutcome.ADDED:
             self._dissemination.cancel_obituary(peer)
@@ -420,7 +422,7 @@ class Gossip:
         if spread and outcome is not UpsertOutcome.RENEWED:
             self._dissemination.forward_change(beat)
         for origin in self._indirect_probes.take_waiters(peer, now):
-            self._send(origin, News(((beat, age),)))
+            self._send(origin, MembershipUpdates(((beat, age),)))
 
     def _handle_own_heartbeat(self, beat: Heartbeat, now: float) -> None:
         """Handle a heartbeat signed with this node's own key.
@@ -443,7 +445,7 @@ class Gossip:
             if obituary.epoch == self.epoch:
                 if self._own.refute_obituary(obituary):
                     self._renew_and_gossip_heartbeat(now)
-                self._send(sender, News((self._own.current(now),)))
+                self._send(sender, MembershipUpdates((self._own.current(now),)))
             return
         record = self.table.get(peer)
         if (
@@ -451,7 +453,7 @@ class Gossip:
             and record.beat.version > obituary.version
             and self.member_list.has_recent_heartbeat(record, now)
         ):
-            self._send(sender, News(tuple(self.member_list.heartbeats([peer], now))))
+            self._send(sender, MembershipUpdates(tuple(self.member_list.heartbeats([peer], now))))
             return
         # Accept an obituary only from the node itself or from one of its observers. The reach is doubled
         # because two nodes' rings may differ slightly.
@@ -477,7 +479,7 @@ class Gossip:
         if probe.peer == self.me:
             if now - self._own.last_renewed >= MIN_REPLY_GAP_SECONDS:
                 self._own.renew(now, self.lag)
-            answer = News((self._own.current(now),))
+            answer = MembershipUpdates((self._own.current(now),))
             self._send(probe.origin, answer)
             if sender != probe.origin:
                 self._send(sender, answer)
@@ -486,9 +488,9 @@ class Gossip:
             return
         record = self.table.get(probe.peer)
         if record is not None and record.beat.version > probe.version:
-            self._send(probe.origin, News(tuple(self.member_list.heartbeats([probe.peer], now))))
+            self._send(probe.origin, MembershipUpdates(tuple(self.member_list.heartbeats([probe.peer], now))))
         elif (obituary := self._tombstones.obituary(probe.peer)) and obituary.version >= probe.version:
-            self._send(probe.origin, News(obituaries=(obituary,)))
+            self._send(probe.origin, MembershipUpdates(obituaries=(obituary,)))
             return
         if probe.origin == sender and record is not None:
             until = now + self.settings.dead_after * (1 + record.beat.lag)

@@ -102,7 +102,7 @@ def open_hello(ring: KeyRing, ns: str, challenge: bytes, sealed: bytes) -> tuple
     Raises:
         HandshakeError: the hello is not sealed with a cluster key, or is for another challenge.
     """
-    content = _open(ring, f"knock/{ns}", sealed)
+    content = _decrypt(ring, f"knock/{ns}", sealed)
     if len(content) != HELLO_BYTES - SEAL_OVERHEAD_BYTES or content[:CHALLENGE_BYTES] != challenge:
         raise HandshakeError("the handshake hello does not match the challenge")
     return PeerIdentity.read(content[2 * CHALLENGE_BYTES :]), content[CHALLENGE_BYTES : 2 * CHALLENGE_BYTES]
@@ -124,14 +124,14 @@ def open_reply(ring: KeyRing, ns: str, challenge: bytes, me: PeerId, sealed: byt
     Raises:
         HandshakeError: the reply is not sealed with a cluster key, or is for another hello.
     """
-    content = _open(ring, f"answer/{ns}", sealed)
+    content = _decrypt(ring, f"answer/{ns}", sealed)
     theirs, asked = content[CHALLENGE_BYTES:-KEY_BYTES], content[-KEY_BYTES:]
     if content[:CHALLENGE_BYTES] != challenge or len(theirs) != _IDENTITY_BYTES or asked != me.public_key:
         raise HandshakeError("the handshake reply does not match the hello")
     return PeerIdentity.read(theirs)
 
 
-def _open(ring: KeyRing, purpose: str, sealed: bytes) -> bytes:
+def _decrypt(ring: KeyRing, purpose: str, sealed: bytes) -> bytes:
     try:
         return ring.open(purpose, sealed)
     except SealError as error:

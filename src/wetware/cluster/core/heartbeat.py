@@ -103,7 +103,7 @@ class Heartbeat:
 
     @property
     def version(self) -> tuple[int, int]:
-        """The version, by which the heartbeats of one node are ordered."""
+        """The pair (boot epoch, sequence number), which orders the heartbeats of one node."""
         return self.epoch, self.seq
 
     def value(self, key: str) -> str:

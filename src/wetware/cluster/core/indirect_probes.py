@@ -21,9 +21,9 @@ if TYPE_CHECKING:
 
     from wetware.cluster.keys.identity import PeerId
 
-__all__ = ["MAX_PROBE_SUBJECTS", "IndirectProbes"]
+__all__ = ["MAX_INDIRECTLY_PROBED_NODES", "IndirectProbes"]
 
-MAX_PROBE_SUBJECTS: Final = 256
+MAX_INDIRECTLY_PROBED_NODES: Final = 256
 """The maximum number of nodes that are probed on behalf of others at one time."""
 
 
@@ -62,7 +62,7 @@ class IndirectProbes:
         """
         waiting = self._waiting.get(subject)
         if waiting is None:
-            if len(self._waiting) >= MAX_PROBE_SUBJECTS:
+            if len(self._waiting) >= MAX_INDIRECTLY_PROBED_NODES:
                 return False
             waiting = self._waiting[subject] = {}
         if origin not in waiting and len(waiting) >= self.max_waiting:

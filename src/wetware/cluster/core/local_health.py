@@ -31,7 +31,7 @@ MAX_CLOCK_STEP_SECONDS: Final = 0.5
 """The maximum seconds counted between two clock readings. A longer gap is treated as a stall."""
 MAX_LAG_LEVEL: Final = 7
 """The maximum lag, which multiplies timeouts by eight."""
-MIN_DELAY_INTERVALS: Final = 0.25
+MIN_COUNTED_DELAY_IN_HEARTBEATS: Final = 0.25
 """The smallest delay that counts toward the lag, in heartbeat intervals."""
 INTERVALS_PER_LAG_LEVEL: Final = 0.75
 """The delay that adds 1 to the lag, in heartbeat intervals."""
@@ -105,7 +105,7 @@ class LocalHealth:
         # Count at most one tick interval, or a node that is always minutes late would forget every delay.
         self._on_time_seconds += min(gap, self._tick_interval)
         late = (gap - self._tick_interval) / self._interval
-        if late >= MIN_DELAY_INTERVALS:
+        if late >= MIN_COUNTED_DELAY_IN_HEARTBEATS:
             self._recent_delays.append((self._on_time_seconds, late))
         elif not self._recent_delays:
             return

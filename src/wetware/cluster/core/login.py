@@ -182,7 +182,7 @@ class AccountSigner:
         key = self._key
         if key is None:
             raise ClosedError("this signer has already been used: create a new one for each login")
-        _check(bytes(challenge), self.channel)
+        _check_challenge(bytes(challenge), self.channel)
         self._key = None
         return seal(key, LOGIN_PURPOSE, bytes(challenge))
 
@@ -190,7 +190,7 @@ class AccountSigner:
         return f"<AccountSigner of {self.channel.local} to {self.channel.remote}>"
 
 
-def _check(challenge: bytes, channel: Channel) -> None:
+def _check_challenge(challenge: bytes, channel: Channel) -> None:
     """Raise `LoginError` unless the bytes are a challenge for this channel."""
     if len(challenge) > MAX_PAYLOAD_BYTES:
         raise LoginError(

@@ -68,8 +68,8 @@ class MemberList:
         if outcome is UpsertOutcome.ADDED:
             self.tombstones.discard(beat.peer)
             self.ring.add(beat.peer)
-            self._watch(now)
-        if outcome.is_news:
+            self._update_monitored_nodes(now)
+        if outcome.was_stored:
             self.parts.put(beat.peer, beat.epoch)
         return outcome
 
@@ -83,15 +83,15 @@ class MemberList:
         self._reported_dead.discard(peer)
         self.detector.unwatch(peer)
         self.tombstones.add_tombstone(peer, version, now, obituary)
-        self._watch(now)
+        self._update_monitored_nodes(now)
 
     # --- watching ---
-    def _watch(self, now: float) -> None:
+    def _update_monitored_nodes(self, now: float) -> None:
         wanted = [*self.ring.predecessors(self._settings.observers), *self._reported_dead]
         for peer in self.detector.watched.difference(wanted):
             self.detector.unwatch(peer)
         for peer in wanted:
-            self.detector.watch(peer, now, self._lag(peer))
+            self.detector.watch(peer, now, self._reported_lag_of(peer))
 
     def record_heartbeat(self, beat: Heartbeat, at: float, now: float) -> bool:
         """Record a member's heartbeat. Return True if the member was suspected and no longer is."""
@@ -99,7 +99,7 @@ class MemberList:
             return False
         if beat.peer in self._reported_dead:
             self._reported_dead.discard(beat.peer)
-            self._watch(now)
+            self._update_monitored_nodes(now)
         return True
 
     def suspect(self, peer: PeerId, now: float) -> bool:
@@ -108,10 +108,10 @@ class MemberList:
         Return False if the member is already suspected.
         """
         self._reported_dead.add(peer)
-        self.detector.watch(peer, now, self._lag(peer))
+        self.detector.watch(peer, now, self._reported_lag_of(peer))
         return self.detector.suspect(peer, now)
 
-    def _lag(self, peer: PeerId) -> int:
+    def _reported_lag_of(self, peer: PeerId) -> int:
         record = self.table.get(peer)
         return 0 if record is None else record.beat.lag
 

@@ -20,12 +20,12 @@ __all__ = [
     "Instruction",
     "Joined",
     "Left",
+    "MembershipUpdates",
     "Message",
-    "News",
     "Obituary",
     "Probe",
     "Recovered",
-    "Send",
+    "SendMessage",
     "Superseded",
     "Suspected",
     "Updated",
@@ -56,13 +56,13 @@ class Obituary:
 
     @property
     def version(self) -> tuple[int, int]:
-        """The version of the last heartbeat that was received from the silent node."""
+        """The version (boot epoch, sequence number) of the last heartbeat received from the dead node."""
         return self.epoch, self.seq
 
 
 # --- between nodes ---
 @dataclass(frozen=True, slots=True)
-class News:
+class MembershipUpdates:
     """A gossip message with heartbeats (each with its age in seconds) and death notices.
 
     Attributes:
@@ -105,12 +105,12 @@ class BucketMembers:
     reply: bool = False
 
 
-Message = News | Probe | Digest | BucketMembers
+Message = MembershipUpdates | Probe | Digest | BucketMembers
 
 
 # --- to the own node ---
 @dataclass(frozen=True, slots=True)
-class Send:
+class SendMessage:
     """An instruction to send a message to a node. Delivery is not guaranteed."""
 
     to: PeerId
@@ -161,7 +161,7 @@ class Left:
 
 @dataclass(frozen=True, slots=True)
 class Superseded:
-    """This node received a heartbeat with its own key but a newer boot epoch, and increased its epoch.
+    """An event: this node has raised its boot epoch, after seeing a higher one signed with its own key.
 
     If this happens once, the system clock was ahead when the node last started. If it happens repeatedly, two
     nodes are using the same key.
@@ -175,12 +175,12 @@ class Superseded:
     times: int
 
 
-Instruction = Send | Joined | Updated | Suspected | Recovered | Left | Superseded
+Instruction = SendMessage | Joined | Updated | Suspected | Recovered | Left | Superseded
 
 
 def split_into_messages(
     beats: Sequence[tuple[Heartbeat, float]], deaths: Sequence[Obituary], *, spread: bool
-) -> list[News]:
+) -> list[MembershipUpdates]:
     """Split heartbeats and death notices into gossip messages of bounded size."""
     lives = [
         tuple(beats[at : at + MAX_HEARTBEATS_PER_MESSAGE])
@@ -190,4 +190,6 @@ def split_into_messages(
         tuple(deaths[at : at + MAX_HEARTBEATS_PER_MESSAGE])
         for at in range(0, len(deaths), MAX_HEARTBEATS_PER_MESSAGE)
     ]
-    return [News(some, (), spread) for some in lives] + [News((), some, spread) for some in ends]
+    return [MembershipUpdates(some, (), spread) for some in lives] + [
+        MembershipUpdates((), some, spread) for some in ends
+    ]

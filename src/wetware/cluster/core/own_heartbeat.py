@@ -1,4 +1,4 @@
-"""The heartbeat of this node: its version, and its time to live.
+"""Creates this node's own heartbeats, and chooses the version and time to live of each.
 
 Invariants:
 
@@ -51,7 +51,7 @@ class OwnHeartbeat:
         """Create a new heartbeat. `lag` reports how overloaded this node is."""
         self.seq += 1
         self.last_renewed = now
-        beat = self._signer.beat(self.epoch, self.seq, round(self.ttl(lag) * 1000), lag)
+        beat = self._signer.sign_heartbeat(self.epoch, self.seq, round(self.ttl(lag) * 1000), lag)
         # cannot fail on a full table: this node's own record was inserted first
         self._members.table.upsert(beat, now)
         self._members.parts.put(self._members.me, self.epoch)

@@ -136,7 +136,7 @@ class Grant:
 
     @property
     def tenant(self) -> bool:
-        """Whether the grant includes the name `tenant`."""
+        """Whether the account is a tenant, which means that it is granted `tenant`."""
         return TENANT_GRANT in self.names
 
 
@@ -288,7 +288,7 @@ def _limits(where: str, value: Any, base: AccountLimits) -> AccountLimits:
     }
     _check_keys(where, dict.fromkeys(kinds.values()), {field.name for field in fields(AccountLimits)})
     parsed: dict[str, Any] = {
-        name: _limit(f"{where}: {name}", kinds[name], limit) for name, limit in value.items()
+        name: _parse_limit(f"{where}: {name}", kinds[name], limit) for name, limit in value.items()
     }
     parts = {name: parsed.pop(name) for name, kind in kinds.items() if kind == "store"}
     store = {**base.store, **{name.partition(":")[2]: limit for name, limit in parts.items()}}
@@ -303,7 +303,7 @@ def _parse_leashes(where: str, value: Any) -> Mapping[str, Mapping[str, Any]]:
     return dict(value)
 
 
-def _limit(where: str, name: str, limit: Any) -> int | float:
+def _parse_limit(where: str, name: str, limit: Any) -> int | float:
     """Parse one limit: a number, or text with a unit as on the command line."""
     if isinstance(limit, str) and name in _DURATION_LIMITS | _SIZE_LIMITS:
         try:

@@ -33,7 +33,18 @@ if TYPE_CHECKING:
 
     from wetware.cluster.core.routing_table import IndexKind, Record, Snapshot
 
-__all__ = ["All", "Constraint", "From", "Index", "Limit", "Match", "Selector", "To", "first", "query"]
+__all__ = [
+    "AllNodes",
+    "Constraint",
+    "FromKey",
+    "Index",
+    "Limit",
+    "Match",
+    "Selector",
+    "UpToKey",
+    "first",
+    "query",
+]
 
 _SERVER_ID_BYTES: Final = 8
 _INDEX_KINDS: Final = ("id", "server", "host", "meta")
@@ -76,7 +87,7 @@ class Index:
 
 
 @dataclass(frozen=True, slots=True)
-class All:
+class AllNodes:
     """Selects every node, ordered by peer id."""
 
 
@@ -88,7 +99,7 @@ class Match:
 
 
 @dataclass(frozen=True, slots=True)
-class From:
+class FromKey:
     """Selects the nodes starting at a key."""
 
     index: Index
@@ -102,14 +113,14 @@ class Limit:
 
 
 @dataclass(frozen=True, slots=True)
-class To:
+class UpToKey:
     """A query constraint that ends the selected range at a key, inclusive."""
 
     index: Index
 
 
-Selector = All | Match | From
-Constraint = Limit | To
+Selector = AllNodes | Match | FromKey
+Constraint = Limit | UpToKey
 
 
 def query(
@@ -118,10 +129,10 @@ def query(
     """Return an iterator over the records that a query selects, in order.
 
     Raises:
-        LocalError: a limit is not positive, or a `To` constraint uses a different index than the selector.
-            This is raised by the call itself, not during iteration.
+        LocalError: a limit is not positive, or an `UpToKey` constraint uses a different index than the
+            selector. This is raised by the call itself, not during iteration.
     """
-    kind = "id" if isinstance(selector, All) else selector.index.kind
+    kind = "id" if isinstance(selector, AllNodes) else selector.index.kind
     limit = None
     ends = []
     for constraint in constraints:
@@ -156,7 +167,7 @@ def _iter_matching_records(
     reverse: bool,
 ) -> Iterator[Record]:
     entries = snapshot.entries(kind)
-    if isinstance(selector, All):
+    if isinstance(selector, AllNodes):
         start = len(entries) if reverse else 0
     elif reverse:
         start = _position_after(entries, selector.index)

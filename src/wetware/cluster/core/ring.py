@@ -46,7 +46,7 @@ class Ring:
         if at < len(self.peers) and self.peers[at] == peer:
             del self.peers[at]
 
-    def others(self) -> list[PeerId]:
+    def other_members(self) -> list[PeerId]:
         """Return all members except this node."""
         return [peer for peer in self.peers if peer != self.me]
 

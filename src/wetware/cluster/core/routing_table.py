@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from wetware.cluster.core.heartbeat import Heartbeat
     from wetware.cluster.keys.identity import PeerId
 
-__all__ = ["Indices", "Record", "Snapshot", "Table", "TableFullError", "UpsertOutcome"]
+__all__ = ["Record", "RecordIndexes", "Snapshot", "Table", "TableFullError", "UpsertOutcome"]
 
 MAX_RECORDS: Final = 10_000
 
@@ -57,7 +57,7 @@ class UpsertOutcome(Enum):
     EXPIRED = "expired"  # the time to live ran out before the heartbeat arrived
 
     @property
-    def is_news(self) -> bool:
+    def was_stored(self) -> bool:
         """Whether the heartbeat was stored in the table."""
         return self not in _IGNORED_OUTCOMES
 
@@ -83,7 +83,7 @@ class Record:
         return self.heard + self.beat.ttl / 1000
 
 
-class Indices:
+class RecordIndexes:
     """The sorted indices of one set of records, each built on first use.
 
     Each index entry is a (key, peer id) pair. Several nodes can share a key, and one node can have several
@@ -100,12 +100,12 @@ class Indices:
         found = self._lists.get(kind)
         if found is None:
             found = self._lists[kind] = sorted(
-                (key, peer) for peer, record in records.items() for key in keys_of(record, kind)
+                (key, peer) for peer, record in records.items() for key in index_keys_of(record, kind)
             )
         return found
 
 
-def keys_of(record: Record, kind: IndexKind) -> tuple[str | bytes, ...]:
+def index_keys_of(record: Record, kind: IndexKind) -> tuple[str | bytes, ...]:
     """Return the keys under which a record appears in one index."""
     beat = record.beat
     if kind == "id":
@@ -127,7 +127,7 @@ class Snapshot:
 
     __slots__ = ("_indices", "records", "time")
 
-    def __init__(self, records: Mapping[PeerId, Record], indices: Indices, time: float) -> None:
+    def __init__(self, records: Mapping[PeerId, Record], indices: RecordIndexes, time: float) -> None:
         self.records = records
         self.time = time
         self._indices = indices
@@ -151,7 +151,7 @@ class Table:
     def __init__(self, max_records: int = MAX_RECORDS) -> None:
         self.max_records = max_records
         self._records: dict[PeerId, Record] = {}
-        self._indices = Indices()
+        self._indices = RecordIndexes()
         self._shared = False
         # A heap of (deadline, peer). Every record needs an entry at or before its deadline, or it would never
         # expire.
@@ -221,7 +221,7 @@ class Table:
         else:
             outcome = UpsertOutcome.RENEWED
         if outcome is not UpsertOutcome.RENEWED and (old is None or _metadata(beat) != _metadata(old.beat)):
-            self._indices = Indices()
+            self._indices = RecordIndexes()
         if old is None or record.deadline < old.deadline:
             # the deadline is earlier than any in the heap, so it needs its own entry
             heapq.heappush(self._due, (record.deadline, beat.peer.binary, beat.peer))
@@ -234,7 +234,7 @@ class Table:
             return None
         self._copy_records_if_shared()
         record = self._records.pop(peer)
-        self._indices = Indices()
+        self._indices = RecordIndexes()
         return record
 
     def advance(self, now: float) -> list[Record]:

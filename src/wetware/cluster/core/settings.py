@@ -67,7 +67,7 @@ class Settings:
 class GossipSigner(Protocol):
     """Signs this node's heartbeats and the death notices (obituaries) that it issues."""
 
-    def beat(self, epoch: int, seq: int, ttl: int, lag: int) -> Heartbeat:
+    def sign_heartbeat(self, epoch: int, seq: int, ttl: int, lag: int) -> Heartbeat:
         """Sign a heartbeat. `ttl` is in milliseconds, and `lag` reports how overloaded this node is."""
 
     def obituary(self, peer: PeerId, epoch: int, seq: int) -> Obituary:

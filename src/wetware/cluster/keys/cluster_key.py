@@ -135,7 +135,7 @@ class KeyRing:
         head = _SEAL_FORMAT_VERSION + key.id
         return head + nonce + cipher.encrypt(bytes(12), content, head)
 
-    def ring_for_sealed(self, sealed: bytes) -> KeyRing:
+    def with_only_the_key_that_sealed(self, sealed: bytes) -> KeyRing:
         """Return a key ring with only the key that encrypted `sealed`.
 
         Replies use this ring, because the sender may have no other key.

@@ -102,7 +102,7 @@ async def diagnose_silent_address(address: Address, tls: Tls, ring: KeyRing, ns:
 async def _handshake(
     caller: _HandshakeReader, address: Address, me: PeerIdentity, ring: KeyRing, ns: str
 ) -> tuple[PeerIdentity, bytes]:
-    """Perform the pre-TLS handshake. Return the remote node and the connection's name."""
+    """Perform the pre-TLS handshake. Return the remote node's identity and the id of the connection."""
     transport = caller.transport
     assert transport is not None, "the connection stands"
     try:
@@ -170,7 +170,7 @@ class _HandshakeReader(asyncio.BufferedProtocol):
         self.transport = cast("asyncio.Transport", transport)  # uvloop's transports do not subclass it
 
     def get_buffer(self, sizehint: int) -> memoryview:  # noqa: ARG002 - the signature is asyncio's
-        """Return the unfilled part of the buffer. A larger buffer would consume bytes that belong to TLS."""
+        """Return the unfilled part of the buffer, so that asyncio reads none of the TLS bytes that follow."""
         return memoryview(self._content)[self._filled :]
 
     def buffer_updated(self, nbytes: int) -> None:

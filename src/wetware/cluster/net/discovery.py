@@ -42,7 +42,7 @@ _MIN_RETRY_SECONDS: Final = 0.1
 _MAX_RETRY_SECONDS: Final = 10.0
 _MAX_SCAN_INTERVAL_SECONDS: Final = 15.0
 """The maximum time between two scans of the runtime directory. New nodes scan it themselves."""
-_GREETINGS_PER_SCAN: Final = 4
+_LOCAL_NODES_GREETED_PER_SCAN: Final = 4
 """The number of local nodes greeted per scan. Any one of them introduces the rest."""
 _MAX_ADDRESSES_PER_NAME: Final = 8
 """The number of addresses of one name that are greeted per attempt."""
@@ -145,7 +145,7 @@ class Discovery:
             except OSError as error:
                 problem = problem or error
             else:
-                self._membership.greet_group((group.address.host, group.address.port))
+                self._membership.greet_multicast_group((group.address.host, group.address.port))
                 called = True
         if not called and problem is not None:
             self._warn(
@@ -171,7 +171,7 @@ class Discovery:
         for gone in [what for what in self._backoffs if not isinstance(what, Address) and what not in absent]:
             del self._backoffs[gone]
         due = [entry for entry in absent if self._backoff(entry).is_due(now)]
-        for entry in self._random.sample(due, min(len(due), _GREETINGS_PER_SCAN)):
+        for entry in self._random.sample(due, min(len(due), _LOCAL_NODES_GREETED_PER_SCAN)):
             self._backoff(entry).start_attempt_if_due(now)
             self._membership.greet((entry.address.host, entry.address.port))
 

@@ -110,7 +110,7 @@ class Endpoint:
 
 
 def _check_ipv6_brackets(advertised: Address) -> None:
-    """Reject one of this machine's IPv6 addresses if it was written with a port but without brackets.
+    """Raise `LocalError` for a local IPv6 address that is written as `host:port` instead of `[host]:port`.
 
     Without brackets, the port would be parsed as part of the address.
     """

@@ -21,7 +21,7 @@ from wetware.capnp.wire.packing import pack, unpack
 from wetware.capnp.wire.segments import Limits
 from wetware.cluster.core.anti_entropy import BUCKET_COUNT
 from wetware.cluster.core.heartbeat import HeartbeatError, read_heartbeat, sign_heartbeat
-from wetware.cluster.core.messages import BucketMembers, Digest, News, Obituary, Probe
+from wetware.cluster.core.messages import BucketMembers, Digest, MembershipUpdates, Obituary, Probe
 from wetware.cluster.keys.envelope import (
     EnvelopeError,
     EnvelopePurpose,
@@ -125,7 +125,7 @@ class KeyGossipSigner:
         self.host = host
         self.meta = tuple(meta)
 
-    def beat(self, epoch: int, seq: int, ttl: int, lag: int = 0) -> Heartbeat:
+    def sign_heartbeat(self, epoch: int, seq: int, ttl: int, lag: int = 0) -> Heartbeat:
         """Create and sign a heartbeat for this node."""
         return sign_heartbeat(
             self._key,
@@ -147,7 +147,7 @@ class KeyGossipSigner:
 def write_gossip(sender: PeerId, message: Message) -> bytes:
     """Serialize a gossip message."""
     match message:
-        case News():
+        case MembershipUpdates():
             wire = Wire.new(
                 sender=sender.binary,
                 news={
@@ -200,7 +200,7 @@ def read_gossip(data: bytes, core: Gossip, checked: VerifiedHeartbeatCache | Non
         wire = Wire.read(unpack(bytes(data), limits=_GOSSIP_MESSAGE_LIMITS), _GOSSIP_MESSAGE_LIMITS)
         sender = PeerId(bytes(wire.sender))
         if wire.which == "news":
-            return _parse_news(sender, wire.news, core, checked)
+            return _parse_membership_updates(sender, wire.news, core, checked)
         message: Message
         if wire.which == "probe":
             probe = wire.probe
@@ -224,7 +224,7 @@ def read_gossip(data: bytes, core: Gossip, checked: VerifiedHeartbeatCache | Non
     return IncomingGossip(sender, message)
 
 
-def _parse_news(
+def _parse_membership_updates(
     sender: PeerId, news: Wire.News, core: Gossip, checked: VerifiedHeartbeatCache | None
 ) -> IncomingGossip:
     if len(news.beats) > MAX_ITEMS_PER_MESSAGE or len(news.obituaries) > MAX_ITEMS_PER_MESSAGE:
@@ -236,12 +236,12 @@ def _parse_news(
         try:
             if known is None:
                 unverified = read_heartbeat(signed)
-                if not core.is_news(unverified.unverified_content, spread=news.spread):
+                if not core.is_new_heartbeat(unverified.unverified_content, spread=news.spread):
                     continue
                 known = unverified.verify()
                 if checked is not None:
                     checked.put(known)
-            elif not core.is_news(known, spread=news.spread):
+            elif not core.is_new_heartbeat(known, spread=news.spread):
                 continue
             beats.append((known, item.age / 1000))
         except HeartbeatError:
@@ -252,7 +252,7 @@ def _parse_news(
         except (EnvelopeError, HeartbeatError):
             forged += 1
     found = tuple(death for death in deaths if death is not None)
-    return IncomingGossip(sender, News(tuple(beats), found, news.spread), forged)
+    return IncomingGossip(sender, MembershipUpdates(tuple(beats), found, news.spread), forged)
 
 
 def read_obituary(signed: bytes, core: Gossip | None = None) -> Obituary | None:

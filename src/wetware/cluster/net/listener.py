@@ -132,7 +132,9 @@ class Listener:
             return
         nonce = secrets.token_bytes(NONCE_BYTES)
         transport.write(
-            seal_reply(self.ring.ring_for_sealed(hello), self.ns, challenge, self.me, peer.peer, nonce)
+            seal_reply(
+                self.ring.with_only_the_key_that_sealed(hello), self.ns, challenge, self.me, peer.peer, nonce
+            )
         )
         task = asyncio.get_running_loop().create_task(self._secure_and_admit(transport, peer, challenge))
         self._tasks.add(task)

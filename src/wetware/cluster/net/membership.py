@@ -35,7 +35,7 @@ from wetware.cluster.core.datagrams import (
     TokenBucket,
 )
 from wetware.cluster.core.gossip import Gossip
-from wetware.cluster.core.messages import Joined, Left, News, Send, Updated
+from wetware.cluster.core.messages import Joined, Left, MembershipUpdates, SendMessage, Updated
 from wetware.cluster.keys.cluster_key import NONCE_BYTES
 from wetware.cluster.net.addresses import ADDRESS_META_KEY, address_of, advertised_addresses
 from wetware.cluster.net.gossip_codec import GossipError, VerifiedHeartbeatCache, read_gossip, write_gossip
@@ -153,7 +153,7 @@ class Membership:
             log.exception("unexpected error in the membership protocol; continuing")
         if self.is_low_latency:
             tick /= 2
-            self._read_on_arrival()
+            self._resume_reading_datagrams()
         else:
             for udp in self._sockets.values():
                 udp.pause_reading()
@@ -171,7 +171,7 @@ class Membership:
     def _has_backlog(self) -> bool:
         return any(udp.behind for udp in self._sockets.values())
 
-    def _read_on_arrival(self) -> None:
+    def _resume_reading_datagrams(self) -> None:
         for udp in self._sockets.values():
             udp.resume_reading()
 
@@ -180,7 +180,7 @@ class Membership:
         before = self.is_low_latency
         self._low_latency_until = self._clock() + _LOW_LATENCY_SECONDS
         if not before and self._timer is not None:
-            self._read_on_arrival()
+            self._resume_reading_datagrams()
             self._timer.cancel()
             tick = self.core.settings.tick / 4
             self._timer = asyncio.get_running_loop().call_later(tick, self._tick)
@@ -265,7 +265,7 @@ class Membership:
         self._note_activity()
         self._send_datagram(self._datagrams.greeting(self._next_nonce()), address)
 
-    def greet_group(self, group: Any) -> None:
+    def greet_multicast_group(self, group: Any) -> None:
         """Send a discovery datagram to a multicast group, on every network interface of this machine."""
         self._note_activity()
         udp = self._sockets.get(_address_family(group))
@@ -318,7 +318,7 @@ class Membership:
             self._execute_instructions(self.core.receive(sender, incoming.message, now))
 
     def _send_introduction(self, peer: PeerId, now: float, left: int) -> None:
-        """Send this node's heartbeat to a peer.
+        """Introduce this node to a peer by sending it this node's heartbeat.
 
         Until the peer becomes a member, this is retried up to `left` more times.
         """
@@ -345,7 +345,7 @@ class Membership:
     def _execute_instructions(self, instructions: Iterable[Instruction]) -> None:
         written: dict[int, list[bytes]] = {}  # one message often goes to several nodes
         for instruction in instructions:
-            if isinstance(instruction, Send):
+            if isinstance(instruction, SendMessage):
                 message = instruction.message
                 pieces = written.get(id(message))
                 if pieces is None:
@@ -425,8 +425,8 @@ def _address_family(address: Any) -> socket.AddressFamily:
 
 
 def _encode_packets(me: PeerId, message: Message) -> list[bytes]:
-    """Serialize a message, splitting `News` so that each part fits into one packet."""
-    if not isinstance(message, News):
+    """Serialize a message, splitting `MembershipUpdates` so that each part fits into one packet."""
+    if not isinstance(message, MembershipUpdates):
         return [write_gossip(me, message)]
     pieces: list[bytes] = []
     beats: list[tuple[Heartbeat, float]] = []
@@ -435,7 +435,7 @@ def _encode_packets(me: PeerId, message: Message) -> list[bytes]:
 
     def close() -> None:
         if beats or deaths:
-            pieces.append(write_gossip(me, News(tuple(beats), tuple(deaths), message.spread)))
+            pieces.append(write_gossip(me, MembershipUpdates(tuple(beats), tuple(deaths), message.spread)))
             beats.clear()
             deaths.clear()
 

@@ -237,7 +237,7 @@ class Peers:
             raise LimitError(
                 f"cannot accept a connection from {peer}: too many connections", limit="connections"
             )
-        connection = self._vat.adopt(secured.transport)
+        connection = self._vat.connect_transport(secured.transport)
         self._connections.setdefault(peer, {})[connection] = secured.peer.instance
         connection.link.closed.add_done_callback(lambda _: self._on_connection_closed(peer, connection))
         self.admitted(peer, connection, bool(secured.peer.instance))

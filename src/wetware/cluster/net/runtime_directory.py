@@ -190,7 +190,7 @@ class RuntimeDirectory:
         except OSError:
             return []
         for path in paths:
-            entry = _read(path)
+            entry = _read_entry(path)
             if entry is not None and ns in (None, entry.ns):
                 found.append(entry)
         return sorted(found, key=lambda entry: entry.started, reverse=True)
@@ -213,7 +213,7 @@ def _ensure_usable_directory(path: Path) -> Path:
     return _ensure_private_directory(path)
 
 
-def _read(path: Path) -> Entry | None:
+def _read_entry(path: Path) -> Entry | None:
     try:
         # opening a FIFO would block forever, and opening a device may have side effects
         if not path.is_file():

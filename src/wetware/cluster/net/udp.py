@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 __all__ = ["UdpSocket", "interfaces"]
 
-_MAX_HANDLED_PER_ITERATION: Final = 32
+_MAX_DATAGRAMS_HANDLED_PER_ITERATION: Final = 32
 """The maximum number of datagrams handled per event loop iteration, since other work waits meanwhile."""
 _MAX_READS_PER_ITERATION: Final = 1024
 """The maximum number of datagrams read per iteration, including those that are dropped unread."""
@@ -95,7 +95,7 @@ class UdpSocket:
             except OSError:
                 continue  # an ICMP error for an earlier datagram
             looked_at += self._receive(datagram, address)
-            if looked_at >= _MAX_HANDLED_PER_ITERATION:
+            if looked_at >= _MAX_DATAGRAMS_HANDLED_PER_ITERATION:
                 return
 
     def send(self, datagram: bytes, address: Any) -> None:

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.capnp.rpc.exceptions import FailedError
 from wetware.capnp.rpc.stream import drained
-from wetware.cluster.core.query import All, From, Index, Limit, Match, To, first, query
+from wetware.cluster.core.query import AllNodes, FromKey, Index, Limit, Match, UpToKey, first, query
 from wetware.errors import LimitError, LocalError
 from wetware.schema.cluster_capnp import View_Server
 
@@ -141,11 +141,11 @@ def record_fields(record: Record) -> Any:
 
 def _selector(wire: View_Selector) -> Selector:
     if wire.which == "all":
-        return All()
+        return AllNodes()
     if wire.which == "match":
         return Match(_decode_index(wire.match))
     if wire.which == "from_":
-        return From(_decode_index(wire.from_))
+        return FromKey(_decode_index(wire.from_))
     raise LocalError("unknown selector type")
 
 
@@ -161,7 +161,7 @@ def _decode_constraints(wire: Iterable[View_Constraint]) -> list[Constraint]:
         if constraint.which == "limit":
             found.append(Limit(constraint.limit))
         elif constraint.which == "to":
-            found.append(To(_decode_index(constraint.to)))
+            found.append(UpToKey(_decode_index(constraint.to)))
         else:
             raise LocalError("unknown constraint type")
     return found

@@ -6,7 +6,7 @@ import struct
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LocalError
-from wetware.kv.core.transaction import MAX_TRANSACTION, Item, key_size
+from wetware.kv.core.transaction import MAX_TRANSACTION_BYTES, Item, key_size
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -39,7 +39,7 @@ def decode_chunk(chunk: bytes) -> list[Item]:
             middle = at + _ITEM_HEADER.size + key_bytes
             key, at = chunk[middle - key_bytes : middle].decode(), middle + value_bytes
             key_size(key)
-            if at > len(chunk) or value_bytes > MAX_TRANSACTION or not 0 < created <= version:
+            if at > len(chunk) or value_bytes > MAX_TRANSACTION_BYTES or not 0 < created <= version:
                 raise LocalError(f"the backup has an invalid item for the key {key!r}")
             items.append(Item(key, chunk[middle:at], version, created))
     except (struct.error, UnicodeDecodeError):

@@ -192,9 +192,9 @@ class _Download:
                     raise RemoteError("the node's copy of the blob is damaged")
                 await asyncio.to_thread(self._writer.write, content)
             self._contents.add(key)
-            self._writer.mark()
+            self._writer.set_rewind_point()
         self._writer.frame(MANIFEST, manifest.encode())
-        self._writer.mark()
+        self._writer.set_rewind_point()
         self._blobs.add(cid)
 
 

@@ -66,7 +66,7 @@ class BackupWriter:
         self._file = file
         self._hash = hashlib.sha256()
         self.write(_HEADER)
-        self.mark()
+        self.set_rewind_point()
 
     def write(self, content: bytes) -> None:
         """Append bytes to the payload of the current frame."""
@@ -77,12 +77,12 @@ class BackupWriter:
         """Start a frame with `payload`. The caller then appends `following` more bytes with `write`."""
         self.write(_FRAME_HEADER.pack(kind, len(payload) + following) + payload)
 
-    def mark(self) -> None:
+    def set_rewind_point(self) -> None:
         """Remember the current file position, so that `rewind` can return to it."""
         self._mark = self._file.tell(), self._hash.copy()
 
     def rewind(self) -> None:
-        """Discard everything written since `mark`."""
+        """Discard everything written since `set_rewind_point`."""
         self._file.truncate(self._file.seek(self._mark[0]))
         self._hash = self._mark[1].copy()
 

@@ -52,8 +52,8 @@ MAX_TRANSFERS: Final = 4
 """The maximum number of concurrent backups and restores. Each can hold a copy of the store in memory."""
 MAX_REVISION: Final = 1 << 62
 PEER_TIMEOUT_SECONDS: Final = 15.0
-MAX_STORE_SWITCH_POLLS: Final = 300
-STORE_SWITCH_POLL_SECONDS: Final = 0.1
+MAX_POLLS_FOR_RESTORED_STORE: Final = 300
+RESTORED_STORE_POLL_SECONDS: Final = 0.1
 
 log: Final = logging.getLogger("wetware.store")
 
@@ -238,7 +238,7 @@ class _RestoreServer(Restore_Server):
                     )
 
     @contextlib.asynccontextmanager
-    async def _step(self) -> AsyncIterator[None]:
+    async def _lock_and_abort_on_error(self) -> AsyncIterator[None]:
         async with self.transfer.lock:
             if not self.transfer.active:
                 raise RemoteError("this restore has ended: start a new one")
@@ -262,7 +262,7 @@ class _RestoreServer(Restore_Server):
                 log.warning("cannot remove an incomplete restore (%s): run `ww kv restore` again", error)
 
     async def write(self, *, chunk: Any, context: Any) -> None:
-        async with self._step():
+        async with self._lock_and_abort_on_error():
             items = decode_chunk(bytes(chunk))
             for item in items:
                 if item.key <= self._last_key or self._referenced_blobs is not None:
@@ -272,7 +272,7 @@ class _RestoreServer(Restore_Server):
             await self._target.add(items)
 
     async def add_blob(self, *, cid: Any, source: BlobSource, context: Any) -> None:
-        async with self._step():
+        async with self._lock_and_abort_on_error():
             if self._referenced_blobs is None:
                 self._referenced_blobs = self.transfer.named_blobs()
             blob = BlobCid(bytes(cid))
@@ -280,17 +280,17 @@ class _RestoreServer(Restore_Server):
                 await self._store.blobs.restore(blob, hold, source)
 
     async def commit(self, *, context: Any) -> Any:
-        async with self._step():
+        async with self._lock_and_abort_on_error():
             # Shielded: a client that disconnects now must not leave the store half replaced.
             await asyncio.shield(self._target.commit(self._min_revision))
             self.transfer.active = False
-        for _ in range(MAX_STORE_SWITCH_POLLS):  # other nodes take a moment to drop the empty store
+        for _ in range(MAX_POLLS_FOR_RESTORED_STORE):  # other nodes take a moment to drop the empty store
             with contextlib.suppress(TwoStoresError):
                 return {
                     "revision": (await self._store.get(()))[1],
                     "warnings": await self._run_after_restore_hooks(),
                 }
-            await asyncio.sleep(STORE_SWITCH_POLL_SECONDS)
+            await asyncio.sleep(RESTORED_STORE_POLL_SECONDS)
         raise RemoteError(
             "the backup is restored, but some nodes still use a different store: see `ww doctor`"
         )

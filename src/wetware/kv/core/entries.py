@@ -37,7 +37,7 @@ __all__ = [
     "encode_snapshot_parts",
     "outcome_of",
     "read_snapshot",
-    "success_revision",
+    "revision_if_successful",
 ]
 
 FORMAT_VERSION: Final = 1
@@ -154,9 +154,9 @@ def apply(keyspace: Keyspace, entry: bytes) -> bytes:
                 return _OUTCOME_HEADER.pack(_VERSION_MISMATCH, committed.revision) + _pack(committed.found)
         elif kind == _GRANT:
             (seconds,) = _LEASE_DURATION_FORMAT.unpack_from(entry, at)
-            keyspace.grant(Lease(seconds, entry[at + _LEASE_DURATION_FORMAT.size :].decode()))
+            keyspace.grant_lease(Lease(seconds, entry[at + _LEASE_DURATION_FORMAT.size :].decode()))
         else:
-            keyspace.end([number for (number,) in _UINT64.iter_unpack(entry[at:])])
+            keyspace.revoke_leases([number for (number,) in _UINT64.iter_unpack(entry[at:])])
     except LimitError as error:
         return _OUTCOME_HEADER.pack(_FULL, keyspace.revision) + str(error).encode()
     except RemoteError as error:
@@ -164,7 +164,7 @@ def apply(keyspace: Keyspace, entry: bytes) -> bytes:
     return _OUTCOME_HEADER.pack(_DONE, keyspace.revision)
 
 
-def success_revision(answer: bytes) -> bytes | None:
+def revision_if_successful(answer: bytes) -> bytes | None:
     """Return the revision of a successful outcome as eight bytes; None for any other outcome."""
     return answer[1:] if answer[0] == _DONE else None
 
@@ -181,7 +181,7 @@ def outcome_of(answer: bytes) -> Committed:
         return Committed(done=True, revision=revision)
     rest = answer[_OUTCOME_HEADER.size :]
     if kind == _VERSION_MISMATCH:
-        return Committed(done=False, revision=revision, found=_items(rest))
+        return Committed(done=False, revision=revision, found=_decode_items(rest))
     if kind == _FULL:
         raise LimitError(rest.decode(), limit="store")
     raise RemoteError(rest.decode())
@@ -200,7 +200,7 @@ def _pack(items: Sequence[Item]) -> bytes:
     return b"".join(parts)
 
 
-def _items(data: bytes) -> tuple[Item, ...]:
+def _decode_items(data: bytes) -> tuple[Item, ...]:
     items = []
     at = _COUNT_FORMAT.size
     for _ in range(data[0]):

@@ -12,7 +12,7 @@ Invariants:
    writes.
 3. Two nodes are one voter and one learner: with two voters, the loss of either would stop the store. Three or
    more nodes have three voters. Seven or more have five, until fewer than five nodes are left.
-4. A voter is replaced once it has been silent for `LOST_AFTER_SECONDS` and a replacement has all data.
+4. A voter is replaced once it has been silent for `VOTER_LOST_AFTER_SECONDS` and a replacement has all data.
 5. The leader makes one change at a time, and then calls `next_change` again.
 
 No I/O. Tests: `tests/kv/test_group.py`.
@@ -27,18 +27,18 @@ from wetware.errors import BrokenError, LocalError
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-__all__ = ["ETCD", "LOST_AFTER_SECONDS", "REPLICA_META_KEY", "VOTER_META_ENTRY"]
+__all__ = ["ETCD_STORE_ID", "REPLICA_META_KEY", "VOTER_LOST_AFTER_SECONDS", "VOTER_META_ENTRY"]
 __all__ += [
     "Change",
+    "ReplicaRoute",
     "ReplicaState",
-    "Route",
     "TwoStoresError",
     "choose_route",
     "must_drop_replica",
     "next_change",
 ]
 
-ETCD: Final = "etcd"
+ETCD_STORE_ID: Final = "etcd"
 """The store id that a node reports if its store is in etcd."""
 REPLICA_META_KEY: Final = "ww.store"
 """The heartbeat metadata key that describes a node's replica."""
@@ -48,12 +48,12 @@ DEFAULT_VOTER_COUNT: Final = 3
 LARGE_CLUSTER_VOTERS: Final = 5
 LARGE_CLUSTER_MIN_NODES: Final = 7
 """The cluster size that gets more voters. A cluster this large often has two nodes down."""
-LOST_AFTER_SECONDS: Final = 600.0
+VOTER_LOST_AFTER_SECONDS: Final = 600.0
 """Seconds of silence after which a voter counts as permanently lost."""
 
 
 class TwoStoresError(LocalError):
-    """Two clusters have merged, and each of them has its own store with data."""
+    """Two clusters have merged, and both already had a key-value store that contains data."""
 
 
 class ReplicaState(NamedTuple):
@@ -91,7 +91,7 @@ class ReplicaState(NamedTuple):
         return None
 
 
-class Route(NamedTuple):
+class ReplicaRoute(NamedTuple):
     """Describes which replica of the key-value store a request is sent to.
 
     Attributes:
@@ -105,7 +105,7 @@ class Route(NamedTuple):
     peers: tuple[str, ...] = ()
 
 
-def choose_route(me: str, copies: Mapping[str, ReplicaState]) -> Route:
+def choose_route(me: str, copies: Mapping[str, ReplicaState]) -> ReplicaRoute:
     """Choose the replica of the key-value store to which this node sends a request.
 
     Args:
@@ -117,7 +117,7 @@ def choose_route(me: str, copies: Mapping[str, ReplicaState]) -> Route:
         LocalError: the other nodes use etcd.
         BrokenError: no node has a data directory.
     """
-    if any(copy.store == ETCD for copy in copies.values()):
+    if any(copy.store == ETCD_STORE_ID for copy in copies.values()):
         raise LocalError(
             "other nodes of this cluster use etcd for the store: start this one with the same --store"
         )
@@ -130,19 +130,19 @@ def choose_route(me: str, copies: Mapping[str, ReplicaState]) -> Route:
         )
     mine = copies.get(me)
     if mine is not None and mine.store and (mine.store in full or not full):
-        return Route("here")
+        return ReplicaRoute("here")
     holders = [
         peer for peer, copy in sorted(copies.items()) if copy.store and (copy.store in full or not full)
     ]
     if holders:
-        return Route("at", tuple(holders))
+        return ReplicaRoute("at", tuple(holders))
     if not copies:
         raise BrokenError(
             "this cluster has no store: none of its nodes was started with a data directory "
             "(`ww start --data DIR`)"
         )
     founder = min(copies)
-    return Route("found") if founder == me else Route("ask", (founder,))
+    return ReplicaRoute("found") if founder == me else ReplicaRoute("ask", (founder,))
 
 
 def must_drop_replica(mine: ReplicaState, other: ReplicaState, replaced: Sequence[str] = ()) -> bool:
@@ -198,7 +198,7 @@ def next_change(
         copy.member: peer for peer, copy in copies.items() if copy.store == store and copy.member in group
     }
     free = [peer for peer, copy in copies.items() if peer not in peers.values() and copy.store in ("", store)]
-    lost = [member for member in (*learners, *voters) if silent.get(member, 0.0) >= LOST_AFTER_SECONDS]
+    lost = [member for member in (*learners, *voters) if silent.get(member, 0.0) >= VOTER_LOST_AFTER_SECONDS]
     kept = [member for member in voters if member not in lost]
     followers = [member for member in learners if member in peers]
     nodes = len(kept) + len(followers) + len(free)

@@ -1,9 +1,10 @@
 """Detects replicas that were rolled back or cloned. No I/O.
 
 Raft assumes that a member never loses state. Restoring an old copy of a data directory breaks that
-assumption, and the log alone does not reveal it. So each replica generates a random token at every start, and
-counts checkpoints while it runs. Replicas exchange their histories of all members before they exchange Raft
-messages. If two histories of one member diverge, its directory was restored or copied.
+assumption, and the log alone does not reveal it. So each start of a replica begins a new *incarnation*, for
+which the replica generates a random token and counts checkpoints while it runs. Replicas exchange their
+histories of all members' incarnations before they exchange Raft messages. If two histories of one member
+diverge, its directory was restored or copied.
 """
 
 from __future__ import annotations
@@ -13,20 +14,22 @@ from typing import Final, NamedTuple
 
 from wetware.errors import RemoteError
 
-__all__ = ["History", "StartupHistory", "decode", "diverged_members", "encode", "merge_histories"]
+__all__ = ["HistoryByMember", "IncarnationHistory", "decode", "diverged_members", "encode", "merge_histories"]
 
-MAX_RECORDED_STARTS: Final = 100
+MAX_RECORDED_INCARNATIONS: Final = 100
 MAX_MEMBERS: Final = 32
 
 
-class StartupHistory(NamedTuple):
-    """The startup history of one Raft member, used to detect that its data was rolled back or cloned.
+class IncarnationHistory(NamedTuple):
+    """The incarnations of one Raft member: one record for each time that its replica was started.
+
+    Comparing two copies of this history reveals whether the member's data was rolled back or cloned.
 
     Attributes:
-        peer: the peer id that the member's node had at the latest startup.
+        peer: the peer id that the member's node had in the latest incarnation.
         name: that node's `name` metadata.
-        dropped: the number of earlier startups that are no longer listed in `starts`.
-        starts: for each startup, oldest first, its random token and its number of checkpoints.
+        dropped: the number of earlier incarnations that are no longer listed in `starts`.
+        starts: for each incarnation, oldest first, its random token and its number of checkpoints.
     """
 
     peer: str = ""
@@ -34,18 +37,18 @@ class StartupHistory(NamedTuple):
     dropped: int = 0
     starts: tuple[tuple[str, int], ...] = ()
 
-    def started(self, token: str, peer: str, name: str) -> StartupHistory:
-        """Return a copy of this startup history with one more startup appended."""
+    def with_new_incarnation(self, token: str, peer: str, name: str) -> IncarnationHistory:
+        """Return a copy of this history that also records the member's new start, identified by `token`."""
         starts = (*self.starts, (token, 0))
-        return StartupHistory(
+        return IncarnationHistory(
             peer,
             name,
-            self.dropped + max(len(starts) - MAX_RECORDED_STARTS, 0),
-            starts[-MAX_RECORDED_STARTS:],
+            self.dropped + max(len(starts) - MAX_RECORDED_INCARNATIONS, 0),
+            starts[-MAX_RECORDED_INCARNATIONS:],
         )
 
-    def with_checkpoint(self) -> StartupHistory:
-        """Return a copy of this history in which the latest startup has one more checkpoint.
+    def with_checkpoint(self) -> IncarnationHistory:
+        """Return a copy of this history in which the latest incarnation has one more checkpoint.
 
         A running member counts a checkpoint periodically while its log grows, so that an older copy of its
         data has a lower count.
@@ -53,8 +56,8 @@ class StartupHistory(NamedTuple):
         token, count = self.starts[-1]
         return self._replace(starts=(*self.starts[:-1], (token, count + 1)))
 
-    def extends(self, other: StartupHistory) -> bool:
-        """Return whether this startup history equals `other` or is a continuation of it."""
+    def equals_or_continues(self, other: IncarnationHistory) -> bool:
+        """Return whether this history is the same as `other`, or is `other` followed by later events."""
         if not other.starts:
             return True
         at = other.dropped + len(other.starts) - 1 - self.dropped
@@ -64,38 +67,44 @@ class StartupHistory(NamedTuple):
         return self.starts[at][0] == token and self.starts[at][1] >= count
 
 
-History = dict[int, StartupHistory]
-"""The lineages that a replica knows, by member id."""
+HistoryByMember = dict[int, IncarnationHistory]
+"""The incarnation histories that a replica knows, by member id."""
 
 
-def diverged_members(mine: History, theirs: History) -> set[int]:
-    """Return the ids of the Raft members whose entries conflict between two startup histories."""
+def diverged_members(mine: HistoryByMember, theirs: HistoryByMember) -> set[int]:
+    """Return the ids of the Raft members for which two replicas have recorded conflicting incarnations."""
     shared = mine.keys() & theirs.keys()
     return {
-        each for each in shared if not (mine[each].extends(theirs[each]) or theirs[each].extends(mine[each]))
+        each
+        for each in shared
+        if not (mine[each].equals_or_continues(theirs[each]) or theirs[each].equals_or_continues(mine[each]))
     }
 
 
-def merge_histories(mine: History, theirs: History, members: set[int]) -> History:
-    """Merge two startup histories that do not conflict.
+def merge_histories(mine: HistoryByMember, theirs: HistoryByMember, members: set[int]) -> HistoryByMember:
+    """Merge two replicas' records of the members' incarnations. The records must not conflict.
 
     The result covers at most `MAX_MEMBERS` Raft members, and prefers those listed in `members`.
     """
-    both = mine | {each: new for each, new in theirs.items() if new.extends(mine.get(each, StartupHistory()))}
+    both = mine | {
+        each: new
+        for each, new in theirs.items()
+        if new.equals_or_continues(mine.get(each, IncarnationHistory()))
+    }
     kept = sorted(both, key=lambda each: (each not in members, each))[:MAX_MEMBERS]
     return {each: both[each] for each in kept}
 
 
-def encode(history: History) -> bytes:
-    """Serialize a startup history, to write it to a file or send it to other nodes."""
+def encode(history: HistoryByMember) -> bytes:
+    """Serialize the recorded incarnations of all members, for a file or for other nodes."""
     return json.dumps(history).encode()
 
 
-def decode(data: bytes) -> History:
+def decode(data: bytes) -> HistoryByMember:
     """Parse the output of `encode`. Raises `RemoteError` if it is damaged."""
     try:
         return {
-            int(member): StartupHistory(
+            int(member): IncarnationHistory(
                 str(peer), str(name), int(dropped), tuple((str(t), int(n)) for t, n in starts)
             )
             for member, (peer, name, dropped, starts, *_) in json.loads(data).items()

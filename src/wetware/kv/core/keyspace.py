@@ -25,7 +25,7 @@ from sortedcontainers import SortedList  # type: ignore[import-untyped]  # the p
 from wetware.errors import LimitError, RemoteError
 from wetware.kv.core.transaction import (
     MAX_PAGE_ITEMS,
-    MAX_TRANSACTION,
+    MAX_TRANSACTION_BYTES,
     Committed,
     CompactedError,
     Event,
@@ -76,7 +76,7 @@ def _event_version(event: tuple[str, bytes | None, int]) -> int:
     return event[2]
 
 
-def _item(key: str, row: bytes) -> Item:
+def _item_from_row(key: str, row: bytes) -> Item:
     version, created, lease = ROW_HEADER.unpack_from(row)
     return Item(key, row[_ROW_HEADER_BYTES:], version, created, lease)
 
@@ -155,13 +155,13 @@ class Keyspace:
         self._delete(gone)
         return tuple.__new__(Committed, (True, revision, ()))  # twice as fast as the class
 
-    def grant(self, lease: Lease) -> int:
+    def grant_lease(self, lease: Lease) -> int:
         """Grant a lease, and return its number."""
         self.revision += 1
         self.leases[self.revision] = lease
         return self.revision
 
-    def end(self, leases: Iterable[int]) -> None:
+    def revoke_leases(self, leases: Iterable[int]) -> None:
         """End leases, and delete their keys. Leases that have already ended are ignored."""
         ended = [lease for lease in leases if self.leases.pop(lease, None) is not None]
         keys = sorted([key for lease in ended for key in self._leased.get(lease, ())])
@@ -206,7 +206,7 @@ class Keyspace:
     def get(self, key: str) -> Item | None:
         """Return the item of a key; None if it does not exist."""
         row = self._rows.get(key)
-        return None if row is None else _item(key, row)
+        return None if row is None else _item_from_row(key, row)
 
     def page(self, prefix: str, after: str = "", limit: int = MAX_PAGE_ITEMS) -> tuple[list[Item], bool]:
         """Return a page of the items with `prefix` after the key `after`, and whether more follow."""
@@ -218,9 +218,9 @@ class Keyspace:
                 break
             row = self._rows[key]
             size += len(row) - _ROW_HEADER_BYTES
-            if found and (len(found) >= limit or size > MAX_TRANSACTION):
+            if found and (len(found) >= limit or size > MAX_TRANSACTION_BYTES):
                 return found, True
-            found.append(_item(key, row))
+            found.append(_item_from_row(key, row))
         return found, False
 
     def events(self, prefix: str, since: int) -> tuple[list[Event], int]:
@@ -244,7 +244,7 @@ class Keyspace:
             key, value, version = self._events[at]
             if (
                 found
-                and (len(found) >= MAX_PAGE_ITEMS or size > MAX_TRANSACTION)
+                and (len(found) >= MAX_PAGE_ITEMS or size > MAX_TRANSACTION_BYTES)
                 and version != found[-1].version
             ):
                 return found, found[-1].version
@@ -260,12 +260,12 @@ class Keyspace:
     # --- snapshots
     def items(self) -> list[Item]:
         """Return all items in key order."""
-        return [_item(key, self._rows[key]) for key in self._keys]
+        return [_item_from_row(key, self._rows[key]) for key in self._keys]
 
     def frozen_items(self) -> Iterator[Item]:
         """Iterate over all items by key, as they are now; later changes do not affect the iterator."""
         keys, rows = list(self._keys), self._rows.copy()
-        return (_item(key, rows[key]) for key in keys)
+        return (_item_from_row(key, rows[key]) for key in keys)
 
     def state(self) -> State:
         """Return a copy of the state that later changes do not affect. Takes 30 ms for a million items."""

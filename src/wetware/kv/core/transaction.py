@@ -10,7 +10,7 @@ from wetware.errors import LimitError, LocalError, RemoteError
 __all__ = [
     "MAX_KEY_BYTES",
     "MAX_PAGE_ITEMS",
-    "MAX_TRANSACTION",
+    "MAX_TRANSACTION_BYTES",
     "MAX_TRANSACTION_KEYS",
     "VERSIONS_SKIPPED_ON_RESTORE",
 ]
@@ -20,10 +20,10 @@ MAX_KEY_BYTES: Final = 1024
 """The maximum length of a key, in bytes."""
 MAX_TRANSACTION_KEYS: Final = 128
 """The maximum number of keys that one transaction compares, writes and deletes; etcd's default."""
-MAX_TRANSACTION: Final = 1 << 20
+MAX_TRANSACTION_BYTES: Final = 1 << 20
 """The maximum bytes of keys and values in a transaction. etcd accepts 1.5 MiB, including its overhead."""
 MAX_PAGE_ITEMS: Final = 1000
-"""The maximum number of items or events in one response. `MAX_TRANSACTION` limits their bytes."""
+"""The maximum number of items or events in one response. `MAX_TRANSACTION_BYTES` limits their bytes."""
 VERSIONS_SKIPPED_ON_RESTORE: Final = 1_000_000_000
 """Versions that a restore or a recovery skips: the old store may have issued them as fencing tokens."""
 
@@ -107,13 +107,13 @@ class Transaction(NamedTuple):
             size += key_size(key)
         for value in puts.values():
             size += len(value)
-        if size > MAX_TRANSACTION:
+        if size > MAX_TRANSACTION_BYTES:
             raise LimitError(
-                f"the transaction has {size} bytes, but the maximum is {MAX_TRANSACTION}: "
+                f"the transaction has {size} bytes, but the maximum is {MAX_TRANSACTION_BYTES}: "
                 "store large values as blobs",
                 limit="bytes of a transaction",
                 used=size,
-                allowed=MAX_TRANSACTION,
+                allowed=MAX_TRANSACTION_BYTES,
             )
         if deletes and len({*puts, *deletes}) < len(puts) + len(deletes):
             raise LocalError("a transaction can write or delete each key only once")

@@ -59,7 +59,7 @@ class Compactor:
             await asyncio.sleep(interval)
             with contextlib.suppress(WetwareError):  # calls report an outage or a rejected login
                 await self.compact(asyncio.get_running_loop().time)
-                problem = await self.problem()
+                problem = await self.history_growth_warning()
                 if problem and not reported:
                     log.warning("%s", problem)
                 reported = bool(problem)
@@ -96,7 +96,7 @@ class Compactor:
         else:
             self._failure = ""
 
-    async def problem(self) -> str:
+    async def history_growth_warning(self) -> str:
         """Return a warning if etcd's history grows without limit; otherwise an empty string."""
         if self._retention is not None:
             return self._failure

@@ -135,7 +135,9 @@ class Connection:
     async def _wait_for_member(self, deadline: float) -> Member:
         self._last_call = asyncio.get_running_loop().time()
         if not self._monitors and not self._closed:
-            self._monitors = {member: self._start(self._monitor(member)) for member in self._members}
+            self._monitors = {
+                member: self._start(self._probe_member_periodically(member)) for member in self._members
+            }
         with contextlib.suppress(TimeoutError):
             while not self._closed:
                 if self._healthy and self._current is not None:
@@ -171,7 +173,7 @@ class Connection:
         task.add_done_callback(self._tasks.discard)
         return task
 
-    async def _monitor(self, member: Member) -> None:
+    async def _probe_member_periodically(self, member: Member) -> None:
         loop = asyncio.get_running_loop()
         responded = loop.time()
         while self._pending or loop.time() - self._last_call < IDLE_SECONDS:
@@ -208,7 +210,7 @@ class Connection:
         self._monitors, self._errors, self._current, self._healthy = {}, {}, None, False
 
     def _reconnect(self, member: Member) -> None:
-        """Replace a member's channel, because TCP and gRPC back off for minutes after a long outage."""
+        """Open a new gRPC channel to a member. After a long outage, the old one may not retry for minutes."""
         old = member.channel
         try:
             member.open()

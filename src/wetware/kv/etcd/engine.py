@@ -166,7 +166,9 @@ class EtcdEngine:
             key: min(version - numbering.offset, _MAX_REVISION) if version else 0
             for key, version in expected.items()
         }
-        if restored := [key for key, version in expected.items() if 0 < version <= numbering.floor]:
+        if restored := [
+            key for key, version in expected.items() if 0 < version <= numbering.version_at_restore
+        ]:
             revisions |= dict.fromkeys(restored, _NO_REVISION)
             response, _ = await self.keys.run([self.keys.read(key, keys_only=True) for key in restored])
             found = _key_values(response.responses)
@@ -176,8 +178,8 @@ class EtcdEngine:
         return revisions
 
     # --- leases
-    async def grant(self, lease: Lease) -> int:
-        """See `Engine.grant`."""
+    async def grant_lease(self, lease: Lease) -> int:
+        """See `Engine.grant_lease`."""
         while True:
             response, numbering = await self.keys.run([self.keys.put(LEASE_COUNTER_KEY, b"")])
             number: int = response.header.revision + numbering.offset
@@ -206,8 +208,8 @@ class EtcdEngine:
                 return
             pause = RENEW_RETRY_SECONDS if remaining is None else seconds / 3
 
-    async def end(self, leases: Iterable[int]) -> None:
-        """See `Engine.end`."""
+    async def revoke_leases(self, leases: Iterable[int]) -> None:
+        """See `Engine.revoke_leases`."""
         numbers = list(leases)
         for number in numbers:  # all of them first: they must expire even if a revocation fails
             if (task := self._renewal_tasks.pop(number, None)) is not None:

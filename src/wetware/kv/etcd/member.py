@@ -55,7 +55,7 @@ def import_etcd_libraries() -> tuple[Any, Any]:
 def check_setup(address: EtcdAddress) -> None:
     """Raise `LocalError` if a TLS file is unreadable or the client library is missing."""
     for path in filter(None, address.tls or ()):
-        _read(path)
+        _read_file(path)
     import_etcd_libraries()
 
 
@@ -80,7 +80,7 @@ class Member:
         if self._address.tls is None:
             self.channel = self._grpc.aio.insecure_channel(target, options=_GRPC_CHANNEL_OPTIONS)
         else:
-            ca, certificate, key = (_read(path) if path else None for path in self._address.tls)
+            ca, certificate, key = (_read_file(path) if path else None for path in self._address.tls)
             credentials = self._grpc.ssl_channel_credentials(ca, key, certificate)
             self.channel = self._grpc.aio.secure_channel(target, credentials, options=_GRPC_CHANNEL_OPTIONS)
         self.kv = self._rpc.KVStub(self.channel)
@@ -153,7 +153,7 @@ def _translate_error(error: Any) -> WetwareError:
     return RemoteError(f"etcd rejected the request: {details}")
 
 
-def _read(path: str) -> bytes:
+def _read_file(path: str) -> bytes:
     try:
         return Path(path).read_bytes()
     except OSError as error:

@@ -59,7 +59,7 @@ class VersionNumbering(NamedTuple):
         return cls(revision, restoring=True)
 
     @property
-    def floor(self) -> int:
+    def version_at_restore(self) -> int:
         """The store version at which the backup was restored.
 
         Restored keys have lower versions, and later writes have higher versions.
@@ -78,7 +78,7 @@ def pack_version_index(items: Iterable[Item]) -> bytes:
 
 
 def original_versions(index: bytes, key: str) -> tuple[int, int] | None:
-    """Return the `version` and `created` that a restored key had in the backup; None if not in `index`."""
+    """Look up a restored key in `index`, and return its `version` and `created` from the backup, or None."""
     at = index.find(_digest(key))
     return None if at < 0 else _INDEX_ROW_FORMAT.unpack_from(index, at)[1:]
 

@@ -11,7 +11,7 @@ import secrets
 from typing import TYPE_CHECKING, Any
 
 from wetware.errors import RemoteError
-from wetware.kv.core.transaction import MAX_TRANSACTION, MAX_TRANSACTION_KEYS
+from wetware.kv.core.transaction import MAX_TRANSACTION_BYTES, MAX_TRANSACTION_KEYS
 from wetware.kv.etcd.keyspace import NUMBERING_CACHE_SECONDS
 from wetware.kv.etcd.numbering import NUMBERING_KEY, pack_version_index, version_index_key
 
@@ -57,7 +57,7 @@ class EtcdRestore:
         size = 0
         for item in items:
             size += len(item.key.encode()) + len(item.value)
-            if batch and (len(batch) == MAX_TRANSACTION_KEYS or size > MAX_TRANSACTION):
+            if batch and (len(batch) == MAX_TRANSACTION_KEYS or size > MAX_TRANSACTION_BYTES):
                 await self._add_batch(batch)
                 batch, size = [], len(item.key.encode()) + len(item.value)
             batch.append(item)

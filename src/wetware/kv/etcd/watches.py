@@ -97,7 +97,7 @@ class Watches:
         highest = keyspace.highest_revision
         response, numbering = await keyspace.run([])
         revision = since - numbering.offset
-        if since < numbering.floor or response.header.revision < revision <= highest:
+        if since < numbering.version_at_restore or response.header.revision < revision <= highest:
             raise CompactedError(f"the store was restored after version {since}: read the items again")
         if 0 < revision < response.header.revision:
             # Raises if compacted. A watch that starts exactly at the compacted revision would not, and

@@ -87,7 +87,7 @@ def _broadcast_heartbeat(raft: RaftState) -> None:
     The heartbeat carries the current round number, so that the responses can confirm pending reads.
     """
     context = b""
-    if raft.reads.waiting or raft.config.read_mode is ReadMode.LEASE:
+    if raft.reads.has_unconfirmed_reads or raft.config.read_mode is ReadMode.LEASE:
         context = raft.reads.heartbeat_context(raft.now)
     for node_id, progress in raft.tracker.progress.items():
         if node_id == raft.id:
@@ -174,7 +174,7 @@ def _handle_heartbeat_response(raft: RaftState, message: Message) -> None:
     replication.handle_heartbeat_response(raft, message)
     if message.context:
         raft.reads.record_ack(message.from_, message.context, raft.now)
-        for read in raft.reads.confirmed(raft.tracker.membership):
+        for read in raft.reads.take_confirmed(raft.tracker.membership):
             _respond_to_read(raft, read.requester, read.context, read.index)
 
 
@@ -185,7 +185,7 @@ def _handle_snapshot_status(raft: RaftState, message: Message) -> None:
 
 def _handle_unreachable(raft: RaftState, message: Message) -> None:
     if message.from_ in raft.tracker.progress:
-        replication.unreachable(raft, message)
+        replication.handle_unreachable(raft, message)
 
 
 # --- reads ------------------------------------------------------------------------------------------------

@@ -318,7 +318,7 @@ class Log:
         return self.slice(self.applying + 1, high, self._max_applying_size - self._applying_size)
 
     def accept_committed(self, index: int, size: int, *, allow_unstable: bool) -> None:
-        """Record that the application has received the entries up to `index` (`size` bytes) to apply."""
+        """Record that the entries up to `index` (`size` bytes) were given to the application to apply."""
         if index > self.committed:
             raise InternalError(f"cannot apply entry {index}: the commit index is only {self.committed}")
         self.applying = index

@@ -177,7 +177,9 @@ class Snapshot(NamedTuple):
     data: bytes = b""
 
     @classmethod
-    def founding(cls, voters: Sequence[int], learners: Sequence[int] = (), data: bytes = b"") -> Snapshot:
+    def for_new_cluster(
+        cls, voters: Sequence[int], learners: Sequence[int] = (), data: bytes = b""
+    ) -> Snapshot:
         """Create the initial snapshot of a new cluster, which every founding member must store identically.
 
         A node that joins later must start with empty storage instead. With its own initial snapshot, it would

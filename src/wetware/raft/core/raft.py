@@ -156,12 +156,12 @@ class Raft(RaftState):
         if not self.config.announce_commits:
             # a node that this change removes would never learn of it otherwise
             replication.announce_commit(self, self.log.committed, None)
-        self.switch(apply(self.tracker.membership, change))
+        self.switch_membership(apply(self.tracker.membership, change))
         return self.tracker.conf_state()
 
-    def switch(self, membership: Membership) -> None:
+    def switch_membership(self, membership: Membership) -> None:
         """Switch to a membership, and send new followers their missing entries."""
-        self.tracker.switch(membership, self.log.last_index)
+        self.tracker.switch_membership(membership, self.log.last_index)
         if self.role is not Role.LEADER:
             return
         progress = self.tracker.progress.get(self.id)

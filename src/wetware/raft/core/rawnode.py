@@ -448,7 +448,7 @@ class RawNode:
         )
         self._soft_state = new_soft_state or self._soft_state
         self._hard_state = hard_state
-        raft.sent()
+        raft.clear_outputs()
         if entries or snapshot:
             log.accept_unstable()
         if committed:

@@ -123,12 +123,12 @@ class Reads:
         self._pending.append(PendingRead(self.round, index, requester, context))
         return new
 
-    def sent(self) -> None:
+    def on_heartbeats_sent(self) -> None:
         """Record that this round's heartbeats were sent, so that later reads need a new round."""
         self._open = False
 
     @property
-    def waiting(self) -> bool:
+    def has_unconfirmed_reads(self) -> bool:
         """Whether any reads are waiting for confirmation.
 
         While reads are waiting, every heartbeat asks the followers for confirmation again.
@@ -149,7 +149,7 @@ class Reads:
         self._rounds[node_id] = max(number, self._rounds.get(node_id, 0))
         self._ticks[node_id] = max(tick, self._ticks.get(node_id, 0))
 
-    def confirmed(self, membership: Membership) -> list[PendingRead]:
+    def take_confirmed(self, membership: Membership) -> list[PendingRead]:
         """Remove and return the reads that a quorum has confirmed, oldest first."""
         rounds = self._rounds
 

@@ -46,10 +46,10 @@ __all__ = [
     "handle_append_response",
     "handle_heartbeat_response",
     "handle_snapshot_status",
+    "handle_unreachable",
     "maybe_commit",
     "pause_followers",
     "send_append",
-    "unreachable",
 ]
 
 
@@ -131,7 +131,7 @@ def send_append(raft: RaftState, to: int, *, if_empty: bool = True) -> bool:
     raft.send(
         Message(MessageType.APP, to=to, index=before, log_term=term, entries=entries, commit=log.committed)
     )
-    progress.sent(len(entries), payload_size(entries), log.committed)
+    progress.record_sent_append(len(entries), payload_size(entries), log.committed)
     return True
 
 
@@ -222,7 +222,7 @@ def _handle_rejection(raft: RaftState, message: Message, progress: Progress) -> 
     probe = message.reject_hint
     if message.log_term:
         probe, _ = raft.log.find_conflict_by_term(message.reject_hint, message.log_term)
-    if progress.rejected(message.index, probe):
+    if progress.record_rejection(message.index, probe):
         if progress.state is FlowState.REPLICATE:
             progress.become_probe()
         send_append(raft, message.from_)
@@ -249,7 +249,7 @@ def handle_snapshot_status(raft: RaftState, message: Message) -> None:
     progress.flow_paused = True
 
 
-def unreachable(raft: RaftState, message: Message) -> None:
+def handle_unreachable(raft: RaftState, message: Message) -> None:
     """Switch a follower from streaming to probing after a message to it was lost.
 
     The messages that were sent afterwards were probably lost too.

@@ -94,7 +94,7 @@ class RaftState:
         self.now = 0  # ticks since the start
 
         hard_state, conf_state = storage.initial_state()
-        self.tracker.switch(Membership.from_conf_state(conf_state), self.log.last_index)
+        self.tracker.switch_membership(Membership.from_conf_state(conf_state), self.log.last_index)
         if hard_state != EMPTY_HARD_STATE:
             self.log.load(hard_state)
         self.term, self.vote = hard_state.term, hard_state.vote
@@ -121,7 +121,7 @@ class RaftState:
         return progress is not None and not progress.learner and self.log.unstable.snapshot is None
 
     def has_recent_leader_contact(self) -> bool:
-        """Whether this node must refuse to vote because it has recently heard from a leader.
+        """Whether this node has recently heard from a leader. If so, it must refuse to vote.
 
         See rule 3 in `raft.py`.
         """
@@ -175,12 +175,12 @@ class RaftState:
         else:
             self.messages.append(message)
 
-    def sent(self) -> None:
+    def clear_outputs(self) -> None:
         """Clear the queued messages and read states, because they were handed out in a `Ready`."""
         self.messages = []
         self.after_append = []
         self.read_states = []
-        self.reads.sent()
+        self.reads.on_heartbeats_sent()
 
     # --- membership ---------------------------------------------------------------------------------------
 
@@ -204,4 +204,4 @@ class RaftState:
             log.commit_to(snapshot.index)  # the log holds all entries of the snapshot, and more
             return
         log.restore(snapshot)
-        self.tracker.switch(membership, log.last_index)
+        self.tracker.switch_membership(membership, log.last_index)

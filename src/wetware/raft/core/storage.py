@@ -95,8 +95,8 @@ class MemoryStorage:
     """An in-memory log for tests and guests. It is also the reference model for the durable log.
 
     Args:
-        snapshot: the initial snapshot (`Snapshot.founding` for a new cluster), or None for a node that will
-            join an existing cluster.
+        snapshot: the initial snapshot (`Snapshot.for_new_cluster` for a new cluster), or None for a node
+            that will join an existing cluster.
     """
 
     __slots__ = ("_base", "_base_term", "_entries", "_snapshot", "conf_state", "hard_state")

@@ -82,9 +82,9 @@ class LogConfig:
 class WriteBatch:
     """The data that one `save` writes.
 
-    `prepare` builds the batch, `flush` writes it to disk, and `adopt` makes it visible to the core. The
-    fields are internal to the log. After the flush, `locations` holds the disk locations of the records, and
-    `ref` refers to the snapshot file.
+    `prepare` builds the batch, `flush` writes it to disk, and `publish_batch` makes it visible to the core.
+    The fields are internal to the log. After the flush, `locations` holds the disk locations of the records,
+    and `ref` refers to the snapshot file.
     """
 
     hard_state: HardState
@@ -266,7 +266,7 @@ class DurableLog:
         """
         step = self.prepare(hard_state, entries, snapshot)
         self.flush(step)
-        self.adopt(step)
+        self.publish_batch(step)
 
     def prepare(
         self,
@@ -280,7 +280,7 @@ class DurableLog:
 
             step = log.prepare(hard_state, entries, snapshot)
             await asyncio.to_thread(log.flush, step)
-            log.adopt(step)
+            log.publish_batch(step)
 
         No other save, compaction or snapshot may happen in between, but the core may read.
         """
@@ -310,7 +310,7 @@ class DurableLog:
             self._check_total_size_limit(records)
         return WriteBatch(state, records, entries, snapshot, restores=snapshot is not None)
 
-    def worth_writing(self, hard_state: HardState) -> bool:
+    def hard_state_needs_write(self, hard_state: HardState) -> bool:
         """Return whether this hard state needs a write of its own when there are no entries to write.
 
         A change of only the commit index is not written, unless it commits a membership change (invariant 2
@@ -374,7 +374,7 @@ class DurableLog:
             records.append(snapshot_record(Kind.SNAPSHOT, self._snapshot))
         return records
 
-    def adopt(self, step: WriteBatch) -> None:
+    def publish_batch(self, step: WriteBatch) -> None:
         """Make a flushed batch visible to the core. This is the third phase of `save`.
 
         Raises:
@@ -417,7 +417,7 @@ class DurableLog:
         file.finish()
         step = self.prepare_snapshot(file)
         self.flush(step)
-        self.adopt(step)
+        self.publish_batch(step)
         return file.snapshot._replace(data=data)
 
     def begin_snapshot(self, index: int, conf_state: ConfState) -> SnapshotFile:
@@ -429,24 +429,24 @@ class DurableLog:
             SnapshotOutOfDateError, CompactedError, UnavailableError: as for `create_snapshot`.
         """
         self._check_open()
-        self._check_newer(index)
+        self._check_newer_than_snapshot(index)
         return self._new_snapshot(Snapshot(index, self.term(index), conf_state))
 
     def prepare_snapshot(self, file: SnapshotFile) -> WriteBatch:
-        """Return a batch that makes a finished snapshot file current. Pass the batch to `flush` and `adopt`.
+        """Return a batch that makes a finished snapshot file current, for `flush` and `publish_batch`.
 
         Raises:
             SnapshotOutOfDateError: a newer snapshot has arrived from the leader meanwhile.
         """
         self._check_open()
         index = file.snapshot.index
-        self._check_newer(index)
+        self._check_newer_than_snapshot(index)
         # An applied entry is committed, even if the log has not been given that commit index yet.
         state = self._hard_state._replace(commit=max(self._hard_state.commit, index))
         records = self._hard_state_records(state, alone=False)
         return WriteBatch(state, records, snapshot=file.snapshot, ref=file.ref)
 
-    def _check_newer(self, index: int) -> None:
+    def _check_newer_than_snapshot(self, index: int) -> None:
         if index <= self.snapshot_index:
             raise SnapshotOutOfDateError(f"a snapshot at {self.snapshot_index} is already stored")
 
@@ -471,7 +471,11 @@ class DurableLog:
 
     def _drop_obsolete_segments(self) -> None:
         index = self._index
-        needed = index.location(index.first).sequence if index.last >= index.first else self._segments.newest
+        needed = (
+            index.location(index.first).sequence
+            if index.last >= index.first
+            else self._segments.newest_segment_number
+        )
         self._segments.drop_before(needed)
 
     def _check_open(self) -> None:

@@ -44,7 +44,7 @@ class File(Protocol):
         """Read up to `size` bytes at `offset`; fewer only at the end of the file."""
 
     def write_at(self, offset: int, data: bytes | bytearray | memoryview) -> None:
-        """Write all of `data` at `offset`, or raise `OSError`."""
+        """Write the whole of `data` at `offset`. Raises `OSError` if only a part can be written."""
 
     def reserve(self, size: int) -> None:
         """Extend the file to at least `size` bytes with zeros, if preallocation makes syncs cheaper."""
@@ -179,7 +179,7 @@ _UNSUPPORTED_ERRNOS = {errno.EINVAL, errno.ENOSYS, errno.ENOTSUP, errno.EOPNOTSU
 
 
 def _sync(fd: int) -> None:
-    """Flush a file's contents and length to disk, but not necessarily its timestamps."""
+    """Flush a file's content and length to disk. Its timestamps may stay unflushed."""
     if _FULL_SYNC is not None:
         try:
             fcntl.fcntl(fd, _FULL_SYNC)

@@ -47,11 +47,11 @@ class EntryIndex:
 
     @property
     def last(self) -> int:
-        """The index of the last entry, or `before` if the log is empty."""
+        """The index of the last entry. For an empty log, this is the index just before the log's start."""
         return self.before + len(self._terms)
 
     def term(self, index: int) -> int:
-        """Return the term at an index from `before` to `last`."""
+        """Return the term of the entry at `index`, which may also be just before the log's start."""
         return self.before_term if index == self.before else self._terms[index - self.before - 1]
 
     def size(self, index: int) -> int:
@@ -63,7 +63,7 @@ class EntryIndex:
         packed = self._locations[index - self.before - 1]
         return RecordLocation(packed >> _OFFSET_BITS, packed & ((1 << _OFFSET_BITS) - 1))
 
-    def cached(self, index: int) -> Entry | None:
+    def cached_entry(self, index: int) -> Entry | None:
         """Return an entry from the cache, or None if it is not cached."""
         return self._cache.get(index)
 
@@ -109,7 +109,7 @@ class EntryIndex:
             size += self.size(index) + ENTRY_OVERHEAD_BYTES
             if size > max_size and found:
                 break
-            entry = self.cached(index)
+            entry = self.cached_entry(index)
             found.append(read(index) if entry is None else entry)
         return found
 

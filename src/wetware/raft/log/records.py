@@ -46,7 +46,7 @@ __all__ = [
     "Record",
     "SegmentHeader",
     "StoredRecord",
-    "contains_later_batch",
+    "contains_record_of_newer_batch",
     "encode_batch",
     "entry_records",
     "read_batch",
@@ -182,7 +182,7 @@ def read_batch(
             return records, offset
 
 
-def contains_later_batch(data: bytes, offset: int, *, salt: int, batch: int) -> bool:
+def contains_record_of_newer_batch(data: bytes, offset: int, *, salt: int, batch: int) -> bool:
     """Return whether `data` has a valid record, from `offset` on, with a batch number above `batch`.
 
     See invariant 2 in the module docstring.

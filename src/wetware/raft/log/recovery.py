@@ -24,7 +24,7 @@ from wetware.raft.log.records import (
     DurabilityMark,
     SegmentHeader,
     StoredRecord,
-    contains_later_batch,
+    contains_record_of_newer_batch,
     read_batch,
 )
 from wetware.raft.log.segments import DURABILITY_MARK_FILE, Segments, Tail, segment_name
@@ -125,7 +125,7 @@ class Recovery:
         if sequence != self._newest:
             if offset != len(data):
                 raise CorruptLogError(name, end, "a record is invalid in a segment that is not the last")
-        elif batch == 0 or contains_later_batch(data, offset, salt=header.salt, batch=batch):
+        elif batch == 0 or contains_record_of_newer_batch(data, offset, salt=header.salt, batch=batch):
             raise CorruptLogError(name, end, "a record is invalid, and acknowledged records follow it")
         if mark is not None:
             raise CorruptLogError(name, end, "the log ends before the last acknowledged record")
@@ -162,7 +162,7 @@ class Recovery:
             self._marks,
         )
         segments = Segments(self._fs, tail, segment_size=segment_size)
-        segments.acknowledge()
+        segments.write_durability_mark()
         return segments
 
     def _make_durable(self, file: File) -> int:

@@ -104,7 +104,7 @@ class Tail:
     marks: int = 0
 
     @property
-    def newest(self) -> int:
+    def newest_segment_number(self) -> int:
         """The number of the newest segment."""
         return next(reversed(self.salts))
 
@@ -131,11 +131,11 @@ class Segments:
         mark_file = fs.create(DURABILITY_MARK_FILE)
         segments = cls(fs, Tail(fs.token(LOG_ID_BYTES), mark_file), segment_size=segment_size)
         try:
-            segments._start(1, preamble)
+            segments._start_segment(1, preamble)
         except OSError:
             mark_file.close()
             raise
-        segments.acknowledge()
+        segments.write_durability_mark()
         return segments
 
     # reading
@@ -151,9 +151,9 @@ class Segments:
         return sum(self._tail.ends.values())
 
     @property
-    def newest(self) -> int:
+    def newest_segment_number(self) -> int:
         """The number of the newest segment."""
-        return self._tail.newest
+        return self._tail.newest_segment_number
 
     def read(self, location: RecordLocation, payload: int) -> StoredRecord:
         """Read the record at `location`. `payload` is the expected size of its payload in bytes.
@@ -174,7 +174,7 @@ class Segments:
         return record
 
     def _file_of(self, sequence: int) -> File:
-        if sequence == self._tail.newest and self._tail.file is not None:
+        if sequence == self._tail.newest_segment_number and self._tail.file is not None:
             return self._tail.file
         if self._reader is None or self._reader[0] != sequence:
             self._close_reader()
@@ -218,17 +218,17 @@ class Segments:
                 allowed=_MAX_BATCH_BYTES,
             )
         tail = self._tail
-        newest = tail.newest
+        newest = tail.newest_segment_number
         try:
             if tail.ends[newest] + size > self._segment_size and tail.batch > 1:
                 self._seal_newest_segment()
                 newest += 1
-                self._start(newest, preamble())
+                self._start_segment(newest, preamble())
             offsets = self._write(records, newest)
         except OSError as error:
             self._failed = disk_error(f"appending to log file {segment_name(newest)!r}", error)
             raise self._failed from error
-        self.acknowledge()
+        self.write_durability_mark()
         return [tuple.__new__(RecordLocation, (newest, offset)) for offset in offsets]  # twice as fast
 
     def _write(self, records: Sequence[Record], sequence: int) -> list[int]:
@@ -258,13 +258,13 @@ class Segments:
             size = end  # the batch itself may still fit
         self._tail.reserved = size
 
-    def acknowledge(self) -> None:
+    def write_durability_mark(self) -> None:
         """Write the durability mark, which records how far the log is known to be on disk.
 
         The data up to the mark is already durable, so a failure here only prevents further appends.
         """
         tail = self._tail
-        newest = tail.newest
+        newest = tail.newest_segment_number
         mark = DurabilityMark(newest, tail.ends[newest], tail.batch - 1, tail.prev)
         try:
             tail.mark_file.write_at(tail.marks % 2 * MARK_SIZE, mark.encode(tail.log_id))
@@ -276,12 +276,12 @@ class Segments:
         tail = self._tail
         assert tail.file is not None, "a log that has not failed has a newest segment"
         # Drop the preallocated zeros: recovery treats trailing bytes in an older segment as damage.
-        tail.file.truncate(tail.ends[tail.newest])
+        tail.file.truncate(tail.ends[tail.newest_segment_number])
         tail.file.sync()
         tail.file.close()
         tail.file = None
 
-    def _start(self, sequence: int, preamble: Sequence[Record]) -> None:
+    def _start_segment(self, sequence: int, preamble: Sequence[Record]) -> None:
         tail = self._tail
         name = segment_name(sequence)
         salt = int.from_bytes(self._fs.token(4), "little")

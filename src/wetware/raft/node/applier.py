@@ -55,9 +55,11 @@ class Applier:
         except StopIteration:
             return
         self.busy = True
-        self._spawn(partial(self._continue, applying, waits))
+        self._spawn(partial(self._resume_async_apply, applying, waits))
 
-    async def _continue(self, applying: Generator[Awaitable[Any], Any, None], waits: Awaitable[Any]) -> None:
+    async def _resume_async_apply(
+        self, applying: Generator[Awaitable[Any], Any, None], waits: Awaitable[Any]
+    ) -> None:
         try:
             while True:
                 try:

@@ -85,7 +85,7 @@ class RaftNode(Node):
 
     @property
     def runner(self) -> Runner:
-        """The runner of the event loop on which the member runs."""
+        """The `Runner` that runs RPC handlers on this member's event loop."""
         runner = self._runner
         if runner is None:
             runner = self._runner = Runner.current()
@@ -100,15 +100,15 @@ class RaftNode(Node):
         return PeerServer(self, node_id)
 
     def learn(self, node_id: int, raft: Raft) -> None:
-        """Remember a node's capability, as a fallback for the lookup."""
+        """Remember another member's capability, for use if the lookup function does not find that member."""
         if raft and node_id != self.id:
             self._known.pop(node_id, None)
             self._known[node_id] = raft
             if len(self._known) > _MAX_KNOWN_PEERS:
                 del self._known[next(iter(self._known))]
 
-    def known(self, node_id: int) -> Raft | None:
-        """Return the capability that `learn` was given for a member, or None."""
+    def remembered_capability(self, node_id: int) -> Raft | None:
+        """Return the capability that was remembered for a member (see `RaftNode.learn`), or None."""
         return self._known.get(node_id)
 
     async def find(self, node_id: int) -> Raft:
@@ -129,7 +129,7 @@ class RaftNode(Node):
         return found
 
     def defer_batch_response(self, sender: int, call: Context) -> None:
-        """Defer the response to a peer's batch until the next tick, or until messages can go with it.
+        """Delay the response to a peer's batch until the next tick, or until there is a message to send.
 
         Peers use the response only for liveness and flow control, and a separate response would cost as much
         as the batch itself. Piggybacking this member's messages on the response saves a call.
@@ -176,7 +176,7 @@ class RaftNode(Node):
     async def _find_port(self, node_id: int) -> CapabilityPort:
         return CapabilityPort(
             await self.find(node_id),
-            self.known,
+            self.remembered_capability,
             self.options,
             partial(self._on_piggybacked_messages, node_id),
         )
@@ -192,9 +192,9 @@ class RaftNode(Node):
         """Return each member's capability by id, or None for one that cannot be found now."""
         state = self.member.conf_state
         ids = sorted({*state.voters, *state.voters_outgoing, *state.learners})
-        return dict(zip(ids, await asyncio.gather(*map(self._find_for_member_list, ids)), strict=True))
+        return dict(zip(ids, await asyncio.gather(*map(self._find_capability_or_none, ids)), strict=True))
 
-    async def _find_for_member_list(self, node_id: int) -> Raft | PeerServer | None:
+    async def _find_capability_or_none(self, node_id: int) -> Raft | PeerServer | None:
         if node_id == self.id:
             return self.capability
         try:

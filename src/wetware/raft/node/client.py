@@ -79,7 +79,7 @@ class RaftClient:
         """
         attempts = 0
         session = await self._open(timeout)
-        sequence = session.next()
+        sequence = session.next_sequence_number()
 
         async def ask(raft: Raft) -> Any:
             nonlocal session, sequence, attempts
@@ -96,7 +96,7 @@ class RaftClient:
                 if self._session is session:
                     self._session = None
                 session = await self._open(timeout)
-                sequence, attempts = session.next(), 0
+                sequence, attempts = session.next_sequence_number(), 0
                 return None
             return answer.outcome, bytes(answer.result)
 

@@ -34,7 +34,7 @@ _EMPTY_RESULTS: Final = MessageBuilder()
 
 
 class DeferredAnswer:
-    """An RPC call that will be answered later. It can serve as a request's `Token`, like a future.
+    """An RPC call that will be answered later. It can serve as a request's `OutcomeReceiver`, like a future.
 
     Args:
         context: the call, whose handler returns `LATER`.
@@ -94,7 +94,7 @@ class AnswerBatch:
 
     @property
     def has_waiters(self) -> bool:
-        """Whether the first call is still unanswered and, as far as this side knows, not cancelled."""
+        """Whether the batch's first call is still waiting: neither answered nor known to be cancelled."""
         return not self._calls[0].done
 
     def answer(self, content: Content | None = None) -> None:

@@ -132,7 +132,7 @@ class Link:
     async def _watch_port(self, port: PeerPort) -> None:
         """Wait until the port closes, then reconnect or report the peer as disconnected."""
         try:
-            await port.gone()
+            await port.wait_until_unreachable()
         except WetwareError:
             pass
         except Exception as error:
@@ -203,7 +203,7 @@ class Link:
         outbox = self._outbound.outboxes.get(self.peer)
         if outbox is not None:
             outbox.clear()
-        self._outbound.lost(self.peer)
+        self._outbound.record_lost_message(self.peer)
         if isinstance(error, BrokenError | ClosedError):
             known = self._port is not None and not self._was_just_connected()
             self._drop()

@@ -48,7 +48,7 @@ class StateMachine(Protocol):
         ...
 
     def snapshot(self) -> bytes | Iterator[bytes] | Awaitable[bytes]:
-        """Serialize the whole state. See rule 6 in the module docstring."""
+        """Serialize the state machine's entire state (see rule 6 in the module docstring)."""
         ...
 
     def restore(self, data: bytes) -> Awaitable[None] | None:
@@ -57,7 +57,7 @@ class StateMachine(Protocol):
 
 
 class ItemMap:
-    """A key-value map, in which each item replaces the value of its key.
+    """A state machine that is a key-value map. Applying an item sets the item's key to the item's value.
 
     Attributes:
         values: the state. Only `apply` may change it.

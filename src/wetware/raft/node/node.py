@@ -31,7 +31,7 @@ from wetware.raft.sessions import Verdict
 
 if TYPE_CHECKING:
     from wetware.raft.node.core.status import MemberStatus
-    from wetware.raft.node.ports import Token
+    from wetware.raft.node.ports import OutcomeReceiver
     from wetware.raft.sessions import Answer
 
 __all__ = ["Node", "result_of"]
@@ -73,7 +73,7 @@ class Node(ReceivingRuntime):
         answer: Answer = await self._request(lambda token, at: self.member.put(token, item, at), timeout)
         return result_of(answer)
 
-    def put_nowait(self, token: Token, key: bytes, value: bytes) -> None:
+    def put_nowait(self, token: OutcomeReceiver, key: bytes, value: bytes) -> None:
         """Start a `put` without waiting for its result.
 
         `token`, such as a future, later receives an `Answer`, which `result_of` decodes.
@@ -84,12 +84,14 @@ class Node(ReceivingRuntime):
 
     async def open_session(self, *, timeout: float | None = None) -> int:
         """Open a client session and return its id. Raises like `put`."""
-        answer: Answer = await self._request(self.member.proposals.open, timeout)
+        answer: Answer = await self._request(self.member.proposals.open_session, timeout)
         return answer.session
 
     async def close_session(self, session: int, *, timeout: float | None = None) -> None:
         """Close a client session. Raises like `put`."""
-        await self._request(lambda token, at: self.member.proposals.close(token, session, at), timeout)
+        await self._request(
+            lambda token, at: self.member.proposals.close_session(token, session, at), timeout
+        )
 
     async def put_session(
         self,
@@ -114,9 +116,9 @@ class Node(ReceivingRuntime):
         return answer
 
     def put_session_nowait(
-        self, token: Token, session: int, sequence: int, acknowledged: int, key: bytes, value: bytes
+        self, token: OutcomeReceiver, session: int, sequence: int, acknowledged: int, key: bytes, value: bytes
     ) -> None:
-        """Call `put_session` without waiting for the result. The future-like `token` gets the `Answer`."""
+        """Start a `put_session` without waiting. `token` acts like a future, and receives the `Answer`."""
         item = Item(key, value)
         self.request(
             lambda token, at: self.member.put_session(token, session, sequence, acknowledged, item, at), token
@@ -183,7 +185,7 @@ class Node(ReceivingRuntime):
             if self.member.is_leader():
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(left + self.options.election_seconds):
-                        if await self.change_as_leader(node_id, goal, timeout=left):
+                        if await self.change_membership_if_leader(node_id, goal, timeout=left):
                             return
             elif leader == NO_NODE:
                 await self._wait_for_leader_change(left)
@@ -191,7 +193,7 @@ class Node(ReceivingRuntime):
                 try:
                     async with asyncio.timeout(left):
                         port = await self._links.link(leader).port()
-                        if await port.change(node_id, goal, left):
+                        if await port.request_membership_change(node_id, goal, left):
                             return
                 except TimeoutError:
                     continue
@@ -200,7 +202,9 @@ class Node(ReceivingRuntime):
                         raise
                 await self._wait_for_leader_change(min(left, self.options.tick))
 
-    async def change_as_leader(self, node_id: int, goal: Goal, *, timeout: float | None = None) -> bool:
+    async def change_membership_if_leader(
+        self, node_id: int, goal: Goal, *, timeout: float | None = None
+    ) -> bool:
         """Change a node's role like the `change` method, but only if this member is the leader.
 
         Return False if this member is not the leader, or steps down before the change is complete.
@@ -212,7 +216,9 @@ class Node(ReceivingRuntime):
                 await self._transfer_leadership(self.member.best_successor())
             if not self.member.is_leader():
                 return False
-        result = await self._request(lambda token, at: self.member.change(token, node_id, goal, at), timeout)
+        result = await self._request(
+            lambda token, at: self.member.request_membership_change(token, node_id, goal, at), timeout
+        )
         return result is not LOST_LEADERSHIP
 
     async def transfer(self, to: int = NO_NODE, *, timeout: float | None = None) -> int:

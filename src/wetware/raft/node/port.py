@@ -28,9 +28,9 @@ if TYPE_CHECKING:
     from wetware.raft.node.ports import InFlightSend
     from wetware.schema.raft_capnp import Raft
 
-__all__ = ["WIRE_GOALS", "CapabilityPort"]
+__all__ = ["GOALS_TO_WIRE", "CapabilityPort"]
 
-WIRE_GOALS: Final = {Goal.VOTER: WireGoal.VOTER, Goal.LEARNER: WireGoal.LEARNER, Goal.GONE: WireGoal.GONE}
+GOALS_TO_WIRE: Final = {Goal.VOTER: WireGoal.VOTER, Goal.LEARNER: WireGoal.LEARNER, Goal.GONE: WireGoal.GONE}
 
 
 class _InFlightBatch:
@@ -101,18 +101,18 @@ class CapabilityPort:
         except TimeoutError:
             raise BrokenError("sending the snapshot timed out, because the peer stopped responding") from None
 
-    async def change(self, node_id: int, goal: Goal, timeout: float) -> bool:
-        """See `PeerPort.change`."""
+    async def request_membership_change(self, node_id: int, goal: Goal, timeout: float) -> bool:
+        """See `PeerPort.request_membership_change`."""
         call = self._raft.change(
             id=node_id,
             node=self._known(node_id),
-            goal=WIRE_GOALS[goal],
+            goal=GOALS_TO_WIRE[goal],
             timeout_ms=max(int(timeout * 1000), 1),
         )
         return bool((await call).led)
 
-    async def gone(self) -> None:
-        """See `PeerPort.gone`."""
+    async def wait_until_unreachable(self) -> None:
+        """See `PeerPort.wait_until_unreachable`."""
         try:
             await self._raft.stopped()
         except UnimplementedError:

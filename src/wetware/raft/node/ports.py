@@ -1,4 +1,4 @@
-"""The transport interface between members. `capability` implements it over Cap'n Proto."""
+"""The transport interface between Raft members. `port.py` implements it over Cap'n Proto."""
 
 # ruff: noqa: ASYNC109 - the deadline crosses to the peer
 
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from wetware.errors import WetwareError
     from wetware.raft.node.core.membership import Goal
 
-__all__ = ["Connect", "InFlightSend", "PeerPort", "Token"]
+__all__ = ["Connect", "InFlightSend", "OutcomeReceiver", "PeerPort"]
 
 
 class InFlightSend(Protocol):
@@ -35,7 +35,7 @@ class InFlightSend(Protocol):
     def __await__(self) -> Generator[Any, None, Any]: ...
 
 
-class Token(Protocol):
+class OutcomeReceiver(Protocol):
     """Receives the outcome of a request. This is a future, or another object with the same methods."""
 
     def done(self) -> bool:
@@ -69,11 +69,11 @@ class PeerPort(Protocol):
         """Send a snapshot in chunks, with flow control. Return when the peer has all of it."""
         ...
 
-    async def change(self, node_id: int, goal: Goal, timeout: float) -> bool:
+    async def request_membership_change(self, node_id: int, goal: Goal, timeout: float) -> bool:
         """Request a membership change from the peer. Return False if it is not the leader."""
         ...
 
-    async def gone(self) -> None:
+    async def wait_until_unreachable(self) -> None:
         """Wait until the peer can no longer be reached through this transport."""
         ...
 

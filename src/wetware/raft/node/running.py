@@ -43,7 +43,7 @@ if TYPE_CHECKING:
 
     from wetware.raft.node.core.snapshots import WriteJob
     from wetware.raft.node.machine import StateMachine
-    from wetware.raft.node.ports import PeerPort, Token
+    from wetware.raft.node.ports import OutcomeReceiver, PeerPort
     from wetware.raft.node.store import Store
 
 __all__ = ["MemberRuntime"]
@@ -131,9 +131,9 @@ class MemberRuntime:
         self._tasks: set[asyncio.Task[None]] = set()
 
     def _bootstrap_cluster(self, founders: Sequence[int]) -> None:
-        step = self._store.prepare(snapshot=Snapshot.founding(founders))
+        step = self._store.prepare(snapshot=Snapshot.for_new_cluster(founders))
         self._store.flush(step)
-        self._store.adopt(step)
+        self._store.publish_batch(step)
 
     # --- lifecycle
 
@@ -264,7 +264,7 @@ class MemberRuntime:
     # --- turns
 
     def _wake(self) -> None:
-        """Schedule the member to advance. One such step handles all events of this event loop iteration."""
+        """Schedule a call of `Member.advance`. All events of one event loop iteration share a single call."""
         self._had_event = True
         self._schedule_iteration()
 
@@ -288,7 +288,7 @@ class MemberRuntime:
             return
         member = self.member
         try:
-            again = not self._paused and self._work()
+            again = not self._paused and self._do_pending_work()
             if member.leadership is not self._leadership:
                 self._leadership = member.leadership
                 self._wake_leader_waiters()
@@ -300,7 +300,7 @@ class MemberRuntime:
             if again:
                 self._schedule_iteration()
 
-    def _work(self) -> bool:
+    def _do_pending_work(self) -> bool:
         """Do the work of this event loop iteration, and return whether work remains for the next iteration.
 
         Messages are sent before disk writes and the state machine run, because other members are waiting for
@@ -375,7 +375,7 @@ class MemberRuntime:
         while not writer.busy and (job := member.next_write()) is not None:
             if not (job.light or writer.write(job)):
                 break
-            again |= member.written(job)
+            again |= member.on_write_done(job)
             if job.partial:
                 return True  # let the loop run between two chunks of a snapshot
         return again
@@ -387,7 +387,7 @@ class MemberRuntime:
             self._fail(error)
             return
         try:
-            self.member.written(job)
+            self.member.on_write_done(job)
         except Exception as failure:  # noqa: BLE001 - invariant 3
             self._fail(failure)
         else:
@@ -396,7 +396,7 @@ class MemberRuntime:
     # --- peers
 
     def _set_timer(self) -> None:
-        """Set a timer for `Member.next_deadline`, because no other event would wake the member then."""
+        """Set a timer for `Member.next_deadline`, so that the member runs then even if no event arrives."""
         due, alarm = self.member.next_deadline, self._deadline_timer
         if due is None or (alarm is not None and alarm.when() <= due):
             return  # an early alarm is harmless
@@ -423,7 +423,7 @@ class MemberRuntime:
 
     def _on_peer_disconnected(self, peer: int) -> None:
         if not (self._paused or self._ended):
-            self.member.disconnected(peer)
+            self.member.on_peer_disconnected(peer)
             self._wake()
 
     def _on_snapshot_sent(self, peer: int, ok: bool) -> None:
@@ -442,7 +442,9 @@ class MemberRuntime:
     def _deadline(self, timeout: float | None) -> float:
         return self._loop.time() + (self.options.timeout if timeout is None else timeout)
 
-    def request(self, ask: Callable[[Any, float], None], token: Token, timeout: float | None = None) -> None:
+    def request(
+        self, ask: Callable[[Any, float], None], token: OutcomeReceiver, timeout: float | None = None
+    ) -> None:
         """Start a request by calling `ask(token, deadline)`. `token` later receives the outcome."""
         self._check_running()
         ask(token, self._deadline(timeout))

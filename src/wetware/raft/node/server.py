@@ -18,7 +18,7 @@ from wetware.raft.core import NO_NODE, Role
 from wetware.raft.node.deferred_answers import DeferredAnswer
 from wetware.raft.node.errors import SessionExpiredError
 from wetware.raft.node.node import result_of
-from wetware.raft.node.port import WIRE_GOALS
+from wetware.raft.node.port import GOALS_TO_WIRE
 from wetware.raft.sessions import Verdict
 from wetware.schema.raft_capnp import Outcome, Raft, Raft_Server, SnapshotSink_Server
 from wetware.schema.raft_capnp import Role as WireRole
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 __all__ = ["ClientServer", "PeerServer"]
 
-_GOALS_FROM_WIRE: Final = {wire: goal for goal, wire in WIRE_GOALS.items()}
+_GOALS_FROM_WIRE: Final = {wire: goal for goal, wire in GOALS_TO_WIRE.items()}
 _ROLES_TO_WIRE: Final = {
     Role.FOLLOWER: WireRole.FOLLOWER,
     Role.CANDIDATE: WireRole.CANDIDATE,
@@ -242,4 +242,4 @@ class PeerServer(ClientServer):
         wanted = _GOALS_FROM_WIRE.get(goal)
         if wanted is None:
             raise LocalError("the membership change names an unknown role")
-        return {"led": await self._node.change_as_leader(id, wanted, timeout=timeout_ms / 1000)}
+        return {"led": await self._node.change_membership_if_leader(id, wanted, timeout=timeout_ms / 1000)}

@@ -1,7 +1,7 @@
 """The log interface that a member uses, implemented by `wetware.raft.log` and by `MemoryLog`.
 
-A write has three phases: `prepare`, `flush` and `adopt` (see `DurableLog.prepare`). Only `flush` does I/O,
-and it may run in a thread.
+A write has three phases: `prepare`, `flush` and `publish_batch` (see `DurableLog.prepare`). Only `flush`
+does I/O, and it may run in a thread.
 """
 
 from __future__ import annotations
@@ -63,10 +63,10 @@ class Store(Protocol):
         entries: Sequence[Entry] = (),
         snapshot: Snapshot | None = None,
     ) -> Any:
-        """Validate a write, and return a batch to pass to `flush` and `adopt`."""
+        """Validate a write, and return a batch to pass to `flush` and `publish_batch`."""
         ...
 
-    def worth_writing(self, hard_state: HardState) -> bool:
+    def hard_state_needs_write(self, hard_state: HardState) -> bool:
         """Return whether a hard state must be written even if there are no entries."""
         ...
 
@@ -75,14 +75,14 @@ class Store(Protocol):
         ...
 
     def prepare_snapshot(self, file: Any) -> Any:
-        """Return a batch that makes a finished snapshot current. Pass the batch to `flush` and `adopt`."""
+        """Return a batch that makes a finished snapshot current, for `flush` and `publish_batch`."""
         ...
 
     def flush(self, step: Any) -> None:
         """Make a prepared batch durable. This may be called in a thread."""
         ...
 
-    def adopt(self, step: Any) -> None:
+    def publish_batch(self, step: Any) -> None:
         """Make a flushed batch visible to the Raft core."""
         ...
 
@@ -142,29 +142,29 @@ class MemoryLog(MemoryStorage):
         """See `Store.prepare`."""
         return _PreparedWrite(hard_state, entries, snapshot)
 
-    def worth_writing(self, hard_state: HardState) -> bool:
-        """See `Store.worth_writing`."""
+    def hard_state_needs_write(self, hard_state: HardState) -> bool:
+        """See `Store.hard_state_needs_write`."""
         return hard_state[:2] != self.initial_state()[0][:2]
 
     def begin_snapshot(self, index: int, conf_state: ConfState) -> _MemorySnapshot:
         """See `Store.begin_snapshot`."""
-        self._check_newer(index)
+        self._check_newer_than_snapshot(index)
         return _MemorySnapshot(Snapshot(index, self.term(index), conf_state))
 
     def prepare_snapshot(self, file: _MemorySnapshot) -> _PreparedWrite:
         """See `Store.prepare_snapshot`."""
-        self._check_newer(file.snapshot.index)
+        self._check_newer_than_snapshot(file.snapshot.index)
         return _PreparedWrite(taken=file.snapshot)
 
-    def _check_newer(self, index: int) -> None:
+    def _check_newer_than_snapshot(self, index: int) -> None:
         if index <= self.snapshot_index:
             raise SnapshotOutOfDateError(f"a snapshot at {self.snapshot_index} is already stored")
 
     def flush(self, step: Any) -> None:
         """Do nothing: this log is not durable."""
 
-    def adopt(self, step: _PreparedWrite) -> None:
-        """See `Store.adopt`."""
+    def publish_batch(self, step: _PreparedWrite) -> None:
+        """See `Store.publish_batch`."""
         if step.taken is not None:
             index, _, conf_state, data = step.taken
             self.create_snapshot(index, conf_state, data)

@@ -57,7 +57,7 @@ class Request:
         if self.operation[0] == "get":
             member.read(token, deadline)
         elif self.opens:
-            member.proposals.open(token, deadline)
+            member.proposals.open_session(token, deadline)
         else:
             item = Item(self.key.encode(), encode_command(self.operation))
             if self.session is None:
@@ -113,7 +113,7 @@ class Client:
         else:
             self._operation_input = ("cas", self._seen, value)
         if dice >= 5 and self._session is not None:
-            self._sequence = self._session.next()
+            self._sequence = self._session.next_sequence_number()
         self._called = world.step
         self._send_attempt()
 
@@ -165,7 +165,7 @@ class Client:
         match answer.verdict:
             case Verdict.OPENED:
                 self._session = ClientSession(answer.session)
-                self._sequence = self._session.next()
+                self._sequence = self._session.next_sequence_number()
                 self._send_attempt()
             case Verdict.DONE:
                 if self._session is not None:

@@ -197,7 +197,7 @@ class SimulatedDisk:
         return bytes(self._names[name].current)
 
     def put(self, name: str, data: bytes | None) -> None:
-        """Durably replace a file's content without the log's knowledge. None removes the file."""
+        """Overwrite a file durably, as an outside program would. If `data` is None, remove the file."""
         if data is None:
             del self._names[name]
             self._durable_names.pop(name, None)
@@ -304,19 +304,19 @@ class _SimulatedFile:
         self.life = disk.life
         self._closed = False
 
-    def _check(self) -> None:
+    def _check_open(self) -> None:
         if self.life != self._disk.life:
             raise CrashedError("the process that opened this file is gone")
         if self._closed:
             raise LocalError(f"{self._name!r} has been closed")
 
     def read_at(self, offset: int, size: int) -> bytes:
-        self._check()
+        self._check_open()
         self._disk.fault("read")
         return bytes(self._inode.current[offset : offset + size])
 
     def write_at(self, offset: int, data: bytes | bytearray | memoryview) -> None:
-        self._check()
+        self._check_open()
         disk, inode = self._disk, self._inode
         data = bytes(data)
         try:
@@ -338,7 +338,7 @@ class _SimulatedFile:
             self._inode.pending.append(change)
 
     def reserve(self, size: int) -> None:
-        self._check()
+        self._check_open()
         disk, inode = self._disk, self._inode
         disk.begin("reserve", self._name)
         if size > len(inode.current):
@@ -347,7 +347,7 @@ class _SimulatedFile:
             self._resize(size)
 
     def truncate(self, size: int) -> None:
-        self._check()
+        self._check_open()
         self._disk.begin("truncate", self._name)
         self._resize(size)
 
@@ -356,7 +356,7 @@ class _SimulatedFile:
         self._inode.pending.append((size, None))
 
     def sync(self) -> None:
-        self._check()
+        self._check_open()
         try:
             self._disk.begin("sync", self._name)
         except OSError:
@@ -365,7 +365,7 @@ class _SimulatedFile:
         self._inode.sync()
 
     def size(self) -> int:
-        self._check()
+        self._check_open()
         return len(self._inode.current)
 
     def close(self) -> None:

@@ -54,7 +54,7 @@ class Invariants:
         self.last_committed = 0
 
     @property
-    def elections(self) -> int:
+    def terms_with_a_leader(self) -> int:
         """The number of terms in which there was a leader."""
         return len(self._leaders)
 

@@ -51,7 +51,7 @@ class Nemesis:
             ("fail_disk", self._fail_disk, 1),
             ("damage", self._damage_disk, 1),
             ("change_membership", self.change_membership, 5),
-            ("transfer", self._transfer, 2),
+            ("transfer", self._transfer_leadership, 2),
             ("campaign", self._campaign, 1),
             ("forget_leader", self._forget_leader, 1),
         ]
@@ -204,7 +204,7 @@ class Nemesis:
         ]
         return leaders[self._world.below(len(leaders))] if leaders else None
 
-    def _transfer(self) -> None:
+    def _transfer_leadership(self) -> None:
         leader, world = self._leader(), self._world
         if leader is not None and leader.conf_state.voters:
             target = leader.conf_state.voters[world.below(len(leader.conf_state.voters))]
@@ -253,7 +253,7 @@ class Nemesis:
         """
         world, goal = self._world, _GOAL_BY_CHANGE_TYPE[part.type]
         world.note(f"n{leader.id} is asked to make n{part.node_id} {goal.value}")
-        if leader.change(part.node_id, goal):
+        if leader.request_membership_change(part.node_id, goal):
             world.count["goals for the membership"] += 1
             if goal is not Goal.GONE:
                 world.boot(part.node_id)

@@ -52,7 +52,7 @@ class Network:
             found.append(low + int(rng.random() * 4 * (high - low)))
         return found
 
-    def is_open(self, sender: int, receiver: int) -> bool:
+    def delivers_messages(self, sender: int, receiver: int) -> bool:
         """Whether messages from one node to the other arrive."""
         return (sender, receiver) not in self.cut
 

@@ -43,7 +43,7 @@ _ENTRY_BYTES = 100
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Settings(MemberOptions):
-    """Member options that take the Raft core's configuration from the simulation's options."""
+    """The `Options` of a simulated member, which take the Raft core's settings from the simulation."""
 
     run: Options
 
@@ -154,7 +154,7 @@ class Server:
         world.count["torn tails cut"] += log.cut > 0
         world.note(f"n{self.id} starts at {log.last_index()} cut {log.cut}")
         world.at(world.below(self.period) + 1, self._tick, self.incarnation)
-        self.schedule_turn()
+        self.schedule_loop_iteration()
 
     def _settings(self) -> _Settings:
         world, run = self.world, self.world.options
@@ -256,7 +256,7 @@ class Server:
             self.crash(power=world.chance(0.3))
             self._restart_later()
         else:
-            self.schedule_turn()
+            self.schedule_loop_iteration()
 
     # events
 
@@ -272,7 +272,7 @@ class Server:
         self._pause_random_followers(member.core)
         before = world.events
         self._run_handling_crashes(lambda member: member.tick(world.seconds))
-        self._turn(self.incarnation)
+        self._run_loop_iteration(self.incarnation)
         return world.events <= before + 1  # only the turn was scheduled, and it has already run
 
     def _pause_random_followers(self, node: RawNode) -> None:
@@ -303,15 +303,15 @@ class Server:
         except DroppedError:
             self.world.count["refused messages"] += 1
 
-    def lost_message(self, incarnation: int, peer: int) -> None:
+    def on_message_lost(self, incarnation: int, peer: int) -> None:
         """Handle the transport's report that a message to a peer was lost."""
-        if self._can_run_now(incarnation, lambda: self.lost_message(incarnation, peer)):
-            self._run_handling_crashes(lambda member: member.outbound.lost(peer))
+        if self._can_run_now(incarnation, lambda: self.on_message_lost(incarnation, peer)):
+            self._run_handling_crashes(lambda member: member.outbound.record_lost_message(peer))
 
-    def disconnected(self, incarnation: int, peer: int) -> None:
+    def on_peer_disconnected(self, incarnation: int, peer: int) -> None:
         """Handle the transport's report that a peer is disconnected and cannot be reached."""
-        if self._can_run_now(incarnation, lambda: self.disconnected(incarnation, peer)):
-            self._run_handling_crashes(lambda member: member.disconnected(peer))
+        if self._can_run_now(incarnation, lambda: self.on_peer_disconnected(incarnation, peer)):
+            self._run_handling_crashes(lambda member: member.on_peer_disconnected(peer))
 
     def snapshot_sent(self, incarnation: int, peer: int, *, ok: bool) -> None:
         """Handle the transport's report on whether a snapshot has arrived."""
@@ -343,22 +343,22 @@ class Server:
 
     # its process
 
-    def schedule_turn(self) -> None:
+    def schedule_loop_iteration(self) -> None:
         """Schedule a simulated event loop iteration, in which the member handles all pending events."""
         if not self._scheduled and self.member is not None:
             self._scheduled = True
-            self.world.at(self.world.below(20), self._turn, self.incarnation)
+            self.world.at(self.world.below(20), self._run_loop_iteration, self.incarnation)
 
-    def _turn(self, incarnation: int) -> bool | None:
+    def _run_loop_iteration(self, incarnation: int) -> bool | None:
         """Run one simulated event loop iteration. Return True if there was nothing to do."""
         if not self._scheduled:
             return True
-        if self._can_run_now(incarnation, lambda: self._turn(incarnation)):
-            self._run_handling_crashes(self._work)
+        if self._can_run_now(incarnation, lambda: self._run_loop_iteration(incarnation)):
+            self._run_handling_crashes(self._do_pending_work)
             self._scheduled = False
         return None
 
-    def _work(self, member: ObservedMember) -> None:
+    def _do_pending_work(self, member: ObservedMember) -> None:
         world = self.world
         while True:
             member.advance(world.seconds)
@@ -399,7 +399,7 @@ class Server:
     def _on_timer(self, incarnation: int) -> None:
         self._timer_deadline = None
         if self._can_run_now(incarnation, lambda: self._on_timer(incarnation)):
-            self.schedule_turn()
+            self.schedule_loop_iteration()
 
     # writing
 
@@ -415,7 +415,7 @@ class Server:
                     self.world.at(self.world.below(50) + 1, self._write, self.incarnation, job)
                     return False
                 job.run()
-            if member.written(job):
+            if member.on_write_done(job):
                 return True
         return False
 
@@ -428,7 +428,7 @@ class Server:
     def _on_write_done(self, incarnation: int, job: WriteJob) -> None:
         if self._can_run_now(incarnation, lambda: self._on_write_done(incarnation, job)):
             self._writing = False
-            self._run_handling_crashes(lambda member: member.written(job))
+            self._run_handling_crashes(lambda member: member.on_write_done(job))
 
     # applying
 
@@ -443,13 +443,13 @@ class Server:
         else:
             self._applying = True
             self.world.at(
-                self.world.below(60) + 1, self._on_await_finished, self.incarnation, applying, waits
+                self.world.below(60) + 1, self._resume_async_apply, self.incarnation, applying, waits
             )
 
-    def _on_await_finished(
+    def _resume_async_apply(
         self, incarnation: int, applying: Generator[Awaitable[Any], Any, None], waits: Awaitable[Any]
     ) -> None:
-        if self._can_run_now(incarnation, lambda: self._on_await_finished(incarnation, applying, waits)):
+        if self._can_run_now(incarnation, lambda: self._resume_async_apply(incarnation, applying, waits)):
             try:
                 next(waits.__await__())
             except StopIteration as done:
@@ -502,7 +502,7 @@ class Server:
 
     # operator actions
 
-    def change(self, node_id: int, goal: Goal) -> bool:
+    def request_membership_change(self, node_id: int, goal: Goal) -> bool:
         """Request a membership change. Return False if the node cannot accept it now."""
         if self.member is None or self.paused:
             return False
@@ -511,7 +511,9 @@ class Server:
         def on_result(result: object) -> None:
             count["goals reached" if result is None else "goals not reached"] += 1
 
-        self._run_handling_crashes(lambda member: member.change(on_result, node_id, goal, deadline))
+        self._run_handling_crashes(
+            lambda member: member.request_membership_change(on_result, node_id, goal, deadline)
+        )
         return True
 
     def call_core(self, what: Callable[[RawNode], object]) -> bool:
@@ -527,5 +529,5 @@ class Server:
             if isinstance(error, InternalError):
                 raise
             return False
-        self.schedule_turn()
+        self.schedule_loop_iteration()
         return True

@@ -45,7 +45,7 @@ if TYPE_CHECKING:
 __all__ = ["Result", "Simulation", "SimulationFailure", "simulate"]
 
 DEFAULT_STEP_COUNT = 3000
-CONVERGENCE_TIMEOUT = 100_000  # for a healed group: a thousand ticks
+CONVERGENCE_TIMEOUT_TIME_UNITS = 100_000  # for a healed group: a thousand ticks
 MAX_TRACE_LINES = 60  # how many of the last events a failure shows
 
 
@@ -124,7 +124,7 @@ class Simulation:
         self.told: deque[str] = deque(maxlen=MAX_TRACE_LINES)
         self._next_id = 0
         founders = [self.fresh_id() for _ in range(self.options.voters)]
-        founding = Snapshot.founding(founders)
+        founding = Snapshot.for_new_cluster(founders)
         self._founding = founding.conf_state
         for node_id in founders:
             self.servers[node_id] = Server(self, node_id, founding)
@@ -189,7 +189,7 @@ class Simulation:
         return any(
             message.type is MessageType.PROP and any(entry.type for entry in message.entries)
             for _, _, event, arguments in self._events
-            if event == self._messages_arrive
+            if event == self._deliver_messages
             for message in cast("Sequence[Message]", arguments[0])
         )
 
@@ -237,16 +237,16 @@ class Simulation:
         """
         delays = self.network.delays()
         for delay in delays:
-            self.at(delay, self._messages_arrive, messages, batch, server.id, peer, server.incarnation)
+            self.at(delay, self._deliver_messages, messages, batch, server.id, peer, server.incarnation)
         if not delays:
             self.count["messages lost"] += 1
             self._maybe_report_lost_message(server.id, server.incarnation, peer)
 
-    def _messages_arrive(
+    def _deliver_messages(
         self, messages: Sequence[Message], batch: bytes, sender: int, peer: int, incarnation: int
     ) -> None:
         receiver = self.servers.get(peer)
-        if receiver is not None and receiver.up and self.network.is_open(sender, peer):
+        if receiver is not None and receiver.up and self.network.delivers_messages(sender, peer):
             what = ", ".join(f"{one.type.name} {one.term} {one.index} {len(one.entries)}" for one in messages)
             self.note(f"n{sender}>n{peer} {what}")
             receiver.receive(batch, sender)
@@ -257,16 +257,16 @@ class Simulation:
     def _maybe_report_lost_message(self, sender: int, incarnation: int, peer: int) -> None:
         if self.chance(0.3):
             server = self.servers[sender]
-            self.at(1 + self.below(100), server.lost_message, incarnation, peer)
+            self.at(1 + self.below(100), server.on_message_lost, incarnation, peer)
             if self.chance(0.2):
-                self.at(1 + self.below(100), server.disconnected, incarnation, peer)
+                self.at(1 + self.below(100), server.on_peer_disconnected, incarnation, peer)
 
     def ended(self, server: Server, *, silently: bool) -> None:
         """Handle the end of a process. Its peers see their connections break, unless `silently` is set."""
         for other in self.servers.values():
-            reached = other is not server and other.up and self.network.is_open(server.id, other.id)
+            reached = other is not server and other.up and self.network.delivers_messages(server.id, other.id)
             if reached and not silently:
-                self.at(1 + self.below(10), other.disconnected, other.incarnation, server.id)
+                self.at(1 + self.below(10), other.on_peer_disconnected, other.incarnation, server.id)
 
     def send_snapshot(self, server: Server, message: Message) -> None:
         """Deliver a snapshot, separately from the node's other messages.
@@ -276,17 +276,17 @@ class Simulation:
         delays = self.network.delays()
         self.at(
             max(delays, default=100),
-            self._snapshot_arrives,
+            self._deliver_snapshot,
             server,
             server.incarnation,
             message,
             bool(delays),
         )
 
-    def _snapshot_arrives(self, sender: Server, incarnation: int, message: Message, arrives: bool) -> None:
+    def _deliver_snapshot(self, sender: Server, incarnation: int, message: Message, arrives: bool) -> None:
         receiver = self.servers.get(message.to)
         arrives = arrives and receiver is not None and receiver.up
-        arrives = arrives and self.network.is_open(sender.id, message.to)
+        arrives = arrives and self.network.delivers_messages(sender.id, message.to)
         if receiver is not None and arrives:
             assert message.snapshot is not None, "a message of this type has one"
             head = decode_snapshot_header(encode_snapshot_header(message), message.to, sender.id)
@@ -303,9 +303,9 @@ class Simulation:
         Clients can reach every node, but a node that is down does not receive the request.
         """
         if not self.chance(self.network.loss):
-            self.at(1 + self.below(20), self._request_arrives, node_id, request)
+            self.at(1 + self.below(20), self._deliver_request, node_id, request)
 
-    def _request_arrives(self, node_id: int, request: Request) -> None:
+    def _deliver_request(self, node_id: int, request: Request) -> None:
         self.servers[node_id].request(request)
 
     def answer(self, request: Request, answer: Answer | WetwareError | str | None) -> None:
@@ -366,13 +366,13 @@ class Simulation:
             server.resume()
             server.period = 100
             server.restart()
-        limit = self._now + CONVERGENCE_TIMEOUT
+        limit = self._now + CONVERGENCE_TIMEOUT_TIME_UNITS
         checked = 0
         while self._convergence_problem():
             if self._now > limit:
                 raise self.failure(
-                    f"liveness: the faults were healed {CONVERGENCE_TIMEOUT // 100} ticks ago, but "
-                    f"{self._convergence_problem()}"
+                    f"liveness: the faults were healed {CONVERGENCE_TIMEOUT_TIME_UNITS // 100} ticks ago, "
+                    f"but {self._convergence_problem()}"
                 )
             checked += 1
             if checked % 200 == 0:
@@ -420,7 +420,7 @@ class Simulation:
         self.count["reads"] = sum(operation.input[0] == "get" for operation in answered)
         self.count["operations"] = len(answered)
         self.count["operations without an answer"] = len(history) - len(answered)
-        self.count["elections"] = self.invariants.elections
+        self.count["elections"] = self.invariants.terms_with_a_leader
         self.count["entries committed"] = self.invariants.last_committed
 
 

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.core.local import LocalCap
 from wetware.capnp.rpc.runner import Runner
-from wetware.capnp.rpc.stream import drained, window_waiter
+from wetware.capnp.rpc.stream import drained, flow_control_waiter
 from wetware.schema.pubsub_capnp import Topic as TopicClient
 from wetware.services.pubsub.capabilities import TopicServer
 from wetware.services.pubsub.core.topics import BATCH_BYTES, MAX_BATCH_MESSAGES, check_message_sizes
@@ -106,7 +106,7 @@ class Publisher:
         self._agenda = runner.agenda
         self._capability = capability
         self._local_server = local_topic_server(capability)
-        self._send_capacity = window_waiter(capability)
+        self._send_capacity = flow_control_waiter(capability)
         self._bytes_since_yield = 0
         pending = _pending_by_runner.get(runner)
         if pending is None:
@@ -126,7 +126,7 @@ class Publisher:
                 await asyncio.sleep(0)
             return
         if hook is None:
-            window_waiter(self._capability)  # raises the usual error for a released capability
+            flow_control_waiter(self._capability)  # raises the usual error for a released capability
             return
         self._pending.put(hook, messages)
         await self._send_capacity

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.base import plain_data
 from wetware.base.backoff import exponential_delay
 from wetware.errors import ClosedError, LimitError, NodeLostError, WetwareError
-from wetware.kv.core.transaction import MAX_TRANSACTION, MAX_TRANSACTION_KEYS
+from wetware.kv.core.transaction import MAX_TRANSACTION_BYTES, MAX_TRANSACTION_KEYS
 from wetware.process.reasons import Killed, NodeLost, Shutdown, Trapped
 from wetware.sandbox.interpreter import NEW_SESSION_ARGUMENTS
 from wetware.sandbox.result import Result
@@ -212,9 +212,9 @@ class FunctionExecutionStep:
             report = self._add_cannot_answer_warnings(PendingWaitsReport.parse(sent))
             task = self._task.with_pending_waits(report, time.time())
             self._last_wait = max(self._last_wait, task.last_wait)
-            if len(task.content()) > MAX_TRANSACTION // 2:
+            if len(task.content()) > MAX_TRANSACTION_BYTES // 2:
                 raise LimitError(
-                    f"the function's open questions exceed {MAX_TRANSACTION // 2} bytes: shorten them"
+                    f"the function's open questions exceed {MAX_TRANSACTION_BYTES // 2} bytes: shorten them"
                 )
             # A yes to "pay 150?" must not approve the "pay 99999?" that a repeated step asks in its place.
             if (changed := self._task.changed_questions(report)) and not await self._write_function_record(

@@ -26,7 +26,12 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.backoff import exponential_delay
 from wetware.errors import BrokenError, ClosedError, LimitError, WetwareError
-from wetware.kv.core.transaction import MAX_TRANSACTION, MAX_TRANSACTION_KEYS, CompactedError, Transaction
+from wetware.kv.core.transaction import (
+    MAX_TRANSACTION_BYTES,
+    MAX_TRANSACTION_KEYS,
+    CompactedError,
+    Transaction,
+)
 from wetware.kv.server import RESERVED_PREFIX
 from wetware.work.answers import delete_keys_with_prefix
 from wetware.work.core.quota import WorkQuota
@@ -334,7 +339,7 @@ class Worker:
         wanted: dict[str, tuple[ClaimCandidate, Claim]] = {}
         size = 0
         for choice, content in await self._records(runner, choices):
-            if size > MAX_TRANSACTION // 2:
+            if size > MAX_TRANSACTION_BYTES // 2:
                 break
             try:
                 task = runner.decode_task(content)
@@ -350,7 +355,7 @@ class Worker:
                 runner.postpone(choice.place, error)
                 continue
             size += sum(len(value) + 4 * len(key) for key, value in claim.put.items())
-            if not wanted or size <= MAX_TRANSACTION // 2:
+            if not wanted or size <= MAX_TRANSACTION_BYTES // 2:
                 wanted[str(choice.place)] = choice, claim
         own_key = f"{LEASE_HOLDER_PREFIX}{self.mine}"
         while wanted:

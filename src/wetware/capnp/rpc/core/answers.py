@@ -112,7 +112,7 @@ class AnswerEntry:
             question.tail = True
             self.tail = question
             self.returned = True
-            connection.wire.return_other(self.id, TAKE_FROM_OTHER_QUESTION, question.id)
+            connection.wire.return_without_results(self.id, TAKE_FROM_OTHER_QUESTION, question.id)
         return question
 
     def on_done(self, answer: hooks.Answer) -> None:
@@ -128,7 +128,7 @@ class AnswerEntry:
         self.returned = True
         wire = connection.wire
         if self.results_kept_here:
-            wire.return_other(self.id, RESULTS_SENT_ELSEWHERE, 0)
+            wire.return_without_results(self.id, RESULTS_SENT_ELSEWHERE, 0)
             return
         assert self.answer is not None
         answer = self.answer
@@ -142,7 +142,7 @@ class AnswerEntry:
             content = wire.prepare(content)
             caps = content.caps
             limits = connection.limits
-            if wire.queued > limits.send_bytes or (
+            if wire.queued_bytes > limits.send_bytes or (
                 caps
                 and (
                     len(caps) > limits.caps_in_message
@@ -167,7 +167,7 @@ class AnswerEntry:
             del answers.entries[self.id]
 
     def caller_hosted_descriptor(self, path: Path) -> Descriptor | None:
-        """Return the descriptor that was sent to the caller for the capability at `path` in the results.
+        """Return the `CapDescriptor` that the caller received for the capability at `path` in the results.
 
         Return None unless the caller itself hosts that capability.
         """
@@ -295,14 +295,14 @@ class Answers:
                 entry.answer.cancel()
             return
         entry.returned = True
-        connection.wire.return_other(
+        connection.wire.return_without_results(
             number, RESULTS_SENT_ELSEWHERE if entry.results_kept_here else CANCELED, 0
         )
         if not entry.taken and entry.answer is not None:
             entry.answer.cancel(after_delivery=after_delivery)
 
     def release_finished(self) -> None:
-        """Drop the exports that `Finish` messages have released."""
+        """Release the capabilities in the results of the calls for which the peer has sent a `Finish`."""
         finished, self.finished = self.finished, []
         for entry in finished:
             self._connection.exports.release_descriptors(entry.descriptors)
@@ -317,7 +317,7 @@ class Answers:
             return _broken_cap_for_missing_answer()
         return entry.answer.pipe(path)
 
-    def pipelined(self, number: int, path: Path) -> Cap:
+    def pipelined_capability(self, number: int, path: Path) -> Cap:
         """Return the capability that a `receiverAnswer` descriptor refers to."""
         entry = self.entries.get(number)
         if entry is None or entry.answer is None:
@@ -346,8 +346,8 @@ class Answers:
         """Return why results with this many capabilities would exceed a limit, or None."""
         connection = self._connection
         limits = connection.limits
-        if connection.wire.queued > limits.send_bytes:
-            return f"the caller is not reading: {connection.wire.queued} bytes are queued"
+        if connection.wire.queued_bytes > limits.send_bytes:
+            return f"the caller is not reading: {connection.wire.queued_bytes} bytes are queued"
         if caps and (
             caps > limits.caps_in_message or len(connection.exports.entries) + caps > limits.exports
         ):

@@ -111,7 +111,7 @@ class Answer(hooks.Answer):
         self._pipes: dict[Path, Any] | None = None  # the pipelined promises; subclasses choose the type
 
     def pipe(self, path: Path) -> Cap:
-        """Return a promise for the capability at `path` in the results. The caller uses it once, right away.
+        """Return a promise for the capability at `path` in the results, for one immediate use.
 
         Unlike `pipeline`, this method does not record that the promise may receive further calls.
         """
@@ -176,7 +176,7 @@ class Answer(hooks.Answer):
         else:
             self._listeners.append(listener)
 
-    def follow(self, leader: Answer) -> None:
+    def complete_with_outcome_of(self, leader: Answer) -> None:
         """Complete this answer when the answer `leader` completes, with the same results or error."""
         if leader.done:
             self.settle(leader.content, leader.failure)

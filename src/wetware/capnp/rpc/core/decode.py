@@ -56,7 +56,7 @@ _UNPACK_CALL_DATA: Final = Struct("<IHHQ").unpack_from
 # Fast paths for the layouts that this library writes (and, for results, the C++ implementation). They read
 # the fields from byte 24 on, after the pointers have been compared.
 _UNPACK_IMPORT_CALL: Final = Struct("<IHHQQ24xIH18xQ").unpack_from
-_UNPACK_FIELD_CALL: Final = Struct("<IHHQQ40xI20xHH12xQ").unpack_from
+_UNPACK_CALL_ON_RESULT_FIELD: Final = Struct("<IHHQQ40xI20xHH12xQ").unpack_from
 _UNPACK_RESULTS: Final = Struct("<IHH8xQ8xQ").unpack_from
 _UNPACK_ONE_CAPABILITY: Final = Struct("<8sHHIQ").unpack_from
 
@@ -196,8 +196,8 @@ class Decoder:
         elif (
             size >= 136 and s[48:88] == layout.POINTER_TO_FIELD and s[96:112] == layout.SINGLE_FIELD_TRANSFORM
         ):
-            number, method, send_to, interface, flags, question, kind, field, table = _UNPACK_FIELD_CALL(
-                s, 24
+            number, method, send_to, interface, flags, question, kind, field, table = (
+                _UNPACK_CALL_ON_RESULT_FIELD(s, 24)
             )
             if kind != 1 or send_to:
                 return False

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from wetware.capnp.hooks import Content
     from wetware.capnp.rpc.core.wire import Descriptor, Target
 
-__all__ = ["SEPARATE_CHUNK_BYTES", "Encoder"]
+__all__ = ["MIN_SEPARATE_CHUNK_BYTES", "Encoder"]
 
 Chunk = bytes | bytearray | memoryview
 
@@ -41,7 +41,7 @@ _MAX_ECHOED_CAPABILITIES: Final = 4096
 FLUSH_THRESHOLD_BYTES: Final = 8 << 10
 """Once this many bytes are queued, they are written immediately, so that the peer can start working."""
 
-SEPARATE_CHUNK_BYTES: Final = 32 << 10
+MIN_SEPARATE_CHUNK_BYTES: Final = 32 << 10
 """The size in bytes from which content is sent as a separate chunk."""
 
 
@@ -108,16 +108,16 @@ class Encoder:
         self.trace: Callable[[bytes], None] | None = None
 
     @property
-    def queued(self) -> int:
+    def queued_bytes(self) -> int:
         """The number of unsent bytes."""
         return self.size if self.probe is None else self.size + self.probe()
 
     @property
     def queued_result_bytes(self) -> int:
-        """The size in bytes of the call results that were queued under backpressure and are still unsent."""
+        """The number of unsent bytes of call results that were queued while the transport was full."""
         answers = self.backlog
         if answers:
-            gone = self._bytes_taken + self.size - self.queued
+            gone = self._bytes_taken + self.size - self.queued_bytes
             while answers and answers[0][0] <= gone:
                 self._answers_bytes -= answers.popleft()[1]
         return self._answers_bytes
@@ -180,7 +180,7 @@ class Encoder:
         first = not self.pieces
         if first and not at_once:
             self.wake()
-        if len(body) < SEPARATE_CHUNK_BYTES:
+        if len(body) < MIN_SEPARATE_CHUNK_BYTES:
             head = head + body + tail if tail else head + body
             size = self.size = self.size + len(head)
             self.pieces.append(head)
@@ -225,7 +225,7 @@ class Encoder:
         root, body = self._body(content)
         words = len(body) >> 3
         if descriptors:
-            table = _capabilities(descriptors)
+            table = _encode_capability_table(descriptors)
             table_pointer = words << 2 | 1 | 7 << 32 | len(descriptors) << 36
             words += len(table) >> 3
         else:
@@ -248,7 +248,7 @@ class Encoder:
                 table_pointer,
             )
         elif len(path) == 1:
-            head = layout.FIELD_CALL_FORMAT.pack(
+            head = layout.CALL_ON_RESULT_FIELD_FORMAT.pack(
                 17 + words,
                 layout.CALL_HEAD,
                 question,
@@ -290,7 +290,7 @@ class Encoder:
         root, body = self._body(content)
         words = len(body) >> 3
         if descriptors:
-            table = _capabilities(descriptors)
+            table = _encode_capability_table(descriptors)
             table_pointer = words << 2 | 1 | 7 << 32 | len(descriptors) << 36
             words += len(table) >> 3
         else:
@@ -324,7 +324,7 @@ class Encoder:
         )
         self._queue_urgent(head + error)
 
-    def return_other(self, answer: int, kind: int, other: int) -> None:
+    def return_without_results(self, answer: int, kind: int, other: int) -> None:
         """Send a `Return` that has neither results nor an exception."""
         self._queue_urgent(
             layout.OTHER_RETURN_FORMAT.pack(6, layout.RETURN_HEAD, answer, _KEEP_PARAMS_FLAG, kind, other, 0)
@@ -351,7 +351,7 @@ class Encoder:
 
     def resolve(self, promise: int, descriptor: Descriptor) -> None:
         """Send a `Resolve` message that resolves a promise to a capability."""
-        entry = _capabilities((descriptor,))[8:]  # without the list's tag
+        entry = _encode_capability_table((descriptor,))[8:]  # without the list's tag
         # Resolve: 3 data, 4 its pointer; 5, 6 CapDescriptor
         head = layout.RESOLVE_HEAD_FORMAT.pack(
             0,
@@ -407,7 +407,7 @@ class Encoder:
 
     def accept(self, question: int, provision: bytes, embargo: bytes) -> None:
         """Send an `Accept`."""
-        pointer = layout.byte_list(4, 6, len(provision))
+        pointer = layout.byte_list_pointer(4, 6, len(provision))
         self._send_handoff_message(layout.ACCEPT, question, pointer, _pad_to_word(provision), embargo)
 
     def disembargo_accept(self, target: Target, embargo: bytes) -> None:
@@ -424,7 +424,7 @@ class Encoder:
         encoded object `first`, and a `Data` field with the bytes `second`.
         """
         rest = first + _pad_to_word(second)
-        to_second = layout.byte_list(5, 6 + (len(first) >> 3), len(second)) if second else 0
+        to_second = layout.byte_list_pointer(5, 6 + (len(first) >> 3), len(second)) if second else 0
         size = 6 + (len(rest) >> 3)
         self._queue_urgent(
             layout.HANDOFF_HEAD_FORMAT.pack(
@@ -470,7 +470,7 @@ def _copy_to_single_segment(message: MessageReader) -> MessageBuilder:
     return copy
 
 
-def _capabilities(descriptors: Sequence[Descriptor]) -> bytes:
+def _encode_capability_table(descriptors: Sequence[Descriptor]) -> bytes:
     """Encode a list of `CapDescriptor`s with its tag word, followed by the objects that they point to."""
     count = len(descriptors)
     if count == 1:
@@ -490,7 +490,9 @@ def _capabilities(descriptors: Sequence[Descriptor]) -> bytes:
             out += _DESCRIPTOR_FORMAT.pack(kind, 0, 0, layout.struct(at, to, 1, 1))
             steps = len(path)
             if kind == THIRD_PARTY_HOSTED:
-                later += _TWO_U64.pack(number, layout.byte_list(0, 1, steps)) + _pad_to_word(bytes(path))
+                later += _TWO_U64.pack(number, layout.byte_list_pointer(0, 1, steps)) + _pad_to_word(
+                    bytes(path)
+                )
             else:
                 later += _TWO_U64.pack(
                     number, layout.composite_pointer(0, 1, steps) if steps else 0
@@ -522,7 +524,7 @@ def _encode_exception(kind: int, reason: str) -> bytes:
     """Encode an `Exception`: its data word, two pointers, and text."""
     text = reason[:MAX_REASON_LENGTH].encode("utf-8", "backslashreplace")
     return (
-        layout.EXCEPTION_FORMAT.pack(kind << 32, layout.byte_list(1, 3, len(text) + 1), 0)
+        layout.EXCEPTION_FORMAT.pack(kind << 32, layout.byte_list_pointer(1, 3, len(text) + 1), 0)
         + text
         + b"\0\0\0\0\0\0\0\0"[: 8 - (len(text) & 7)]
     )

@@ -104,7 +104,7 @@ class Exports:
         self.entries: dict[int, Export] = {}
 
     def describe(self, hook: Hook | None) -> Descriptor:
-        """Return the `CapDescriptor` for `hook`, and increment its reference count."""
+        """Return the `CapDescriptor` for sending a capability, and count the peer's new reference to it."""
         if hook is None:
             return _NULL_DESCRIPTOR
         cap = hook.resolved()
@@ -191,7 +191,7 @@ class Exports:
                     self._decrement_refcount(entry, 1)
 
     def caller_hosted_descriptor(self, number: int) -> Descriptor | None:
-        """Return the descriptor that was sent to the peer when the exported promise `number` resolved.
+        """Return the `CapDescriptor` that told the peer what the exported promise `number` resolved to.
 
         Return None unless the promise resolved to a capability that the peer hosts.
         """

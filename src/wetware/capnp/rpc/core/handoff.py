@@ -346,6 +346,6 @@ class _IncomingHandoff:
             answer.cancel()
         elif answer is not None and not isinstance(direct := capability_at(answer, ()), BrokenCap):
             cap = direct
-            self._giver.network.accepted(cap, self._giver.peer)
+            self._giver.network.on_handoff_accepted(cap, self._giver.peer)
         self.promise.resolve(cap)
         del self.promise  # a connection attempt may keep this object, which must not keep the capability

@@ -75,7 +75,7 @@ class Imports:
         if kind == RECEIVER_HOSTED:
             return self._connection.exports.get(number)
         if kind == RECEIVER_ANSWER:
-            return self._connection.answers.pipelined(number, path or ())
+            return self._connection.answers.pipelined_capability(number, path or ())
         cap = self._import(number, promise=kind == SENDER_PROMISE)
         if kind >= THIRD_PARTY_HOSTED and isinstance(cap, ImportCap):
             handoff = self._connection.handoff

@@ -25,8 +25,8 @@ def composite_pointer(at: int, to: int, words: int) -> int:
     return (to - at - 1) << 2 & 0xFFFFFFFF | 1 | 7 << 32 | words << 35
 
 
-def byte_list(at: int, to: int, count: int) -> int:
-    """Return a pointer that is located at word index `at` and points to a byte list at word index `to`.
+def byte_list_pointer(at: int, to: int, count: int) -> int:
+    """Encode a pointer from word index `at` to a byte list that starts at word index `to`.
 
     The list has `count` bytes.
     """
@@ -55,7 +55,7 @@ ANSWER_CALL_FORMAT: Final = Struct("<4xI24sIHHQQQQ24sI4xQ")
 POINTER_TO_ANSWER: Final = struct(10, 11, 1, 1)
 ANSWER_TARGET_WORDS: Final = pack_words(0, 1 << 32, POINTER_TO_ANSWER)
 # … with a path of one step, the usual case
-FIELD_CALL_FORMAT: Final = Struct("<4xI24sIHHQQ40sI4x16sQQQ")
+CALL_ON_RESULT_FIELD_FORMAT: Final = Struct("<4xI24sIHHQQ40sI4x16sQQQ")
 POINTER_TO_FIELD: Final = pack_words(POINTER_TO_TARGET, struct(7, 15, 0, 2), 0, 1 << 32, POINTER_TO_ANSWER)
 SINGLE_FIELD_TRANSFORM: Final = pack_words(composite_pointer(12, 13, 1), 1 << 2 | 1 << 32)
 # Return: 3, 4 data, 5 its pointer; 6, 7 Payload; 8… content

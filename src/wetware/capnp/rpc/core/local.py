@@ -40,7 +40,7 @@ class Host(Protocol):
         """Run the handler of `call`. The handler's outcome completes the call."""
         ...
 
-    def dropped(self, server: Any) -> None:
+    def on_server_unreferenced(self, server: Any) -> None:
         """Handle the loss of the last reference to `server`."""
         ...
 
@@ -83,7 +83,7 @@ class LocalCap(Cap):
 
     def __del__(self) -> None:
         host = self.host
-        host.agenda.post(host.dropped, self.server)
+        host.agenda.post(host.on_server_unreferenced, self.server)
 
 
 class LocalCall(QueuedAnswer):

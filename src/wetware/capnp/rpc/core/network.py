@@ -56,5 +56,5 @@ class Network(Protocol):
         `done` is called exactly once, within a bounded time.
         """
 
-    def accepted(self, cap: Cap, giver: bytes) -> None:
+    def on_handoff_accepted(self, cap: Cap, giver: bytes) -> None:
         """Record that this vat has received `cap` from `giver` by a handoff."""

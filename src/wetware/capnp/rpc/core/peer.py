@@ -192,7 +192,7 @@ class Peer:
 
     @property
     def partial_message_bytes(self) -> int:
-        """The number of bytes received of an incomplete message."""
+        """The number of bytes that have arrived so far of a message that is still incomplete."""
         return self._framer.pending
 
     def release_finished_exports(self) -> None:

@@ -113,7 +113,7 @@ class PromiseCap(PromiseBase):
         """The number of queued calls."""
         return len(self._queue)
 
-    def withdraw(self, answer: ForwardAnswer) -> None:
+    def remove_cancelled_call(self, answer: ForwardAnswer) -> None:
         """Remove a cancelled call from the queue."""
         self._queue = [item for item in self._queue if item[4] is not answer]
         if self.owner is not None and not self._queue:
@@ -156,7 +156,7 @@ class QueuedAnswer(Answer):
                 pipe.resolve(inner.pipeline(path) if pipe.held else inner.pipe(path))
         if self.cancel_requested:
             self._agenda.post(QueuedAnswer.cancel_if_unused, self)
-        self.follow(inner)
+        self.complete_with_outcome_of(inner)
 
     def pipeline(self, path: Path) -> Cap:
         pipe = self.pipe(path)
@@ -222,5 +222,5 @@ class ForwardAnswer(QueuedAnswer):
         inner = super()._abandon()
         promise, self._promise = self._promise, None
         if promise is not None:
-            promise.withdraw(self)
+            promise.remove_cancelled_call(self)
         return inner

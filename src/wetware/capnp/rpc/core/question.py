@@ -191,7 +191,7 @@ class Question(Answer):
         self._inner = inner
         for cap in self._take_pipelined_promises():
             self._resolve(cap, inner.pipeline(cap.path))
-        self.follow(inner)
+        self.complete_with_outcome_of(inner)
 
     def set_results(self, content: Content, descriptors: Sequence[Descriptor]) -> None:
         """Complete the call with its results."""

@@ -73,7 +73,7 @@ class Questions:
             return failed_answer(connection.error)
         wire = connection.wire
         limits = connection.limits
-        if content.caps or wire.queued > limits.send_bytes or len(self.entries) >= limits.questions:
+        if content.caps or wire.queued_bytes > limits.send_bytes or len(self.entries) >= limits.questions:
             refusal = self._limit_error(content)
             if refusal is not None:
                 return failed_answer(refusal)
@@ -121,7 +121,7 @@ class Questions:
                 used=len(self.entries),
                 allowed=limits.questions,
             )
-        queued = self._connection.wire.queued
+        queued = self._connection.wire.queued_bytes
         if queued > limits.send_bytes:
             return OverloadedError(
                 f"the peer is not reading: {queued} bytes are queued; retry when it has caught up",

@@ -70,7 +70,7 @@ class Wire(Protocol):
     """
 
     @property
-    def queued(self) -> int:
+    def queued_bytes(self) -> int:
         """The number of unsent bytes."""
         ...
 
@@ -100,7 +100,7 @@ class Wire(Protocol):
         self, answer: int, kind: int, reason: str, *, release_params: bool, no_finish: bool
     ) -> None: ...
 
-    def return_other(self, answer: int, kind: int, other: int) -> None: ...
+    def return_without_results(self, answer: int, kind: int, other: int) -> None: ...
 
     def finish(self, question: int, *, release_results: bool) -> None: ...
 

@@ -157,7 +157,7 @@ class Progress:
 
     # --- what is sent -------------------------------------------------------------------------------------
 
-    def sent(self, count: int, size: int, commit: int) -> None:
+    def record_sent_append(self, count: int, size: int, commit: int) -> None:
         """Record a sent append with `count` entries, `size` bytes of data and this commit index."""
         if self.state is FlowState.REPLICATE:
             if count:
@@ -190,7 +190,7 @@ class Progress:
         self.flow_paused = False
         return True
 
-    def rejected(self, index: int, hint: int) -> bool:
+    def record_rejection(self, index: int, hint: int) -> bool:
         """Record that the follower rejected the append that follows `index`.
 
         Return False if the rejection is stale (rule 4 in the module docstring).

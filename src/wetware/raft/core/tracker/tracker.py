@@ -46,7 +46,7 @@ class Tracker:
         inflights = Inflights(self._max_inflight_messages, self._max_inflight_bytes)
         return Progress(match, next_index, inflights, learner=learner, active=active)
 
-    def switch(self, membership: Membership, last_index: int) -> None:
+    def switch_membership(self, membership: Membership, last_index: int) -> None:
         """Switch to a new membership.
 
         The leader probes each new member starting at the end of the log. New members count as active at

@@ -135,7 +135,7 @@ class ApplyMixin:
                 if not isinstance(answer, Answer):
                     answer = yield from self.replica.finish(answer)
                 self.applied = entry.index
-                self._outcomes += self.proposals.applied(answer)
+                self._outcomes += self.proposals.on_entry_applied(answer)
             else:
                 self.applied = entry.index
             self.log.record_applied_bytes(len(entry.data) + ENTRY_OVERHEAD_BYTES)

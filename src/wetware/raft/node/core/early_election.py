@@ -80,12 +80,12 @@ class EarlyElection:
         if core.is_up_to_date(message.index, message.log_term):
             if self._ticks:
                 self._ticks = MAX_CAMPAIGN_DELAY_TICKS
-        elif self._is_next_after(message.from_, voters):
+        elif self._is_next_voter_after(message.from_, voters):
             self._campaign()
         else:
             self._ticks = 1
 
-    def _is_next_after(self, candidate: int, voters: Collection[int]) -> bool:
+    def _is_next_voter_after(self, candidate: int, voters: Collection[int]) -> bool:
         """Return whether this member follows the candidate in id order, skipping the lost leader."""
         gone = self._core.lead or self._lost
         others = sorted(one for one in voters if one not in {candidate, gone})

@@ -2,10 +2,10 @@
 
 Invariants:
 
-1. Events are method calls (`tick`, `receive`, `put`, `read`, `change`, `written` …). After any of them, call
+1. Events are method calls (`tick`, `receive`, `put`, `read`, `on_write_done` …). After any of them, call
    `advance`, then collect the results: `outbound`, `next_write`, `applying` and `take_outcomes`. Nothing here
    blocks, sends, reads a clock or generates random numbers.
-2. There is one write at a time: call `next_write`, perform it, then call `written`.
+2. There is one write at a time: call `next_write`, perform it, then call `on_write_done`.
 3. Each request has a token, which is returned exactly once with its outcome, by its deadline at the latest.
 4. Storage is asynchronous (`core.ready`): a leader sends its appends while it writes them to disk.
 
@@ -181,16 +181,16 @@ class Member(ApplyMixin):
             RemovedError: this node is no longer a member.
         """
         self._check_not_removed()
-        self.proposals.put(token, self._command(item), deadline)
+        self.proposals.put(token, self._encode_command(item), deadline)
 
     def put_session(
         self, token: Any, session: int, sequence: int, done: int, item: Item, deadline: float
     ) -> None:
         """Propose an item like `put`, but as part of a client's session."""
         self._check_not_removed()
-        self.proposals.put_session(token, session, sequence, done, self._command(item), deadline)
+        self.proposals.put_session(token, session, sequence, done, self._encode_command(item), deadline)
 
-    def _command(self, item: Item) -> bytes:
+    def _encode_command(self, item: Item) -> bytes:
         allowed = self.options.max_command_size
         command = encode_item(item)
         if len(command) > allowed:
@@ -214,14 +214,14 @@ class Member(ApplyMixin):
         self._check_not_removed()
         self.reads.enqueue(token, deadline)
 
-    def change(self, token: Any, node_id: int, goal: Goal, deadline: float) -> None:
+    def request_membership_change(self, token: Any, node_id: int, goal: Goal, deadline: float) -> None:
         """Request a membership change on the leader. See `MembershipChanges.request_change`."""
         self.changes.request_change(token, node_id, goal, deadline)
 
     def _record_outcome(self, token: Any, result: Any) -> None:
         self._outcomes.append((token, result))
 
-    def _finish(self, tokens: list[Any], result: Any = None) -> None:
+    def _complete_requests(self, tokens: list[Any], result: Any = None) -> None:
         self._outcomes += [(token, result) for token in tokens]
 
     # --- external events
@@ -277,7 +277,7 @@ class Member(ApplyMixin):
         if wrong is not None:
             raise wrong
 
-    def disconnected(self, peer: int) -> None:
+    def on_peer_disconnected(self, peer: int) -> None:
         """Handle the report that the connection to a peer was lost and could not be reestablished."""
         self._early_election.leader_lost(peer)
 
@@ -297,7 +297,9 @@ class Member(ApplyMixin):
             self._request_read_index(now)
         self.changes.advance(self.applied)
         if self._thrifty is not None:
-            self._thrifty.choose(now, self.conf_state, self.commit_notifications.requesters)
+            self._thrifty.choose_followers_to_pause(
+                now, self.conf_state, self.commit_notifications.requesters
+            )
         while True:
             if self.proposals.has_staged_commands:
                 self._propose(now)
@@ -308,7 +310,7 @@ class Member(ApplyMixin):
         if self.log.is_snapshot_due(self.conf_state):
             self._applies.append(TakeSnapshot())
         if self.reads.has_confirmed_reads:
-            self._finish(self.reads.ready(self.applied))
+            self._complete_requests(self.reads.ready(self.applied))
 
     @property
     def next_deadline(self) -> float | None:
@@ -341,7 +343,7 @@ class Member(ApplyMixin):
             try:
                 self.core.read_index(context)
             except DroppedError:
-                self.reads.dropped(context)
+                self.reads.requeue_dropped_request(context)
 
     def take_ready(self) -> None:
         """Take the core's pending `Ready`, and distribute its work to this member's queues."""
@@ -351,7 +353,7 @@ class Member(ApplyMixin):
         for message in ready.messages:
             self._route(message)
         for state in ready.read_states:
-            self.reads.confirmed(state.context, state.index)
+            self.reads.on_read_index_response(state.context, state.index)
         if ready.soft_state is not None or ready.hard_state is not None:
             self._check_leadership()
 
@@ -402,13 +404,13 @@ class Member(ApplyMixin):
     def next_write(self) -> WriteJob | None:
         """Return the next write job for the log, or None.
 
-        The caller must call the job's `run` method, and then pass the job to `written`.
+        The caller must call the job's `run` method, and then pass the job to `on_write_done`.
         """
-        return self.log.next()
+        return self.log.take_next_write()
 
-    def written(self, job: WriteJob) -> bool:
+    def on_write_done(self, job: WriteJob) -> bool:
         """Handle a finished log write. Return whether the member now has work to do."""
-        snapshot, responses = self.log.written(job)
+        snapshot, responses = self.log.on_write_done(job)
         if snapshot is not None:
             self._applies.append(RestoreSnapshot(snapshot))
         self._deliver(responses)
@@ -440,5 +442,5 @@ class Member(ApplyMixin):
     def _end(self, reason: str, kind: Callable[[str], WetwareError]) -> None:
         error = kind(f"{reason}; ask another member")
         self._outcomes += self.proposals.fail(reason, lambda: error)
-        self._finish(self.reads.fail(), error)
+        self._complete_requests(self.reads.fail(), error)
         self.changes.fail(error)

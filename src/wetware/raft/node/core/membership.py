@@ -112,10 +112,10 @@ class MembershipQueue:
                 del self._requests[node_id]
         return done
 
-    def next(
+    def next_change(
         self, state: ConfState, progress: Mapping[int, ProgressStatus], last_index: int
     ) -> tuple[ConfChange | None, list[tuple[Any, WetwareError]]]:
-        """Return the next membership change to propose, and any requests that have turned out invalid.
+        """Return the next membership change to propose, and the requests that were found to be invalid.
 
         The change is None if there is nothing to propose. Each failed request is returned as its token and an
         error.
@@ -181,7 +181,7 @@ class UnacknowledgedChanges:
         return bool(self._new or self._waiting)
 
     def add(self, tokens: list[Any]) -> None:
-        """Add the tokens of changes that have just taken effect."""
+        """Start tracking the requests (`tokens`) whose membership changes have just taken effect."""
         self._new += tokens
 
     @property
@@ -195,7 +195,7 @@ class UnacknowledgedChanges:
         self._new = []
 
     def take_acknowledged(self, applied: int) -> list[Any]:
-        """Remove and return the tokens of changes that a majority of the new members knows about."""
+        """Remove and return the tokens of the changes that have reached a majority of the new membership."""
         known = [token for index, tokens in self._waiting if index <= applied for token in tokens]
         self._waiting = [one for one in self._waiting if one[0] > applied]
         return known

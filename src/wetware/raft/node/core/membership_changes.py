@@ -107,7 +107,7 @@ class MembershipChanges:
     def _propose(self) -> None:
         core = self._core
         status = core.status()
-        change, failed = self._queue.next(core.conf_state, status.progress, status.last_index)
+        change, failed = self._queue.next_change(core.conf_state, status.progress, status.last_index)
         for token, reason in failed:
             self._finish(token, reason)
         if change is None or core.conf_change_problem(change) is not None:

@@ -147,7 +147,7 @@ class Outbound:
         posted, self.posted = self.posted, {}
         return posted
 
-    def lost(self, peer: int) -> None:
+    def record_lost_message(self, peer: int) -> None:
         """Record that a message to this peer was lost in transit."""
         self.lossy.add(peer)
 

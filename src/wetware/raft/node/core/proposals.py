@@ -122,12 +122,12 @@ class Proposals:
         """
         self._add((session, sequence), token, encode_command(session, sequence, done, command), deadline)
 
-    def open(self, token: Any, deadline: float) -> None:
+    def open_session(self, token: Any, deadline: float) -> None:
         """Propose an entry that opens a new client session."""
         nonce = self._randbytes(16)
         self._add(nonce, token, open_session(nonce), deadline)
 
-    def close(self, token: Any, session: int, deadline: float) -> None:
+    def close_session(self, token: Any, session: int, deadline: float) -> None:
         """Close a session."""
         self._add(session, token, close_session(session), deadline)
 
@@ -201,7 +201,7 @@ class Proposals:
         while self._own_waiting and self._own_numbers < self._max_own_in_flight:
             pending = next(iter(self._own_waiting))
             del self._own_waiting[pending]
-            pending.session, pending.number = own, own.next()
+            pending.session, pending.number = own, own.next_sequence_number()
             self._own_numbers += 1
             self._stage_command((own.session, pending.number), pending)
 
@@ -232,7 +232,7 @@ class Proposals:
 
     # --- results
 
-    def applied(self, answer: Answer) -> list[Outcome]:
+    def on_entry_applied(self, answer: Answer) -> list[Outcome]:
         """Handle the result of a locally applied entry, and return the outcomes for its callers."""
         key: Key
         verdict = answer.verdict
@@ -291,7 +291,7 @@ class Proposals:
         """
         outcomes: list[Outcome] = []
         for waiting in list(self._own_waiting):
-            outcomes += self._expire(waiting, now)
+            outcomes += self._fail_expired_callers(waiting, now)
             if not waiting.tokens:
                 del self._own_waiting[waiting]
                 self._bytes -= len(waiting.command)
@@ -300,7 +300,7 @@ class Proposals:
                 if not leads and not pending.staged and now >= pending.retry_at:
                     self._queue_for_retry(key, pending)
                 continue
-            outcomes += self._expire(pending, now)
+            outcomes += self._fail_expired_callers(pending, now)
             if not pending.tokens:
                 pending.tokens = [(None, 0.0)]  # makes `_remove` release its bytes
                 self._remove(key, pending)
@@ -308,7 +308,7 @@ class Proposals:
                 self._queue_for_retry(key, pending)
         return outcomes
 
-    def _expire(self, pending: _PendingCommand, now: float) -> list[Outcome]:
+    def _fail_expired_callers(self, pending: _PendingCommand, now: float) -> list[Outcome]:
         late = [token for token, deadline in pending.tokens if now >= deadline]
         if not late:
             return []

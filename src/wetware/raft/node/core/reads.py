@@ -94,11 +94,11 @@ class ReadQueue:
         self._new = []
         return context
 
-    def dropped(self, context: bytes) -> None:
+    def requeue_dropped_request(self, context: bytes) -> None:
         """Requeue the reads of a request that the core refused."""
         self._requeue(context)
 
-    def confirmed(self, context: bytes, index: int) -> None:
+    def on_read_index_response(self, context: bytes, index: int) -> None:
         """Record the response to a read-index request. The reads complete once `index` is applied."""
         request = self._in_flight.pop(context, None)
         if request is not None:

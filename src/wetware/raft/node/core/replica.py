@@ -43,7 +43,7 @@ _CHUNK_BYTES = 1 << 20
 
 
 class PendingApply:
-    """A command for which the state machine's `apply` method returned an awaitable."""
+    """A command that is still being applied, because the state machine's `apply` returned an awaitable."""
 
     __slots__ = ("command", "index", "result")
 
@@ -84,7 +84,7 @@ class Replica:
 
     def apply(self, index: int, data: bytes) -> Answer | PendingApply:
         """Apply a committed entry. Return its answer, or a `PendingApply` that must be passed to `finish`."""
-        decision = self.sessions.decide(index, data)
+        decision = self.sessions.interpret_entry(index, data)
         if isinstance(decision, Answer):
             return decision
         try:
@@ -123,7 +123,7 @@ class Replica:
         return f"the state machine failed with {type(error).__name__}".encode("utf-8", "backslashreplace")
 
     def snapshot(self) -> Generator[Awaitable[Any], Any, Iterator[bytes | memoryview]]:
-        """Capture the sessions and the state machine, and return the snapshot as chunks.
+        """Take a snapshot of the client sessions and the state machine, and return it in chunks.
 
         Further entries may be applied while the chunks are being read.
 

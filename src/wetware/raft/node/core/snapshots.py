@@ -27,7 +27,7 @@ from wetware.errors import InternalError
 from wetware.raft.core import HardState, Snapshot
 from wetware.raft.core.errors import CompactedError, SnapshotOutOfDateError, UnavailableError
 from wetware.raft.log.errors import DiskError
-from wetware.raft.node.core.writes import AdoptSnapshot, LoadSnapshot, PersistRequest, WriteQueue
+from wetware.raft.node.core.writes import ActivateOwnSnapshot, LoadSnapshot, PersistRequest, WriteQueue
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -82,7 +82,7 @@ class WriteJob:
     def __init__(
         self,
         store: Store,
-        work: PersistRequest | AdoptSnapshot | LoadSnapshot | SnapshotChunk,
+        work: PersistRequest | ActivateOwnSnapshot | LoadSnapshot | SnapshotChunk,
         step: Any,
         *,
         light: bool = False,
@@ -175,7 +175,7 @@ class LogWrites:
             if (
                 only
                 and before[:2] == self._requested_hard_state[:2]
-                and not self.store.worth_writing(self._requested_hard_state)
+                and not self.store.hard_state_needs_write(self._requested_hard_state)
             ):
                 self._commit = message
                 return
@@ -183,7 +183,7 @@ class LogWrites:
 
     # --- writing
 
-    def next(self) -> WriteJob | None:
+    def take_next_write(self) -> WriteJob | None:
         """Return the next write, or None."""
         if self._snapshot_in_progress is not None and (self._snapshot_has_yielded or not self._queue):
             self._snapshot_has_yielded = False
@@ -191,7 +191,7 @@ class LogWrites:
             if piece is not None:
                 return WriteJob(self.store, piece, None)
         self._snapshot_has_yielded = True
-        while (work := self._queue.next()) is not None:
+        while (work := self._queue.take_next_write()) is not None:
             if isinstance(work, LoadSnapshot):
                 return WriteJob(self.store, work, None)
             if isinstance(work, PersistRequest):
@@ -232,7 +232,7 @@ class LogWrites:
         store, entries, snapshot = self.store, save.entries, save.snapshot
         light = not entries and snapshot is None
         if light and save.hard_state is not None:
-            light = not store.worth_writing(save.hard_state)
+            light = not store.hard_state_needs_write(save.hard_state)
         step = store.prepare(save.hard_state, entries, snapshot)
         size = _UNKNOWN_SIZE if snapshot is not None else sum([len(entry.data) for entry in entries])
         return WriteJob(store, save, step, light=light, size=size)
@@ -241,10 +241,10 @@ class LogWrites:
         """Prepare for shutdown: abandon any unfinished snapshot, and give the log the latest commit index."""
         self._abandon_snapshot()
         if self._commit is not None and self._commit.commit <= self.store.last_index():
-            self.store.adopt(self.store.prepare(self._requested_hard_state))
+            self.store.publish_batch(self.store.prepare(self._requested_hard_state))
             self._commit = None
 
-    def written(self, job: WriteJob) -> tuple[Snapshot | None, Sequence[Message]]:
+    def on_write_done(self, job: WriteJob) -> tuple[Snapshot | None, Sequence[Message]]:
         """Handle a finished write. Return the snapshot to install (or None) and the responses to send."""
         work = job.work
         if isinstance(work, LoadSnapshot):
@@ -258,12 +258,12 @@ class LogWrites:
                 self.on_snapshot_failed()
             elif work.data is None:
                 self._snapshot_in_progress = None
-                self._queue.add(AdoptSnapshot(work.file))
+                self._queue.add(ActivateOwnSnapshot(work.file))
             else:
                 self._snapshot_bytes_written += len(work.data)
             return None, ()
         try:
-            self.store.adopt(job.step)
+            self.store.publish_batch(job.step)
         except DiskError as error:
             self._report("an obsolete file could not be removed", error)
         if isinstance(work, PersistRequest):
@@ -299,7 +299,7 @@ class LogWrites:
         self._bytes_since_snapshot += size
 
     def is_snapshot_due(self, state: ConfState) -> bool:
-        """Return whether a snapshot is due. If so, the caller must take it now."""
+        """Return whether it is time to take a snapshot. If this returns True, the caller must take one."""
         if self._taking_snapshot:
             return False
         if (
@@ -351,7 +351,7 @@ class LogWrites:
 
     def tick(self) -> None:
         """Advance by one tick."""
-        if self._commit is not None and self.store.worth_writing(self._requested_hard_state):
+        if self._commit is not None and self.store.hard_state_needs_write(self._requested_hard_state):
             self._queue.append(self._commit)
             self._commit = None
         if self._cached_snapshot is not None:

@@ -49,7 +49,7 @@ PROBE_INTERVAL_SECONDS: Final = 1.0
 
 
 class ThriftyReplication:
-    """Chooses the followers to which a leader delays new entries, because a majority does not need them.
+    """Chooses the followers whose new entries the leader delays, because the others already form a majority.
 
     Args:
         core: the consensus core.
@@ -70,7 +70,7 @@ class ThriftyReplication:
         self.late = MIN_COMMIT_TIMEOUT_SECONDS
         self.due: float | None = None
 
-    def choose(self, now: float, members: ConfState, requesters: Collection[int]) -> None:
+    def choose_followers_to_pause(self, now: float, members: ConfState, requesters: Collection[int]) -> None:
         """Choose the followers to pause.
 
         Args:

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from wetware.raft.core import Entry, Message, Snapshot
     from wetware.raft.node.store import SnapshotWriter
 
-__all__ = ["AdoptSnapshot", "LoadSnapshot", "PersistRequest", "WriteQueue"]
+__all__ = ["ActivateOwnSnapshot", "LoadSnapshot", "PersistRequest", "WriteQueue"]
 
 
 @mypyc_attr(serializable=True)
@@ -41,7 +41,7 @@ class PersistRequest:
     responses: list[Message] = field(default_factory=list)
 
 
-class AdoptSnapshot:
+class ActivateOwnSnapshot:
     """A job that makes the log use a new snapshot, which this member has created and written to disk."""
 
     def __init__(self, file: SnapshotWriter) -> None:
@@ -63,7 +63,9 @@ class WriteQueue:
 
     def __init__(self, *, max_bytes: int) -> None:
         self._max_bytes = max_bytes
-        self._queue: deque[tuple[Message | AdoptSnapshot | LoadSnapshot, int]] = deque()  # each with its size
+        self._queue: deque[tuple[Message | ActivateOwnSnapshot | LoadSnapshot, int]] = (
+            deque()
+        )  # each with its size
         self.bytes = 0
 
     def __len__(self) -> int:
@@ -75,24 +77,24 @@ class WriteQueue:
         self._queue.append((message, size))
         self.bytes += size
 
-    def add(self, work: AdoptSnapshot | LoadSnapshot) -> None:
-        """Queue a job that adopts or loads a snapshot."""
+    def add(self, work: ActivateOwnSnapshot | LoadSnapshot) -> None:
+        """Queue a job that activates this member's new snapshot, or loads the stored one for a follower."""
         self._queue.append((work, 0))
 
-    def next(self) -> PersistRequest | AdoptSnapshot | LoadSnapshot | None:
+    def take_next_write(self) -> PersistRequest | ActivateOwnSnapshot | LoadSnapshot | None:
         """Remove and return the next write, or None."""
         queue = self._queue
         if not queue:
             return None
         first, _ = queue[0]
-        if isinstance(first, AdoptSnapshot | LoadSnapshot):
+        if isinstance(first, ActivateOwnSnapshot | LoadSnapshot):
             queue.popleft()
             return first
         save = PersistRequest()
         size = 0
         while queue:
             message, one = queue[0]
-            if isinstance(message, AdoptSnapshot | LoadSnapshot):
+            if isinstance(message, ActivateOwnSnapshot | LoadSnapshot):
                 break
             begun = save.responses or save.entries or save.hard_state is not None
             if begun and (message.snapshot is not None or size + one > self._max_bytes):
@@ -104,14 +106,14 @@ class WriteQueue:
                 save.hard_state = HardState(message.term, message.vote, message.commit)
             if message.snapshot is not None:
                 save.snapshot = message.snapshot
-            _replace(save.entries, message.entries)
+            _append_or_overwrite_entries(save.entries, message.entries)
             save.responses += message.responses
             if save.snapshot is not None:
                 break
         return save
 
 
-def _replace(entries: list[Entry], later: Sequence[Entry]) -> None:
+def _append_or_overwrite_entries(entries: list[Entry], later: Sequence[Entry]) -> None:
     """Append the entries `later` to `entries`, replacing any entries at the same or higher indexes."""
     if later and entries:
         keep = max(later[0].index - entries[0].index, 0)

@@ -10,7 +10,7 @@ from wetware.cli.kv_members import read_status
 from wetware.cluster.core.policy import Grant, Policy
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.kv.core.group import ReplicaState
-from wetware.kv.core.inherited_voters import select_inherited_voters
+from wetware.kv.core.pre_upgrade_voters import select_pre_upgrade_voters
 from wetware.kv.core.transaction import Transaction
 
 EVERYTHING = Grant(everything=True)
@@ -18,13 +18,13 @@ EVERYTHING = Grant(everything=True)
 
 def test_pre_upgrade_voter_is_recognized_only_if_exactly_one_node_claims_its_id():
     claims = {"anna": 1, "bert": 2, "cleo": 3, "impostor": 3, "learner": 4}
-    assert select_inherited_voters({}, (1, 2, 3), claims, {"anna"}) == {2: "bert"}
-    assert select_inherited_voters({}, (), claims, {"anna"}) == {}
+    assert select_pre_upgrade_voters({}, (1, 2, 3), claims, {"anna"}) == {2: "bert"}
+    assert select_pre_upgrade_voters({}, (), claims, {"anna"}) == {}
 
 
 def test_voter_from_before_an_upgrade_is_remembered_until_it_gets_the_peering_grant():
-    assert select_inherited_voters({2: "bert"}, (1, 2), {"impostor": 2}, set()) == {2: "bert"}
-    assert select_inherited_voters({2: "bert"}, (), {"bert": 2}, {"bert"}) == {}
+    assert select_pre_upgrade_voters({2: "bert"}, (1, 2), {"impostor": 2}, set()) == {2: "bert"}
+    assert select_pre_upgrade_voters({2: "bert"}, (), {"bert": 2}, {"bert"}) == {}
 
 
 @pytest.mark.slow
@@ -38,7 +38,7 @@ def test_pre_upgrade_voter_counts_for_the_quorum_but_an_impostor_with_its_id_doe
         world.denied = {c.me, "impostor"}
         for host in world.hosts:
             await host.crash()
-            host.disk.lineages = {}  # earlier versions wrote no history
+            host.disk.histories = {}  # earlier versions wrote no history
         for host in world.hosts:
             await host.start()
         await asyncio.sleep(4)

@@ -1,4 +1,4 @@
-"""Decides which voters stay after an upgrade although the policy does not grant them `peering`. No I/O.
+"""Decides which voters from before an upgrade keep their vote without the `peering` grant. No I/O.
 
 Earlier versions let any node vote, and their logs name voters by member id only. Dropping such a voter at
 the upgrade could cost the quorum. So, for a short time after its first start with this version, a replica
@@ -6,12 +6,12 @@ records which node has each voter's member id.
 
 Invariants:
 
-1. Only a current voter is inherited, and only if exactly one node claims its member id: heartbeats are not
+1. Only a current voter is recorded, and only if exactly one node claims its member id: heartbeats are not
    proof, and any node can read a member id and repeat it.
 2. A recorded member id never passes to another node.
 3. A node's record is dropped once the policy grants it `peering`, so revoking the grant later takes effect.
 
-Tests: `tests/kv/test_inherited_voters.py`.
+Tests: `tests/kv/test_pre_upgrade_voters.py`.
 """
 
 from __future__ import annotations
@@ -21,18 +21,22 @@ from typing import TYPE_CHECKING, Final
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
 
-__all__ = ["RECORDING_END_SECONDS", "RECORDING_START_SECONDS", "select_inherited_voters"]
+__all__ = [
+    "MAX_UPTIME_TO_RECORD_VOTERS_SECONDS",
+    "MIN_UPTIME_TO_RECORD_VOTERS_SECONDS",
+    "select_pre_upgrade_voters",
+]
 
-RECORDING_START_SECONDS: Final = 2.0
+MIN_UPTIME_TO_RECORD_VOTERS_SECONDS: Final = 2.0
 """The delay before voters are recorded, so that all heartbeats can arrive.
 
 Without the delay, an impostor could be recorded before the real voter is seen.
 """
-RECORDING_END_SECONDS: Final = 60.0
-"""The end of the recording period. It gives voters that restart along with this node time to return."""
+MAX_UPTIME_TO_RECORD_VOTERS_SECONDS: Final = 60.0
+"""The uptime at which recording stops. It leaves time for voters that restart along with this node."""
 
 
-def select_inherited_voters(
+def select_pre_upgrade_voters(
     recorded: Mapping[int, str], voters: Collection[int], claims: Mapping[str, int], granted: Collection[str]
 ) -> dict[int, str]:
     """Return the Raft voters that lack the `peering` grant, but keep their vote after an upgrade.
