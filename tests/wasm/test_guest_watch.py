@@ -68,6 +68,17 @@ def test_guest_is_interrupted_only_while_it_has_unread_stdin(pipe, watch):
     assert guest.signals == 1
 
 
+def test_guest_is_interrupted_if_a_host_call_has_consumed_the_notification_of_the_node(pipe, watch):
+    guest, open_requests = Guest(), ["poll"]
+    signals = SignalInterrupter(guest, watch, pipe[0], lambda: bool(open_requests))
+    signals.on_computing_started()
+    signals.poll_output()
+    assert guest.signals == 0
+    open_requests.clear()
+    signals.poll_output()
+    assert guest.signals == 1
+
+
 def test_watcher_thread_is_kept_awake_only_while_the_guest_is_busy(pipe, watch, roused):
     signals = SignalInterrupter(Guest(), watch, pipe[0])
     signals.on_computing_started()

@@ -19,6 +19,8 @@ import threading
 from typing import TYPE_CHECKING, Final, Protocol
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from wetware.wasm.fiber import Fiber
 
 __all__ = ["SignalInterrupter", "SliceTimer", "WatchdogThread"]
@@ -120,10 +122,18 @@ class SignalInterrupter(SliceTimer):
 
     Args:
         stdin_descriptor: The descriptor that becomes readable when the node sends data.
+        will_be_notified: Returns whether the node still owes a response to a request for standard input.
     """
 
-    def __init__(self, fiber: Fiber, watch: WatchdogThread, stdin_descriptor: int) -> None:
+    def __init__(
+        self,
+        fiber: Fiber,
+        watch: WatchdogThread,
+        stdin_descriptor: int,
+        will_be_notified: Callable[[], bool] = lambda: True,
+    ) -> None:
         super().__init__(fiber, watch)
+        self._will_be_notified = will_be_notified
         self._stdin_ready = False
         self._poller = select.poll()
         self._poller.register(stdin_descriptor, select.POLLIN)
@@ -142,11 +152,16 @@ class SignalInterrupter(SliceTimer):
         with self.lock:
             super().on_computing_stopped()
 
+    def _may_have_input(self) -> bool:
+        # A host call may have received the node's response during this slice. The descriptor then stays
+        # quiet, and without the second test the guest would never be interrupted.
+        return self._stdin_ready or not self._will_be_notified() or bool(self._poller.poll(0))
+
     def poll_output(self, *, last: bool = False) -> bool:
         """Deliver any pending interrupt, and flush the guest's output. Return True if it is computing."""
         with self.lock:
             interrupt = self._fiber.interrupt
-            if self._is_computing and interrupt is not None and (self._stdin_ready or self._poller.poll(0)):
+            if self._is_computing and interrupt is not None and self._may_have_input():
                 interrupt()
             threads = self._fiber.threads
             if self._is_computing and threads is not None and threads.count:

@@ -173,6 +173,11 @@ class RelayedInput:
         self._available: int | None = None
         self.filetype = filetype
 
+    @property
+    def awaits_response(self) -> bool:
+        """Whether the node has yet to respond to a request."""
+        return bool(self._requested)
+
     def on_response(self, kind: int, content: bytes) -> None:
         """Handle the node's response."""
         self._requested = 0

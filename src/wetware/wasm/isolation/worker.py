@@ -320,7 +320,11 @@ def _set_up_watchdog(fiber: Fiber, scheduler: SingleFiberScheduler, link: Link) 
     if not isinstance(fiber.program, CoreModuleProgram):
         watch, epochs = WatchdogThread(), not fiber.program.engine.worker
         fiber.output_watch = scheduler.slices = (
-            SliceTimer(fiber, watch) if epochs else SignalInterrupter(fiber, watch, link.fileno())
+            SliceTimer(fiber, watch)
+            if epochs
+            else SignalInterrupter(
+                fiber, watch, link.fileno(), lambda: link.stdin is None or link.stdin.awaits_response
+            )
         )
     elif fiber.program.gathers and fiber.limits.output is None:
         fiber.output_watch = WatchdogThread()
