@@ -421,6 +421,19 @@ def test_results_include_a_job_that_the_caller_adds_while_handling_the_last_resu
 
 
 @simulated
+async def test_results_include_a_job_that_the_caller_adds_while_handling_a_stored_result(world):
+    jobs, keys = world.queue(), []
+    await jobs.use("1")
+    await jobs.add({"first": 0})
+    world.node()
+    await asyncio.sleep(1)
+    async for done in jobs.results():
+        keys.append(done.key)
+        await jobs.add({"second": 0})
+    assert keys == ["first", "second"]
+
+
+@simulated
 async def test_results_are_listed_only_once_if_the_last_result_is_the_latest_change(world):
     jobs = world.queue()
     await jobs.use("1")

@@ -129,7 +129,7 @@ class QueueRecords:
                 yield await self._load_result_with_attempts(item, runs.get(item.key.partition("/")[2]))
             if unfinished:
                 await self.warn_if_waiting()
-            if not unfinished and not follow:
+            if not (unfinished or follow or listed):  # after a yield, `unfinished` may be out of date
                 return
             with contextlib.suppress(CompactedError):
                 while unfinished or follow:
