@@ -108,7 +108,7 @@ def test_option_can_be_set_by_environment_variable(ww):
 
 
 class Answer:
-    stream = "stdout"
+    output_stream = "stdout"
     exit_code = 7
 
     def output_blocks(self):

@@ -14,7 +14,7 @@ from wetware.cli.results import Fields, SilentResult, Table, Text
 @dataclass
 class Sample:
     exit_code: int = 0
-    stream: str = "stdout"
+    output_stream: str = "stdout"
     evil: str = "name\x1b[2J"
 
     def output_blocks(self):
@@ -92,7 +92,7 @@ def test_json_output_is_ascii_and_complete(capsys):
 
 
 def test_json_on_stderr_is_one_line(capsys):
-    render.show(Sample(stream="stderr"), as_json=True)
+    render.show(Sample(output_stream="stderr"), as_json=True)
     captured = capsys.readouterr()
     assert captured.out == ""
     assert captured.err.count("\n") == 1
@@ -121,7 +121,7 @@ def test_rich_is_not_imported_for_a_pipe(python):
     printed = python(
         "import sys; from wetware.cli import render; from wetware.cli.results import *\n"
         "class R:\n"
-        "    exit_code = 0; stream = 'stdout'\n"
+        "    exit_code = 0; output_stream = 'stdout'\n"
         "    def output_blocks(self): return [Table('t', ['a'], [['1']]), Fields([('a', 'b')])]\n"
         "render.show(R(), as_json=False); render.error('x', hint='y')\n"
         "print('rich' in sys.modules)\n"

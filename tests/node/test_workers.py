@@ -154,7 +154,7 @@ async def served(*said, stdin=CLOSED_INPUT):
     listener, output = Listener(), Capture()
     server = StreamServer(ours, {0: stdin}, {1: output, 2: output}, listener)
     with ours, worker:
-        server.begin(b"")
+        server.start_serving(b"")
         worker.sendall(b"".join(said))
         yield worker, listener.heard, output, server
         server.close()

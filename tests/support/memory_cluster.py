@@ -93,7 +93,7 @@ class Member:
         return [member.me for member in self.cluster.members if member is not self]
 
     async def peering(self, peer):
-        if peer in self.unreachable or peer not in self.others():
+        if peer in self.unreachable or peer not in self.peer_ids():
             raise UnreachableError(f"cannot reach {peer}: no address of it is known")
         if peer not in self.connections:
             other = next(member for member in self.cluster.members if member.me == peer)

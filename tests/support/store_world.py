@@ -120,7 +120,7 @@ class Blobs:
     def session_owner(self, _cid):
         return None
 
-    def hold(self, cid, hold, limit):
+    def add_hold_within_limit(self, cid, hold, limit):
         self.host.disk.pins[cid] = hold
 
     def all_holds(self):

@@ -156,7 +156,7 @@ async def history(seed, monkeypatch):
             await asyncio.sleep(chance.expovariate(4))
             which = chance.randrange(NODES)
             if chance.random() < 0.5 and engine.leases:  # presumed dead while it is alive
-                await engine.end([chance.choice(sorted(engine.leases))])
+                await engine.revoke_leases([chance.choice(sorted(engine.leases))])
             else:
                 nodes[which].cancel()
                 with contextlib.suppress(asyncio.CancelledError):

@@ -83,7 +83,7 @@ class Node:
             process.ended(Killed())
         self._working.cancel()
         await asyncio.wait([self._working])
-        await self.store.end(list(self.store.leases))
+        await self.store.revoke_leases(list(self.store.leases))
 
 
 async def disturb(nodes, chance):
@@ -100,12 +100,12 @@ async def disturb(nodes, chance):
             node.store._notify_watchers()
             if (seconds := chance.uniform(1.0, 20.0)) > LEASE_SECONDS:
                 await asyncio.sleep(LEASE_SECONDS)
-                await node.store.end(leases)
+                await node.store.revoke_leases(leases)
                 seconds -= LEASE_SECONDS
             await asyncio.sleep(seconds)
             node.store.cut = False
         case 2:  # presumed dead while it is alive
-            await node.store.end(list(node.store.leases))
+            await node.store.revoke_leases(list(node.store.leases))
     await asyncio.sleep(RECOVERY_SECONDS)
 
 

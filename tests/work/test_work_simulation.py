@@ -66,7 +66,7 @@ async def history(seed, monkeypatch):
             which = chance.randrange(NODES)
             engine.full = chance.random() < 0.2
             if chance.random() < 0.5 and engine.leases:  # presumed dead while it is alive
-                await engine.end([chance.choice(sorted(engine.leases))])
+                await engine.revoke_leases([chance.choice(sorted(engine.leases))])
             else:
                 nodes[which].cancel()
                 with contextlib.suppress(asyncio.CancelledError):
