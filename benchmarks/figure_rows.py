@@ -110,14 +110,18 @@ ROWS = {
             f"{what}, {connections} connection{'s' * (connections > 1)}{end and ', p99 latency'}",
             f"{title}, {connections} connections, 1 process{end}",
             {
-                "2 processes": f"{title}, {connections} connections, 2 processes{end}",
+                "wetware with 2 processes": f"{title}, {connections} connections, 2 processes{end}",
                 "uvicorn": f"{title}, {connections} connections, uvicorn{end}",
             },
             bottleneck,
         )
         for what, title, bottleneck in (
             ("a minimal application", "minimal", f"crossing the sandbox boundary; {OVERHEAD}"),
-            ("Starlette, a plain function", "Starlette", "uvicorn runs the function in a thread"),
+            (
+                "Starlette, a plain function",
+                "Starlette",
+                "for uvicorn, running the function in a thread",
+            ),
         )
         for connections in (1, 64)
         for end in ("", ", p99")
@@ -127,7 +131,7 @@ ROWS = {
             "summing 50,000 numbers, 64 connections",
             "CPU-bound, 64 connections, 1 process",
             {
-                "2 processes": "CPU-bound, 64 connections, 2 processes",
+                "wetware with 2 processes": "CPU-bound, 64 connections, 2 processes",
                 "uvicorn": "CPU-bound, 64 connections, uvicorn",
             },
             "Python in WebAssembly",

@@ -101,7 +101,7 @@ def agents(found):
 
 def imports(found):
     rows = {tuple(name.split(": ", 1)): row for name, row in by_name(found).items()}
-    yield header("snippet", "CPU time of a run")
+    yield header("code of the snippet", "CPU time of a run")
     yield from (line(name, amount(row)) for (kind, name), row in rows.items() if kind == "snippet")
     yield ""
     yield header("program that imports", "CPU time of the first `ww run`", "of later runs")
@@ -112,7 +112,7 @@ def imports(found):
 
 def sessions(found):
     rows = by_name(found)
-    yield header("", "wetware", "wetware, CPU time", "pyeryx", "`dill`")
+    yield header("", "wetware, elapsed", "wetware, CPU time", "pyeryx, elapsed", "`dill`, elapsed")
     for what, name in SESSIONS.items():
         cells = rows[name], rows[f"{name}, CPU time"], rows.get(f"pyeryx, {name}"), rows.get(f"dill, {name}")
         yield line(what, *map(amount, cells))

@@ -55,7 +55,7 @@ def regenerate_jobs(figures, monkeypatch, tmp_path):
     return regenerate
 
 
-def test_every_block_in_the_docs_is_produced_by_a_benchmark(figures):
+def test_every_generated_section_of_the_docs_has_a_benchmark(figures):
     blocks = [match[2] for page in figures.PAGES for match in figures.BLOCK.finditer(page.read_text())]
     assert sorted(blocks) == sorted(["machine", *figures.BLOCKS])
     assert {table for table, _ in figures.BLOCKS.values()} == figures.RUNS.keys()

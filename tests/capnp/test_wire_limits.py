@@ -137,7 +137,7 @@ def test_reading_a_large_field_thousands_of_times_exceeds_the_traversal_limit():
         sum(len(root.data) for _ in range(10_000))
 
 
-def test_message_larger_than_the_traversal_limit_can_still_be_read_once():
+def test_low_traversal_limit_still_allows_one_pass_over_a_large_message():
     limits = Limits(traversal_words=1000, message_bytes=1 << 30)
     message = read_message(bytes(frame(e.Pointers.new(data=bytes(1 << 20)))), limits=limits)
     assert len(message.root(e.Pointers).data) == 1 << 20

@@ -250,7 +250,7 @@ async def test_unresponsive_handler_does_not_block_other_guests(run, node):
     assert await deaf.monitor() == Killed()
 
 
-async def test_guest_without_a_pause_handler_is_suspended_immediately_when_it_is_paused(run):
+async def test_pause_takes_effect_immediately_if_the_guest_has_no_pause_handler(run):
     process = await run("sleep")
     process.pause()
     assert process.info().state == "paused"

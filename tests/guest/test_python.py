@@ -188,7 +188,7 @@ async def test_folder_with_packages_and_data_runs(run):
     ]
 
 
-async def test_traceback_in_a_folder_names_its_files(run):
+async def test_traceback_of_a_multi_file_program_shows_file_names_and_source_lines(run):
     files = {
         "__main__.py": "import helper\nhelper.fail()\n",
         "helper.py": "def fail():\n    raise KeyError(1)\n",

@@ -216,7 +216,7 @@ async def test_program_can_be_fetched_even_if_it_is_larger_than_the_memory_budge
     assert await Fetcher(max_kept=1).fetch(NAME, client(Kept())) == CONTENT
 
 
-async def test_hanging_holder_times_out():
+async def test_fetch_times_out_if_the_peers_that_have_the_program_never_answer():
     fetcher = Fetcher(patience=0.05)
     fetcher.cluster_peers = Others(Kept(gate=asyncio.Event()))
     with pytest.raises(NotFoundAnywhereError, match="did not answer in time"):

@@ -79,7 +79,7 @@ async def test_cpu_time_of_ended_children_counts_toward_the_total_cpu_limit(node
     assert (await root.monitor()).which == "total-cpu"
 
 
-async def test_total_limits_apply_to_a_process_without_children(node):
+async def test_cpu_limit_for_a_process_tree_applies_even_if_the_root_has_no_children(node):
     process = await node.spawn(SPIN, limits=Limits(total_cpu=0.02, total_processes=1, total_memory=PAGE))
     assert (await process.monitor()).which == "total-cpu"
 

@@ -60,7 +60,7 @@ def test_each_retry_of_a_read_index_request_uses_a_new_context():
     assert reads.ready(9) == ["a"]
 
 
-def test_read_can_time_out_while_queued_awaiting_confirmation_or_waiting_to_be_applied():
+def test_pending_read_can_time_out_in_each_of_its_three_stages():
     reads = queue()
     reads.enqueue("confirmed", 1)
     reads.on_read_index_response(reads.take(0), 100)

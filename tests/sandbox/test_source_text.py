@@ -27,7 +27,7 @@ def test_real_source_code_is_not_mistaken_for_a_file_name(source):
     reject_file_name(source)
 
 
-async def test_passing_a_file_name_as_source_code_to_run_or_to_map_is_an_error(node):
+async def test_node_run_and_pool_map_reject_a_file_name_given_as_source_code(node):
     with pytest.raises(LocalError, match="looks like a file name"):
         await node.run("hello.wat")
     with pytest.raises(LocalError, match="looks like a file name"):

@@ -101,7 +101,7 @@ async def test_program_serves_on_another_node(tmp_path):
 
 
 @marked
-async def test_writable_directory_requires_a_single_process(tmp_path):
+async def test_writable_directory_cannot_be_shared_by_several_processes(tmp_path):
     (tmp_path / "files").mkdir()
     options = {"serve": "127.0.0.1:*", "volumes": {"files": tmp_path / "files"}}
     async with at(tmp_path, **options) as (node, there):

@@ -313,7 +313,7 @@ def test_a_directory_that_others_can_write_is_refused(tmp_path, mode):
     assert not list(directory.iterdir())
 
 
-def test_a_directory_below_one_that_others_can_write_is_refused(tmp_path):
+def test_cache_directory_is_refused_if_its_parent_is_writable_by_other_users(tmp_path):
     above = tmp_path / "above"
     above.mkdir()
     above.chmod(0o777)

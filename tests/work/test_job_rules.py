@@ -405,7 +405,7 @@ def record_calls(world, name):
 
 
 @pytest.mark.parametrize("seconds", [0, 5], ids=["finished", "unfinished"])
-def test_results_include_a_job_that_the_caller_adds_while_handling_the_last_result(seconds):
+def test_iterating_over_results_continues_if_a_job_is_added_during_the_last_iteration(seconds):
     async def scenario(world):
         jobs, keys = world.queue(), []
         await jobs.use("1")
@@ -434,7 +434,7 @@ async def test_results_include_a_job_that_the_caller_adds_while_handling_a_store
 
 
 @simulated
-async def test_results_are_listed_only_once_if_the_last_result_is_the_latest_change(world):
+async def test_reading_all_results_of_an_otherwise_idle_queue_lists_the_store_only_once(world):
     jobs = world.queue()
     await jobs.use("1")
     await jobs.add({"a": 1, "b": 2})

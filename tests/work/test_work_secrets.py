@@ -130,7 +130,7 @@ class TestWork:
         sent = [(asked.headers["authorization"], asked.headers["x-node"]) for asked in server.asked]
         assert sent == [(VALUE, "of the node")] * 2
 
-    async def test_job_of_an_account_without_the_secrets_grant_waits(self, tmp_path):
+    async def test_job_that_needs_a_secret_waits_if_its_account_may_not_use_secrets(self, tmp_path):
         policy = Policy("allow", Grant(frozenset({"exec", "jobs"})))
         async with started(tmp_path, OLD, policy=policy) as (node, _, _):
             await node.secrets.set("mail", VALUE)

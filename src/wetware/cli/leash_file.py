@@ -80,7 +80,7 @@ def apply_leash_file(
             given = " and ".join(f"[{each}]" for each, what in held.items() if what is not None)
             raise click.UsageError(
                 f"{rules} has rules for [{name}], which is not granted (granted: {given or 'nothing'}); "
-                "grant it, or add an `object` key to the table"
+                f'grant it, or define it as a Python object by adding object = "FILE.py:NAME" under [{name}]'
             )
         leashed[name] = _make_leash(held[name], table, f"{rules}: [{name}]", rules.parent, name)
     return leashed.get("http", http), leashed.get("tcp", tcp), objects

@@ -107,7 +107,8 @@ def _split_mount(text: str, what: str) -> tuple[str, str, bool]:
     mode = parts.pop().lower() if len(parts) > 1 and parts[-1].lower() in {"ro", "rw"} else "ro"
     if len(parts) > 2 or not all(parts):
         raise ValueError(
-            f"{text!r} is not {what}, {what}:GUEST or {what}:GUEST:rw (a colon in a name is written \\:)"
+            f"{text!r} is not {what}, {what}:GUEST or {what}:GUEST:rw, where GUEST is the path that the "
+            "program sees; if a name contains a colon, put a backslash before the colon"
         )
     return parts[0], parts[1] if len(parts) > 1 else "", mode == "rw"
 

@@ -27,7 +27,8 @@ def check_protocol_revision(node: RemoteNode, spec: RemoteSpawnSpec) -> None:
     for name, given in (spec.get("capabilities") or {}).items():
         if not isinstance(capability_of(given), Client | Server):
             raise LocalError(
-                f"{node.name} is too old to pass {name!r} to a program: upgrade it, or call it from a snippet"
+                f"{node.name} is too old to pass {name!r} to a program: upgrade the node, or call {name!r} "
+                "from a snippet instead"
             )
 
 

@@ -190,7 +190,7 @@ class RemoteNode(RemoteWorkMethods):
         """The node's `http` and `tcp` capabilities. Raises `LocalError` if neither was granted."""
         held = {extra.name: extra.client for extra in self.session.extra if extra.name in NETWORK_GRANT_NAMES}
         if not held:
-            raise LocalError(f"{self.name} has granted no network to this account")
+            raise LocalError(f"{self.name} has not granted this account network access ('http' or 'tcp')")
         return held
 
     @overload

@@ -156,7 +156,7 @@ class ExecutorFacade(Executor_Server):
 
     @property
     def remote_nodes(self) -> RemoteNodes:
-        """The object that opens sessions on other nodes and links to their processes."""
+        """The object used to open sessions on other nodes and to link to processes on those nodes."""
         return self._guests.remote_nodes
 
     def check(self) -> None:

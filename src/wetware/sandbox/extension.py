@@ -1,4 +1,4 @@
-"""Attaches saved sessions to a node."""
+"""The node extension that adds support for saved sessions."""
 
 from __future__ import annotations
 

@@ -133,8 +133,8 @@ class SiteServer(Site_Server):
     def _site(self) -> Site:
         if self._leader is None or self._leader.site is None:
             raise LocalError(
-                "no application is running at this address: spawn one, and pass this reserved address as "
-                "the `serve` argument"
+                "no application is running at this address: spawn one, and pass the capability that "
+                "`reserve` returned as the `serve` argument"
             )
         return self._leader.site
 

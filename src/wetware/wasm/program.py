@@ -60,7 +60,7 @@ _SETUP_PHASES_WITH_DIRECTORIES: Final = 3
 
 
 class ModuleSource(Protocol):
-    """A source of the compiled code of Python modules."""
+    """Supplies processes with the compiled code of the Python modules that they import."""
 
     def request_code(self, asker: Any, path: str) -> bytes | None:
         """Return a module's compiled code.

@@ -149,7 +149,7 @@ class Scheduler:
         return None
 
     def run_now(self, wake: Callable[[], object] | None = None) -> None:
-        """Like `LoopThread.run_now`, but also report which fibers have ended before returning."""
+        """Call `LoopThread.run_now`, and then immediately report the fibers that have ended."""
         if self.loop_thread.is_running:  # the caller is a host function, and the queued fibers follow it
             if wake is not None:
                 wake()

@@ -82,7 +82,7 @@ class Channel:
 
     def __post_init__(self) -> None:
         if len(self.local_key) != _KEY_HASH_BYTES or len(self.remote_key) != _KEY_HASH_BYTES:
-            raise LocalError(f"a channel's key hashes must be {_KEY_HASH_BYTES} bytes long")
+            raise LocalError(f"`local_key` and `remote_key` must be SHA-256 hashes ({_KEY_HASH_BYTES} bytes)")
 
 
 class Login:
@@ -139,7 +139,8 @@ class Login:
         self._used = True
         if not len(signed):
             raise LoginError(
-                "the client did not sign the login challenge: it has no key, or does not trust this channel"
+                "the client did not sign the login challenge: it has no key, or could not verify that the "
+                "challenge belongs to its connection to this node"
             )
         if now >= self._deadline:
             raise LoginError("the login challenge has expired: log in again")

@@ -79,7 +79,7 @@ class ViewServer(View_Server):
     ) -> Any:
         """Stream the selected records to a handler, and return once it has received them all."""
         if not handler:
-            raise LocalError("iter() requires a handler to receive the records")
+            raise LocalError("View.iter requires a handler to receive the records")
         records = query(
             self._get_snapshot(),
             _selector(selector),

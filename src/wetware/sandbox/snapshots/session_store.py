@@ -90,7 +90,7 @@ class LoadedSession(SavedSession):
 
 @dataclass(frozen=True, slots=True)
 class SessionBlob:
-    """The local blob of a session, with the open files that hold its content."""
+    """A saved session in the form of a local blob, and the open files that the blob is read from."""
 
     content: LocalBlob
     files: tuple[OwnedFile, ...]

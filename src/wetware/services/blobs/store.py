@@ -409,8 +409,8 @@ class BlobStore:
             )
         if len(kept) >= (count := max(limit // DISK_BLOCK_BYTES, _MIN_BLOBS_ALLOWED_PER_ACCOUNT)):
             raise LimitError(
-                f"too many blobs on this node: a limit of {format_size(limit)} allows {count} blobs; remove "
-                "some",
+                f"too many blobs on this node: an account with a quota of {format_size(limit)} may keep at "
+                f"most {count} blobs, however small they are; remove some",
                 limit="blobs",
                 used=len(kept),
                 allowed=count,

@@ -68,8 +68,13 @@ class Upload:
         """
         with self._lock:
             self._check()
-            if not path or self._path == "":
-                raise LocalError("cannot add a file: its path is empty, or the upload began as a single file")
+            if not path:
+                raise LocalError("cannot add a file with an empty path: give its path within the directory")
+            if self._path == "":
+                raise LocalError(
+                    f"cannot add {path!r} to a single-file upload: to upload a directory, give the path of "
+                    "the first file before writing any content"
+                )
             self._end_file()
             if len(self._entries) >= MAX_FILES:
                 raise LimitError(

@@ -43,7 +43,7 @@ def with_network_capabilities(
     http: HttpGrant,
     tcp: TcpGrant,
 ) -> dict[str, Client | Server]:
-    """Return a new process's capabilities by name, including those from the `http` and `tcp` arguments.
+    """Return a dict of a new process's capabilities: `capabilities`, plus `http` and `tcp` if given.
 
     Raises `LocalError` for an object that cannot be passed as a capability.
     """

@@ -74,7 +74,7 @@ class WorkerCode:
         self.recipe = recipe
 
     def with_recipe(self, recipe: Callable[[int], Recipe]) -> WorkerCode:
-        """Return a copy with another program's recipe.
+        """Return a copy for another program that has the same native code and is described by `recipe`.
 
         The copy shares this object's file descriptors, because there can be hundreds of them.
         """

@@ -133,7 +133,7 @@ class SharedLibrary:
         try:
             library = cls(name, **marshal.loads(dumped))  # noqa: S302 - trusted, unlike the input of `read`
         except (EOFError, TypeError) as error:
-            raise ValueError(f"the stored, rewritten copy of {name} is corrupt") from error
+            raise ValueError(f"the linker's cached copy of the library {name} is corrupt") from error
         library.imports = [LibraryImport(*each) for each in library.imports]
         return library
 

@@ -125,7 +125,7 @@ class Interpreters:
         self._replaced(checked)
 
     async def finish_recompilation(self) -> None:
-        """Start the deferred compilation of the faster interpreter now, and wait until it has finished."""
+        """Run the scheduled recompilation without bounds checks now, and wait until it has finished."""
         self._recompile_requested.set()
         if self._recompile_task is not None:
             await asyncio.shield(self._recompile_task)

@@ -361,9 +361,9 @@ class Channel:
         return self.writer.on_data is not None
 
     def notify_on_first_write(self, claim: Callable[[], None]) -> None:
-        """Arrange for `claim` to be called on the event loop if the guest writes before a receiver is set.
+        """Register a callback that runs on the event loop if the guest writes before a receiver is set.
 
-        The callback may call `receive`.
+        The callback, `claim`, may call `receive` to become the channel's receiver.
         """
         self.writer.notify_on_first_write(claim)
 

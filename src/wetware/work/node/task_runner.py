@@ -225,9 +225,10 @@ class TaskRunner(ABC, Generic[T]):
         self.wakeup.set()
 
     async def _resume_if_startable(self, target: RecordKey, hold: _Postponement, probe: Probe) -> None:
-        """Resume a postponed task or queue if `probe` shows that it can start now.
+        """Check whether a postponed task or queue can start now, and resume it if so.
 
-        Probing is used instead of trying to claim the task, because it writes nothing to the store.
+        `probe` performs the check, and raises an error if the work still cannot start. Unlike an attempt to
+        claim the task, it writes nothing to the store.
         """
         try:
             async with self._probe_slots:
