@@ -32,10 +32,10 @@ if TYPE_CHECKING:
 
 COMPILE_SOURCES = """
 import pathlib, warnings
-from wetware.guest.runner.module_compiler import compiled
+from wetware.guest.runner.module_compiler import compile_and_marshal
 warnings.simplefilter("error")
 for path in sorted(pathlib.Path("/work").glob("*.py")):
-    path.with_suffix(".pyc").write_bytes(compiled(path.read_bytes()))
+    path.with_suffix(".pyc").write_bytes(compile_and_marshal(path.read_bytes()))
 """
 """A snippet, since only the guest's Python version can produce the guest's bytecode."""
 

@@ -36,14 +36,14 @@ async def test_holder_of_a_lost_lock_is_notified_and_cannot_write_with_its_old_t
 
 
 async def test_a_lock_released_during_an_outage_becomes_free(store, engine, monkeypatch):
-    end, failures = engine.end, [BrokenError("no majority")] * 2
+    end, failures = engine.revoke_leases, [BrokenError("no majority")] * 2
 
     async def failing_end(leases):
         if failures:
             raise failures.pop()
         await end(leases)
 
-    monkeypatch.setattr(engine, "end", failing_end)
+    monkeypatch.setattr(engine, "revoke_leases", failing_end)
     async with store.lock("leader", seconds=1000):
         pass
     async with asyncio.timeout(30), store.lock("leader"):

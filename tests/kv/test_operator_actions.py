@@ -120,7 +120,7 @@ def test_cloned_node_found_through_a_stale_heartbeat_is_not_added_as_a_member(mo
         await put(a, "first")
         await settle(world)
         guard, original, stale = c.store.own.guard, a.store.replica_state.member, b.store.replica_state.member
-        clone = guard.history | {original: guard.history[original].started("token", b.me, "")}
+        clone = guard.history | {original: guard.history[original].with_new_incarnation("token", b.me, "")}
         assert not await guard.receive(b.me, stale, encode(clone))
         assert guard.history[original].peer == a.me
 

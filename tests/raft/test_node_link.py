@@ -66,7 +66,7 @@ class Way:
         self.looked = 0
         self.lost = asyncio.Event()
         self.waiting = Waiting()
-        mail = SimpleNamespace(outboxes={PEER: self.waiting}, lost=lambda _peer: None)
+        mail = SimpleNamespace(outboxes={PEER: self.waiting}, record_lost_message=lambda _peer: None)
         self.link = Link(PEER, self.find, mail, Options(), lambda _peer: self.lost.set())
 
     async def find(self, _peer):

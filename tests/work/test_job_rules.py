@@ -369,7 +369,7 @@ async def test_claim_that_fails_because_the_node_lease_expired_does_not_count_as
     async def expire_lease_once(keys):
         if "job/a" in keys and not expired:
             expired.extend(world.store.leases)
-            world.store.keyspace.end(expired)
+            world.store.keyspace.revoke_leases(expired)
 
     jobs, expired = world.queue(), []
     await jobs.use("1")

@@ -56,7 +56,7 @@ class HttpConnection:
             self._ours.send(request_head(asked, outgoing_headers(asked, ())[0]), has_body=method != "HEAD")
             while not self._ours.response.status and self._ours.is_open:
                 await self._feed()
-            head = await self._ours.head()
+            head = await self._ours.read_response_head()
             response = types.SimpleNamespace(status=head.status, content=b"", extensions={})
 
             async def aread():

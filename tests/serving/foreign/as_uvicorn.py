@@ -81,7 +81,7 @@ class Protocol(asyncio.Protocol):
     draining = False
     date = b""
     now = 0.0
-    unread = 0
+    unread_byte_count = 0
 
     def __init__(self, config, server_state, app_state, _loop=None):
         if not config.loaded:
