@@ -122,6 +122,29 @@ others = pool.map(call, [4, 5]) if all(pool.map(call, [1, 2, 3])) else ()
     assert (result.stderr, result.value) == ("", [12, 8, 10])
 
 
+@BOTH_WAYS
+@pytest.mark.parametrize("first", ["await asyncio.sleep(0)", "await echo('x' * 200_000)"])
+async def test_threads_can_call_a_granted_function_while_a_task_blocks_the_event_loop(node, where, first):
+    source = f"""
+{first}
+ran = []
+asyncio.get_running_loop().call_soon(ran.append, "callback")
+thread = threading.Thread(target=lambda: ran.append(asyncio.run(echo("thread"))))
+thread.start()
+thread.join()
+with ThreadPoolExecutor(3) as pool:
+    ran += pool.map(lambda number: asyncio.run(echo(number)), range(4))
+await asyncio.sleep(0)
+[*ran, await echo("task")]"""
+    expected = ("", ["thread", 0, 1, 2, 3, "callback", "task"])
+    grants = {"capabilities": {"echo": lambda value: value}, **where}
+    result = await node.run(PRELUDE + source, **grants)
+    assert (result.stderr, result.value) == expected
+    async with node.interpreter(**grants) as python:
+        result = await python.run(PRELUDE + source)
+    assert (result.stderr, result.value) == expected
+
+
 @pytest.mark.slow
 @BOTH_WAYS
 async def test_web_application_answers_while_another_request_blocks_in_a_thread(node, tmp_path, where):

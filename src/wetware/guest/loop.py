@@ -226,6 +226,34 @@ class GuestLoop(asyncio.SelectorEventLoop):
             raise RuntimeError("Event loop stopped before Future completed.")
         return task.result()
 
+    def run_selected_callbacks(
+        self, is_selected: Callable[[object], bool], first: Callable[[], None] | None
+    ) -> None:
+        """Call `first`, then poll the RPC connection and run the selected callbacks until none is ready.
+
+        This is for another thread, while the loop's own thread is paused inside a callback (`relay.py`).
+        """
+        ready = self._ready  # type: ignore[attr-defined]  # private to asyncio
+        length, debug = len(ready), self.get_debug()
+        self._debug = False  # debug mode rejects `call_soon` from another thread
+        try:
+            if first is not None:
+                first()
+            while True:
+                self._host.wait(0)  # it reports the other events again when the loop continues
+                handles = [each for each in tuple(ready) if is_selected(each._callback)]  # noqa: SLF001 - as above
+                if not handles:
+                    return
+                for handle in handles:
+                    ready.remove(handle)
+                    if not handle.cancelled():
+                        handle._run()  # noqa: SLF001 - as above
+        finally:
+            # The paused iteration has counted its callbacks, and would fail if it found fewer.
+            while len(ready) < length:
+                self.call_soon(bool).cancel()
+            self._debug = debug
+
     def _run_forever_setup(self) -> None:
         super()._run_forever_setup()  # type: ignore[misc]  # asyncio's hook for subclasses
         if threads.is_main():  # there is one shortcut for the whole process
@@ -250,7 +278,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
 
     def _run_once(self) -> None:
         timeout = self._seconds_until_timer()
-        if self._debug or (timeout is not None and (timeout <= 0 or self._has_cancelled_timers())):  # type: ignore[attr-defined]  # private to asyncio
+        if self._debug or (timeout is not None and (timeout <= 0 or self._has_cancelled_timers())):
             super()._run_once()  # type: ignore[misc]  # private to asyncio
             return
         ready = self._ready  # type: ignore[attr-defined]  # private to asyncio

@@ -1,24 +1,39 @@
 """Lets a snippet's other threads call granted objects, by relaying the calls to the snippet's event loop.
 
 The call runs as a task on that loop. If the main thread is not running the loop, for example because it is
-waiting in `ThreadPoolExecutor.map`, the calling threads take turns to run it.
+waiting in `ThreadPoolExecutor.map`, the calling threads take turns to run it. If the loop is
+running but stuck in a callback, for example in a task that joins the calling thread, the calling thread runs
+only the relayed calls and the RPC connection. The snippet's other tasks keep waiting, as asyncio promises.
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import sys
 import threading
+from asyncio.events import Handle
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.guest import threads
+from wetware.guest import host, threads
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
+    from collections.abc import Callable, Coroutine, Iterator
 
-__all__ = ["ACTIVE_RELAYS", "Relay"]
+    from wetware.guest.loop import GuestLoop
+
+__all__ = ["ACTIVE_RELAYS", "Relay", "is_relayed"]
 
 LOOP_TIME_SLICE_SECONDS: Final = 0.02
 """The longest that a thread runs the loop, or waits, before it lets another thread take the loop."""
+FIRST_POLL_INTERVAL_SECONDS: Final = 0.001
+"""How long a thread first waits for its call. The interval doubles, up to `LOOP_TIME_SLICE_SECONDS`."""
+
+_RPC_MODULE_PREFIXES: Final = (
+    "wetware.capnp.",
+    *(f"wetware.guest.{name}" for name in ("host_objects", "host_selector", "link", "relay", "session")),
+)
+"""The modules whose code changes the state of the RPC connection, or of a relayed call."""
 
 
 class Relay:
@@ -32,7 +47,7 @@ class Relay:
         tasks: The relayed calls in progress. They must outlive the main thread's `asyncio.run`.
     """
 
-    def __init__(self, open_loop: Callable[[], asyncio.AbstractEventLoop]) -> None:
+    def __init__(self, open_loop: Callable[[], GuestLoop]) -> None:
         self._open_loop = open_loop
         self._opening = threading.Lock()
         self._is_borrowed = False
@@ -44,9 +59,10 @@ class Relay:
 
         That is the case if it runs in another thread and is not already being relayed.
         """
-        return not threads.is_main() and asyncio.get_running_loop() is not self._loop()
+        # `is_relayed` comes before `_loop`, whose lock would let paused threads run.
+        return not (threads.is_main() or is_relayed()) and asyncio.get_running_loop() is not self._loop()
 
-    def _loop(self) -> asyncio.AbstractEventLoop:
+    def _loop(self) -> GuestLoop:
         with self._opening:
             return self._open_loop()
 
@@ -68,35 +84,93 @@ class Relay:
             self.tasks.add(task := loop.create_task(work))
             task.add_done_callback(finish)
 
-        loop.call_soon_threadsafe(start)
+        if not self._advance_calls_if_loop_is_stuck(loop, start):
+            loop.call_soon_threadsafe(start)
+        interval = FIRST_POLL_INTERVAL_SECONDS
         while not is_done.is_set():
-            if not self._run_loop_briefly(loop):
-                is_done.wait(LOOP_TIME_SLICE_SECONDS)
+            if not self._run_loop_briefly(loop) and not is_done.wait(interval):
+                self._advance_calls_if_loop_is_stuck(loop)
+                interval = min(2 * interval, LOOP_TIME_SLICE_SECONDS)
         return finished[0].result()
 
-    def _run_loop_briefly(self, loop: asyncio.AbstractEventLoop) -> bool:
+    def _run_loop_briefly(self, loop: GuestLoop) -> bool:
         """Run the snippet's event loop briefly.
 
         Return False if another thread is already running the loop.
         """
         if not self.lock.acquire(blocking=False):
             return False
-        # A thread can run only one loop and one task at a time.
-        own_loop, own_task = asyncio.get_running_loop(), asyncio.current_task()
-        assert own_task is not None
-        asyncio._leave_task(own_loop, own_task)  # noqa: SLF001 - for extensions of asyncio
-        asyncio._set_running_loop(None)  # noqa: SLF001 - as above
         timer = loop.call_later(LOOP_TIME_SLICE_SECONDS, loop.stop)
         self._is_borrowed = True
         try:
-            loop.run_forever()
+            with _replace_running_loop(None):
+                loop.run_forever()
         finally:
             self._is_borrowed = False
             timer.cancel()
-            asyncio._set_running_loop(own_loop)  # noqa: SLF001 - as above
-            asyncio._enter_task(own_loop, own_task)  # noqa: SLF001 - as above
             self.lock.release()
         return True
+
+    def _advance_calls_if_loop_is_stuck(
+        self, loop: GuestLoop, start: Callable[[], None] | None = None
+    ) -> bool:
+        """Call `start`, and advance the relayed calls as far as possible without waiting.
+
+        Return False, and do nothing, unless the loop's thread is in the middle of the snippet's own code.
+        """
+        if not _is_in_user_callback(loop):
+            return False
+        # The loop's thread holds no lock for the connection, and may wake up and use it at any time.
+        host.set_thread_exclusive(alone=True)
+        try:
+            if not _is_in_user_callback(loop):  # it may have moved on before it was paused
+                return False
+            with _replace_running_loop(loop):
+                loop.run_selected_callbacks(self._serves_relayed_calls, start)
+        finally:
+            host.set_thread_exclusive(alone=False)
+        return True
+
+    def _serves_relayed_calls(self, callback: object) -> bool:
+        """Return whether a callback belongs to a relayed call or to the RPC connection."""
+        if isinstance(owner := getattr(callback, "__self__", None), asyncio.Task):
+            return owner in self.tasks
+        return str(getattr(callback, "__module__", "")).startswith(_RPC_MODULE_PREFIXES)
+
+
+def is_relayed() -> bool:
+    """Return whether the current task makes a call for another thread.
+
+    Such a task must not wait for the snippet's tasks, which may be waiting for that thread.
+    """
+    return bool(ACTIVE_RELAYS) and asyncio.current_task() in ACTIVE_RELAYS[0].tasks
+
+
+@contextlib.contextmanager
+def _replace_running_loop(loop: GuestLoop | None) -> Iterator[None]:
+    """Set this thread's loop and task aside, because a thread can run only one of each at a time."""
+    own_loop, own_task = asyncio.get_running_loop(), asyncio.current_task()
+    assert own_task is not None
+    asyncio._leave_task(own_loop, own_task)  # noqa: SLF001 - for extensions of asyncio
+    asyncio._set_running_loop(loop)  # noqa: SLF001 - as above
+    try:
+        yield
+    finally:
+        asyncio._set_running_loop(own_loop)  # noqa: SLF001 - as above
+        asyncio._enter_task(own_loop, own_task)  # noqa: SLF001 - as above
+
+
+def _is_in_user_callback(loop: Any) -> bool:
+    """Return whether the thread that runs the loop is in a callback, but not inside asyncio or RPC code."""
+    frame = innermost = sys._current_frames().get(loop._thread_id)  # noqa: SLF001 - there is no other way
+    while frame is not None:
+        module = str(frame.f_globals.get("__name__"))
+        if module.startswith(_RPC_MODULE_PREFIXES) or (frame is innermost and module.startswith("asyncio.")):
+            return False
+        if frame.f_code is Handle._run.__code__:  # noqa: SLF001 - as above
+            return True
+        frame = frame.f_back
+    return False
 
 
 ACTIVE_RELAYS: Final[list[Relay]] = []
