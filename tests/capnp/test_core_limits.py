@@ -42,6 +42,14 @@ def test_calls_beyond_the_limit_are_refused_and_leave_no_state():
     assert not again.done
 
 
+def test_refusal_counts_the_answered_calls_that_the_caller_has_not_released():
+    link, _a, _b, root = limited(calls_in=2)
+    _held = [link.connection("a").questions.send_bootstrap() for _ in range(4)]
+    call = root.send(INTERFACE, 0, content())
+    link.settle()
+    assert "4, including answered calls that the caller has not released (maximum 4)" in str(call.failure)
+
+
 def test_cancelled_calls_count_toward_the_limit_while_their_handlers_run():
     link, _a, b, root = limited(calls_in=10)
 

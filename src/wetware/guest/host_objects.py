@@ -12,7 +12,8 @@ from __future__ import annotations
 
 import asyncio
 import builtins
-from functools import partial
+import contextlib
+from functools import lru_cache, partial
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base import plain_data
@@ -21,7 +22,7 @@ from wetware.capnp.rpc.exceptions import UnimplementedError, call_error
 from wetware.errors import LocalError
 from wetware.guest import direct_calls, threads
 from wetware.guest.loop import GuestLoop
-from wetware.guest.relay import ACTIVE_RELAYS
+from wetware.guest.relay import ACTIVE_RELAYS, is_relayed
 from wetware.schema.host_object_capnp import HostObject
 
 if TYPE_CHECKING:
@@ -31,9 +32,11 @@ __all__ = ["GrantedObject", "ObjectClient", "resolve_granted_object"]
 
 MAX_DIRECT_ARGUMENT_BYTES: Final = 128 << 10
 """Larger arguments are sent over the RPC connection, which has flow control."""
+MAX_CALLS_ON_CONNECTION: Final = 960
+"""Further calls wait for their turn. The host refuses more than 1,024, which includes all other RPC calls."""
 
 _calls_on_connection: Final[list[None]] = []
-"""Has an entry for each call that is on the RPC connection, or is waiting for the login."""
+"""Has an entry for each call that is on the RPC connection, or is waiting for its turn or the login."""
 
 
 class ObjectClient(Client):
@@ -46,7 +49,7 @@ class ObjectClient(Client):
             raise AttributeError(f"a capability has no attribute {method!r}")
         return partial(_call_host_object, self, method)
 
-    async def __call__(self, *args: object, **named: object) -> Any:
+    async def __call__(self, /, *args: object, **named: object) -> Any:
         return await _call_host_object(self, "", *args, **named)
 
 
@@ -69,7 +72,7 @@ class GrantedObject:
             raise AttributeError(f"{self._name} has no method {method!r}")
         return partial(_call_host_object, self, method)
 
-    async def __call__(self, *args: object, **named: object) -> Any:
+    async def __call__(self, /, *args: object, **named: object) -> Any:
         return await _call_host_object(self, "", *args, **named)
 
     def __repr__(self) -> str:
@@ -124,11 +127,18 @@ def _decode_reply(reply: str) -> Any:
     raise call_error(int(reply[1]), reply[2:])
 
 
+@lru_cache(1)
+def _call_slots(_loop: asyncio.AbstractEventLoop) -> asyncio.Semaphore:
+    """Return the semaphore that admits a loop's calls to the RPC connection, in the order of their start."""
+    return asyncio.Semaphore(MAX_CALLS_ON_CONNECTION)
+
+
 async def _call_over_connection(what: ObjectClient | GrantedObject, method: str, arguments: bytes) -> Any:
     _calls_on_connection.append(None)
     try:
-        client: Any = await resolve_granted_object(what)
-        answer = await client._as(HostObject).call(method=method, arguments=arguments)  # noqa: SLF001 - its way to cast
+        async with contextlib.nullcontext() if is_relayed() else _call_slots(asyncio.get_running_loop()):
+            client: Any = await resolve_granted_object(what)
+            answer = await client._as(HostObject).call(method=method, arguments=arguments)  # noqa: SLF001 - its way to cast
     finally:
         _calls_on_connection.pop()
     if answer.raised:

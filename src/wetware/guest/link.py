@@ -31,6 +31,8 @@ __all__ = ["GuestLink"]
 
 MAX_PIGGYBACK_BYTES: Final = 64 * 1024
 """The maximum data to piggyback on a poll. More than this is written separately."""
+MAX_BUFFERED_WRITE_BYTES: Final = 256 * 1024
+"""The most buffered data to offer in one write. Offering all of it each time would take quadratic time."""
 
 
 class GuestLink(Link):
@@ -104,14 +106,20 @@ class GuestLink(Link):
 
     def writable(self) -> None:
         """Flush buffered data, now that the host has space."""
-        unsent, self._unsent = self._unsent, bytearray()
-        self.peer.encoder.probe = None
-        self.write(unsent)
+        try:
+            del self._unsent[: host.write(self._unsent[:MAX_BUFFERED_WRITE_BYTES])]
+        except BrokenPipeError:
+            self._unsent.clear()
+            self.close_gracefully()
+            self.ended("the host has closed the connection")
         if not self._unsent:
+            self.peer.encoder.probe = None
             if self._flushed is not None:
                 self._flushed.set_result(None)
                 self._flushed = None
             self.drained()
+        else:
+            self.update_flow_control()
 
     # --- Link
     def flush(self) -> None:

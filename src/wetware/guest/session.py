@@ -32,6 +32,7 @@ from wetware.guest.host_objects import GrantedObject, ObjectClient, resolve_gran
 from wetware.guest.link import GuestLink
 from wetware.guest.loop import GuestLoop
 from wetware.guest.process import Process
+from wetware.guest.relay import is_relayed
 from wetware.kv.client import Store as KeyValueStore
 from wetware.schema.core_capnp import Executor, ProcessInit, Session, Terminal, Volume
 from wetware.schema.process_capnp import Events
@@ -236,6 +237,8 @@ async def _call_event_handler(handler: Handler) -> None:
 _connection: Final[list[Connection]] = []
 _host: Final[list[Host]] = []
 """This process's connection and `Host`, once they exist."""
+_logins: Final[dict[asyncio.AbstractEventLoop, asyncio.Event]] = {}
+"""For each loop in which a call of a granted object is logging in, an event that is set afterwards."""
 
 
 @contextlib.asynccontextmanager
@@ -281,7 +284,21 @@ def forget_host(why: str) -> None:
 
 
 async def _find_granted_object(name: str) -> ObjectClient:
+    if not _host and not is_relayed():
+        await _share_login()
     return (await _log_in(LOGIN_TIMEOUT_SECONDS)).capability(name)
+
+
+async def _share_login() -> None:
+    """Log in once for all concurrent calls. One login for each would exceed the host's limit on calls."""
+    loop = asyncio.get_running_loop()
+    while (finished := _logins.get(loop)) is not None:
+        await finished.wait()
+    _logins[loop] = asyncio.Event()
+    try:
+        await _log_in(LOGIN_TIMEOUT_SECONDS)
+    finally:
+        _logins.pop(loop).set()
 
 
 async def _log_in(seconds: float) -> Host:

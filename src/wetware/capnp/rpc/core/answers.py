@@ -356,9 +356,14 @@ class Answers:
 
     def _refuse_call(self, size: int, caps: int) -> str | None:
         limits = self._connection.limits
-        if self.running >= limits.calls_in or len(self.entries) >= 2 * limits.calls_in:
+        if self.running >= limits.calls_in:
             return (
                 f"too many calls in progress on this connection: {self.running} (maximum {limits.calls_in})"
+            )
+        if len(self.entries) >= 2 * limits.calls_in:
+            return (
+                f"too many calls in progress on this connection: {len(self.entries)}, including answered "
+                f"calls that the caller has not released (maximum {2 * limits.calls_in})"
             )
         if self.bytes_in + size > limits.call_bytes_in and self.bytes_in:
             return f"the parameters of calls in progress are too large: {self.bytes_in} bytes"
