@@ -7,9 +7,10 @@ import pytest
 
 from wetware import Usage
 from wetware.capnp.client import hook_of
-from wetware.errors import BrokenError
+from wetware.errors import BrokenError, LocalError
 from wetware.host import direct_calls
 from wetware.host.direct_calls import MAX_CALL_BYTES, MAX_OPEN_CALLS, DirectCalls
+from wetware.host.guest_connection import GUEST_CONNECTION_OPTIONS
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
 from wetware.spawn.host_objects import exported
 from wetware.wasm.loop_thread import LoopThread
@@ -65,6 +66,51 @@ async def test_calls_start_in_order_even_if_some_are_direct_and_others_use_the_r
     result = await node.run(source, values=values, capabilities={"note": lambda n, _: seen.append(n)})
     assert result.ok, result.stderr
     assert seen == list(range(2 * MAX_OPEN_CALLS))
+
+
+async def test_calls_beyond_the_limit_of_the_connection_wait_and_start_in_order(node):
+    seen, gate, count = [], Gate(), GUEST_CONNECTION_OPTIONS.limits.calls_in + 2 * MAX_OPEN_CALLS
+
+    async def note(number):
+        seen.append(number)
+        await gate()
+
+    source = """
+import asyncio, concurrent.futures
+calls = asyncio.gather(*map(note, range(count)))
+await asyncio.sleep(0)
+concurrent.futures.ThreadPoolExecutor().submit(asyncio.run, echo(0)).result()
+from wetware.guest import connect
+async with connect() as host:
+    for _ in range(3):
+        await host.process.info()  # by now, the host has received every call that was sent
+concurrent.futures.ThreadPoolExecutor().submit(asyncio.run, release()).result()
+len(await calls)"""
+    granted = {"note": note, "echo": echo, "release": gate.opened.set}
+    result = await node.run(source, values={"count": count}, capabilities=granted)
+    assert (result.stderr, result.value) == ("", count)
+    assert seen == list(range(count))
+
+
+async def test_keyword_argument_can_be_named_self(node):
+    source = """
+from wetware.guest import connect
+async with connect() as host:
+    results = [await f(self=1), await host.capability("f")(self=2)]
+results"""
+    result = await node.run(source, capabilities={"f": lambda **named: named})
+    assert result.value == [{"self": 1}, {"self": 2}], result.stderr
+
+
+async def test_capability_name_that_is_not_a_string_is_rejected(node):
+    for start in (partial(node.run, "1"), partial(node.spawn, b"")):
+        with pytest.raises(LocalError, match="invalid capability name 5: use a string"):
+            await start(capabilities={5: echo})
+
+
+async def test_import_that_the_snippet_has_blocked_gets_no_hint(node):
+    result = await node.run("import sys\nsys.modules['csv'] = None\nimport csv")
+    assert result.stderr.endswith("import of csv halted; None in sys.modules\n")
 
 
 async def test_timeout_in_the_guest_cancels_the_host_function(node):

@@ -36,6 +36,7 @@ from wetware.sandbox.running import ActiveRun
 from wetware.sandbox.source_text import reject_file_name
 from wetware.sandbox.tracing import traced_run
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
+from wetware.spawn.arguments import check_capability_names
 from wetware.spawn.host_objects import as_capability
 from wetware.wasm.limits import Limits
 from wetware.wasm.python.compression import mentions_compression, with_compression
@@ -329,6 +330,7 @@ def export_capabilities(given: Mapping[str, object] | None) -> tuple[list[str], 
     Return the names of the Python functions and objects, which become variables in the snippet, and a mapping
     of all capabilities by name.
     """
+    check_capability_names(given or ())
     names: list[str] = []
     capabilities: dict[str, Client | Server] = {}
     for name, what in (given or {}).items():

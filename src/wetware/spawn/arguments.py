@@ -15,7 +15,7 @@ from wetware.errors import LocalError
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-__all__ = ["check_arguments", "find_duplicate_mount"]
+__all__ = ["check_arguments", "check_capability_names", "find_duplicate_mount"]
 
 
 class _GrantedDirectory(Protocol):
@@ -75,6 +75,16 @@ def _check_executor(given: Any) -> None:
 def _check_capabilities(given: Any) -> None:
     if not isinstance(given, Mapping):
         raise LocalError(f"capabilities must be a mapping of names to capabilities, not {given!r}")
+    check_capability_names(given)
+
+
+def check_capability_names(names: Iterable[object]) -> None:
+    """Raise `LocalError` unless all keys of a `capabilities` argument are strings."""
+    for name in names:
+        if not isinstance(name, str):
+            raise LocalError(
+                f"invalid capability name {name!r}: use a string, as in capabilities={{'search': search}}"
+            )
 
 
 _CHECK_BY_ARGUMENT: Final[Mapping[str, Callable[[Any], None]]] = {

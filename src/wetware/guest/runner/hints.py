@@ -292,6 +292,8 @@ def _missing_module_hint(error: BaseException, files: Collection[str]) -> str | 
     if not isinstance(error, ImportError) or not error.name:
         return None
     top = error.name.partition(".")[0]
+    if any(sys.modules.get(name, True) is None for name in (error.name, top)):
+        return None  # the program has blocked the import itself, as the error says
     own = [name for name in files if name.startswith((f"{top}/", f"{top}."))]
     native = next((name for name in own if _NATIVE_FILE_PATTERN.search(name)), None)
     if native is not None:
