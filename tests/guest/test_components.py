@@ -133,7 +133,7 @@ async def test_paused_component_uses_no_cpu(node, command):
     await process.stdout.read(8)
     process.pause()
     await until(lambda: process.info().state == "paused")
-    await asyncio.sleep(0.02)  # it runs until the end of its slice
+    await until(lambda: process.fiber.state == "parked")  # it runs until the end of its slice
     used = process.info().cpu
     await asyncio.sleep(0.02)
     assert process.info().cpu == used

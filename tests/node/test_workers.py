@@ -14,6 +14,7 @@ from node_guests import EMPTY, SLEEPING, SPIN, exiting, settled, until
 from wetware import Limits
 from wetware.errors import LocalError
 from wetware.process.reasons import Exited, Killed, Limit, Trapped
+from wetware.wasm.isolation.guest import Worker
 from wetware.wasm.isolation.messages import (
     GUEST_ENDED,
     MEMORY_SIZE,
@@ -99,6 +100,13 @@ async def test_guests_that_are_killed_before_they_start_leave_no_extra_workers(n
         process.kill()
     await until(lambda: not node.is_forking)
     await until(lambda: len(children_of(workers_of(node)._server._process.pid)) == SPARE_WORKERS)
+
+
+async def test_cpu_time_is_reported_if_the_worker_exits_before_the_node_reads_its_clock(node, monkeypatch):
+    monkeypatch.setattr(Worker, "cpu_ns", lambda _worker: 0)  # what the clock of an exited worker gives
+    process = await node.spawn(EMPTY)
+    assert await process.wait() == 0
+    assert process.info().cpu > 0
 
 
 async def test_closed_node_leaves_no_worker_processes():

@@ -16,6 +16,7 @@ import os
 import pickle
 import signal
 import socket
+import sys
 import time
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Literal
@@ -384,6 +385,9 @@ class IsolatedGuest:
         try:
             self._reported_reason = decode_exit_reason(reported)
             self._reported_output_bytes, self.memory_bytes = int(reported["output"]), int(reported["memory"])
+            # The worker may already have exited, and its clock with it. Its report can only raise the figure.
+            worker_cpu_ns = min(int(reported["cpu_ns"]), sys.maxsize)  # so that it converts to a float
+            self._cpu_ns = max(self._cpu_ns, worker_cpu_ns - self._cpu_before)
         except (MessageError, KeyError, TypeError, ValueError) as error:
             self.on_protocol_error(error)
         else:

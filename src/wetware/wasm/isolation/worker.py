@@ -355,6 +355,7 @@ def run(engines: Engines, connection: socket.socket, task: Task, files: list[int
         scheduler.finish()
         used = {"memory": fiber.memory_bytes, "output": fiber.output_used}
     link.drain()
+    used["cpu_ns"] = time.process_time_ns()
     link.send(messages.GUEST_ENDED, json.dumps({**reason.to_dict(), **used}).encode())
     link.drain()
 
