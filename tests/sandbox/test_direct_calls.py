@@ -1,6 +1,7 @@
 """A snippet calls its granted functions without an RPC connection, with the same behaviour as over one."""
 
 import asyncio
+from contextvars import ContextVar
 from functools import partial
 
 import pytest
@@ -255,3 +256,25 @@ async def test_running_a_snippet_always_yields_to_the_event_loop(node):
             asyncio.get_running_loop().call_soon(turns.append, 1)
             await python.run("1")
             assert turns == [1]
+
+
+@pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])
+async def test_host_functions_see_only_the_context_variables_of_their_own_run(node, isolation):
+    user = ContextVar("user", default="nobody")
+
+    async def slowly():
+        before = user.get()
+        user.set("changed")
+        await asyncio.sleep(0)
+        return [before, user.get()]
+
+    async def run_as(name):
+        if name != "nobody":
+            user.set(name)
+        granted = {"quickly": lambda: user.get(), "slowly": slowly}  # noqa: PLW0108 - a function, not a method
+        source = "[await quickly(), await slowly(), await quickly()]"
+        result = await node.run(source, capabilities=granted, isolation=isolation)
+        assert result.value == [name, [name, "changed"], name]
+
+    for names in (["ada"], ["nobody"], ["bob", "eve", "nobody"]):
+        await asyncio.gather(*map(run_as, names))

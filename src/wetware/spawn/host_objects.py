@@ -21,8 +21,8 @@ import asyncio
 import inspect
 import logging
 from collections.abc import Mapping
-from contextvars import ContextVar
-from types import FunctionType
+from contextvars import Context, ContextVar, copy_context
+from types import FunctionType, coroutine
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base import plain_data
@@ -36,7 +36,7 @@ from wetware.spawn.spec import capability_of
 from wetware.spawn.typed import convert_arguments
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection
+    from collections.abc import Awaitable, Callable, Collection, Coroutine, Generator
 
 __all__ = [
     "MAX_ARGUMENT_BYTES",
@@ -149,13 +149,14 @@ def exported_method_names(held: Client | Server) -> Collection[str] | None:
 class _ExportedObject(HostObject_Server):
     """The RPC server for an exported object or function. A function is served as a method named ""."""
 
-    __slots__ = ("_allowance", "_methods", "_semaphore")
+    __slots__ = ("_allowance", "_context", "_methods", "_semaphore")
 
     HANDOFF = True
 
     def __init__(self, methods: dict[str, Callable[..., Any]], allowance: UsageLimiter) -> None:
         self._methods = methods
         self._allowance = allowance
+        self._context = copy_context()
         self._semaphore = asyncio.Semaphore(MAX_CONCURRENT_CALLS)
 
     @property
@@ -164,6 +165,17 @@ class _ExportedObject(HostObject_Server):
         return self._methods
 
     async def call(self, *, method: str, arguments: Any, number: str, context: Any) -> Any:  # noqa: ARG002 - the schema's
+        return await self.in_own_context(self.invoke(method, arguments, number))
+
+    def in_own_context(self, handler: Coroutine[Any, Any, Any]) -> Awaitable[Any]:
+        """Run `handler` in a copy of the `contextvars` context in which this object was exported.
+
+        A handler otherwise inherits the context of some earlier call, and would see that caller's variables.
+        """
+        return _run_in_context(self._context.copy(), handler)
+
+    async def invoke(self, method: str, arguments: Any, number: str) -> Any:
+        """Call a method in the current context, and return the fields of the reply."""
         function = self._methods.get(method)
         if function is None:
             known = ", ".join(sorted(filter(None, self._methods))) or "none"
@@ -195,6 +207,26 @@ class _ExportedObject(HostObject_Server):
             )
         finally:
             self._semaphore.release()
+
+
+@coroutine
+def _run_in_context(context: Context, handler: Coroutine[Any, Any, Any]) -> Generator[Any, None, Any]:
+    """Run each step of `handler` in `context`. A task would do the same, but takes two loop iterations."""
+    try:
+        awaited = context.run(handler.send, None)
+        while True:
+            thrown = None
+            try:
+                yield awaited
+            except BaseException as error:  # noqa: BLE001 - it is for the handler
+                thrown = error
+            awaited = (
+                context.run(handler.send, None) if thrown is None else context.run(handler.throw, thrown)
+            )
+    except StopIteration as stop:
+        return stop.value
+    finally:
+        thrown = None  # its traceback refers to this frame, and the cycle would keep the arguments alive
 
 
 def _error_reply(error: Exception) -> dict[str, str]:
