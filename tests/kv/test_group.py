@@ -164,6 +164,17 @@ def test_a_lost_voter_is_replaced():
     assert group.voters == [1, 3, 4]
 
 
+def test_voter_that_returns_during_its_replacement_keeps_its_vote():
+    group = Group("anna", "bert", "cleo", "dora")
+    group.settle()
+    group.leave("bert", seconds=VOTER_LOST_AFTER_SECONDS)
+    while len(group.voters) == DEFAULT_VOTER_COUNT:
+        group.do(next_change("s", group.voters, group.learners, group.copies, group.silent))
+    group.back("bert")
+    group.settle()
+    assert group.voters == [1, 2, 3, 4]
+
+
 def test_lost_voter_is_kept_if_no_node_can_replace_it():
     group = Group("anna", "bert", "cleo")
     group.settle()

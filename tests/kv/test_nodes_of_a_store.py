@@ -43,13 +43,13 @@ async def history(world, seconds):
         return next((engine for engine in engines if engine and engine.node.member.is_leader()), None)
 
     def settled():
-        """Three live nodes vote, and have the blobs."""
+        """At least three nodes vote, all voters are alive, and three nodes have each blob."""
         if (engine := leader()) is None:
             return False
         copies = [host.store.replica_state for host in living]
         voters = engine.node.status().voters
         return (
-            len(voters) == 3
+            len(voters) >= 3  # more, if a voter returned while it was being replaced
             and {*voters} <= {copy.member for copy in copies}
             and all(sum(cid in host.disk.pins for host in living) >= 3 for cid in world.blobs)
         )

@@ -13,6 +13,8 @@ Invariants:
 3. Two nodes are one voter and one learner: with two voters, the loss of either would stop the store. Three or
    more nodes have three voters. Seven or more have five, until fewer than five nodes are left.
 4. A voter is replaced once it has been silent for `VOTER_LOST_AFTER_SECONDS` and a replacement has all data.
+   A live voter is never removed. So four voters remain if one returns during its replacement, or if one of
+   five is lost. A fifth is added as soon as there is a node for it.
 5. The leader makes one change at a time, and then calls `next_change` again.
 
 No I/O. Tests: `tests/kv/test_group.py`.
