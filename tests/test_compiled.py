@@ -15,6 +15,8 @@ from compiled_modules import MODULES  # noqa: E402
 
 # The tests of packages with compiled modules, and of modules that earlier versions generated.
 SUITES = ["compat", *sorted({module.partition("/")[0] for module in MODULES})]
+# Uncompiled code that passes its own objects to compiled code, which checks their types.
+SUITES += ["client", "host", "sandbox/test_direct_calls.py"]
 
 
 def classes(module):

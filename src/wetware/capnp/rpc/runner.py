@@ -133,7 +133,9 @@ class Runner:
         if method is None:
             call.finish(None, _unknown_method_error(server, call))
             return
-        handler: Coroutine[Any, Any, Any] = method[1](server, params.reader(), call)
+        # Untyped, or compiled code would reject the stand-in for a message that `host/direct_calls.py` sends.
+        content: Any = params
+        handler: Coroutine[Any, Any, Any] = method[1](server, content.reader(), call)
         call.params = None
         loop = self.loop
         spare_task = self._spare_task
