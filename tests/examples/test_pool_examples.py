@@ -32,7 +32,7 @@ async def test_shop_example_accepts_orders_until_its_plugin_reaches_a_limit():
     shop = await example("plugins/shop.py", str(EXAMPLES / "plugins" / "greeter"))
     try:
         while not (found := re.search(r"is at (http\S+)", (await shop.stdout.readline()).decode())):
-            pass
+            assert not shop.stdout.at_eof(), "the shop has exited"
 
         def ask():
             with urllib.request.urlopen(found[1], timeout=60) as answer:

@@ -209,7 +209,7 @@ async def _connect_to_replica(process: Any) -> Stream:
         return await site.connect()
     if site is None:
         raise LocalError("the program is not serving a web application")
-    return await SocketStream.open(*site.place)
+    return await SocketStream.open(*site.host_and_port)
 
 
 async def _kill_replica(process: Any) -> None:
