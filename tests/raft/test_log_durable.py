@@ -359,10 +359,10 @@ def test_a_killed_writer_leaves_no_lock(tmp_path):
     """A real process is killed while it has the log open."""
     program = (
         "import os, sys\n"
-        "from wetware.raft.core.messages import Entry, HardState\n"
+        "from wetware.raft.core.messages import Entry, EntryType, HardState\n"
         "from wetware.raft.log import DurableLog\n"
         "log = DurableLog.open(sys.argv[1])\n"
-        "log.save(HardState(1, 1, 0), [Entry(1, 1, 0, b'one')])\n"
+        "log.save(HardState(1, 1, 0), [Entry(1, 1, EntryType.NORMAL, b'one')])\n"
         "os._exit(9)\n"
     )
     environment = {**os.environ, "PYTHONPATH": os.pathsep.join(path for path in sys.path if path)}

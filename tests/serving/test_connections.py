@@ -131,6 +131,7 @@ CONVERSATION = (
 
 @pytest.mark.parametrize("answers", [True, False])
 @pytest.mark.parametrize("at_once", [True, False])
+@pytest.mark.interpreted  # compiled code rejects the scripted worker
 def test_silent_client_times_out_in_any_state(answers, at_once):
     """This holds whether or not the program responds."""
     for cut in range(len(CONVERSATION)):
@@ -193,6 +194,7 @@ def test_pipelining_client_that_never_reads_is_disconnected():
     assert talk.transport.end == "aborted"
 
 
+@pytest.mark.interpreted  # compiled code rejects the scripted worker
 def test_chunk_framing_overhead_is_bounded():
     for endless in (b"x: " + b"a" * 1000, b"x: y\r\n" * 100):
         talk = ScriptedConnection()
@@ -230,6 +232,7 @@ def test_connection_is_reused_after_a_short_unread_body():
     assert talk.transport.end == "closed"
 
 
+@pytest.mark.interpreted  # compiled code rejects the scripted worker
 def test_half_closed_client_still_gets_its_responses():
     talk = ScriptedConnection()
     talk.says(GET * 2)
