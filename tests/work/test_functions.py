@@ -132,6 +132,22 @@ async def test_function_with_a_reused_name_gets_new_idempotency_keys_and_reply_a
         await functions.remove("rent")
 
 
+async def test_new_function_does_not_receive_an_answer_that_an_earlier_one_left_behind(node):
+    functions = node.functions
+    await functions.start("async def first(): pass", name="other")
+    records = Store(node.guests.store.service.internal_handle(""))
+    key = await anext(item.key async for item in records.items("work/") if "/digest/" in item.key)
+    # A client that dies in the middle of `remove` leaves such a record.
+    await records.put(key.replace("digest/other", "answer/rent/1"), b'"stale"')
+
+    source = "async def rent(): return await expect('payment')"
+    await functions.start(source, name="rent")
+    await functions.answer("rent/1", "fresh")
+    await functions.start(source, name="rent")  # a repeated start must keep the answers
+
+    assert (await functions.wait("rent")).value == "fresh"
+
+
 APPROVALS = """
 from datetime import timedelta
 

@@ -19,7 +19,7 @@ from wetware.process.reasons import Exited
 from wetware.sandbox.result import Result
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.work.access import NodeAccess
-from wetware.work.core.functions import RESULT_PREFIX, idempotency_key_of
+from wetware.work.core.functions import RESULT_PREFIX, RESULT_RETENTION_SECONDS, idempotency_key_of
 from wetware.work.core.records import RecordKey
 from wetware.work.function_questions import FunctionQuestions
 from wetware.work.functions import Functions
@@ -191,9 +191,21 @@ async def history(seed, monkeypatch):
     async with asyncio.timeout(36000):
         await asyncio.gather(*map(answer_early, names))
         results = {name: await _until_done(functions.wait, name) for name in names}
-    for task in (*others, *nodes):
+    for task in others:
         task.cancel()
-    await asyncio.wait([*others, *nodes])
+    await asyncio.wait(others)
+
+    # Expired results are deleted when the next function runs.
+    clock.time = lambda: cluster.now() + RESULT_RETENTION_SECONDS + 1
+    calls, done = Counter(cluster.calls), dict(cluster.done)
+    await _until_done(functions.start, refund, "later", name="later")
+    await asyncio.sleep(60)
+    for task in nodes:
+        task.cancel()
+    await asyncio.wait(nodes)
+    records = [item.key for item in engine.keyspace.page("\0work/ada/", "", 1000)[0]]
+    assert [key for key in records if "/later" not in key] == []
+
     for name, result in results.items():
         assert result.ok, result
         assert (result.attempts[-1].error, result.attempts[-1].ended is None) == ("", False)
@@ -201,12 +213,11 @@ async def history(seed, monkeypatch):
         assert len(result.value) == len(expected)
         assert all(said in given for said, given in zip(result.value, expected, strict=True))
     # A receiver that deduplicates by idempotency key sees each side effect exactly once.
-    assert Counter(cluster.done.values()) == dict.fromkeys(cluster.calls, 1)
-    assert cluster.calls.keys() == {(name, step) for name in names for step in range(1, WAITS + 2)}
+    assert Counter(done.values()) == dict.fromkeys(calls, 1)
+    assert calls.keys() == {(name, step) for name in names for step in range(1, WAITS + 2)}
     written = Counter(key for key in engine.written if f"/{RESULT_PREFIX}" in key)
     assert set(written.values()) == {1}, "a result was overwritten"
-    assert not [key for key in engine.keyspace.page("\0work/", "", 1000)[0] if "/answer/" in key.key]
-    return cluster.calls, sum("/early/" in key for key in engine.written)
+    return calls, sum("/early/" in key for key in engine.written)
 
 
 async def refund(name):

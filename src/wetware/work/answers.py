@@ -14,6 +14,7 @@ from wetware.errors import LocalError
 from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
 from wetware.work.core.functions import (
     ANSWER_PREFIX,
+    CANCEL_PREFIX,
     EARLY_ANSWER_PREFIX,
     FUNCTION_PREFIX,
     AwaitedAnswer,
@@ -22,9 +23,11 @@ from wetware.work.core.functions import (
 )
 
 if TYPE_CHECKING:
+    from collections.abc import Collection
+
     from wetware.kv.client import Store
 
-__all__ = ["delete_keys_with_prefix", "store_answer"]
+__all__ = ["delete_keys_with_prefix", "delete_messages", "store_answer"]
 
 MAX_WAITS_ANSWERABLE_IN_ADVANCE: Final = 10_000
 """The maximum distance between a function's last known wait number and that of an early answer."""
@@ -85,8 +88,29 @@ def _is_possible_future_wait(function: Function, number: int) -> bool:
     )
 
 
-async def delete_keys_with_prefix(store: Store, prefix: str) -> None:
-    """Delete all keys with this prefix."""
+async def delete_messages(
+    store: Store,
+    name: str,
+    *,
+    queue: str = "",
+    kinds: Collection[str] = (ANSWER_PREFIX, EARLY_ANSWER_PREFIX, CANCEL_PREFIX),
+) -> None:
+    """Delete the answers and cancellation requests that an ended or removed function has left behind.
+
+    Nothing is deleted if the name has been reused, because the messages then belong to the new function.
+    `queue` is the key prefix of the account's functions, unless `store` is already narrowed to it.
+    """
+    for kind in kinds:
+        await delete_keys_with_prefix(
+            store, f"{queue}{kind}{name}/", unless_exists=f"{queue}{FUNCTION_PREFIX}{name}"
+        )
+
+
+async def delete_keys_with_prefix(store: Store, prefix: str, *, unless_exists: str = "") -> None:
+    """Delete all keys with this prefix, but only while the key `unless_exists` is absent."""
     keys = [item.key async for item in store.items(prefix)]
-    for first in range(0, len(keys), MAX_TRANSACTION_KEYS):
-        await store.delete(*keys[first : first + MAX_TRANSACTION_KEYS])
+    expect = {unless_exists: 0} if unless_exists else {}
+    batch = MAX_TRANSACTION_KEYS - len(expect)
+    for first in range(0, len(keys), batch):
+        if not await store.commit(expect=expect, delete=keys[first : first + batch]):
+            return

@@ -36,7 +36,7 @@ from wetware.process.reasons import Exited, Killed, Trapped
 from wetware.sandbox.function_source import last_function_name, source_of
 from wetware.sandbox.source_text import reject_file_name
 from wetware.spawn.host_objects import exported
-from wetware.work.answers import delete_keys_with_prefix, store_answer
+from wetware.work.answers import delete_messages, store_answer
 from wetware.work.core.functions import (
     ANSWER_PREFIX,
     ATTEMPTS_PREFIX,
@@ -210,6 +210,7 @@ class Functions:
         )
 
     async def _start(self, given: FunctionDefinition, name: str) -> str:
+        may_be_reused = bool(name)
         name = name or f"{given.name[: MAX_NAME_LENGTH - 9]}-{secrets.token_hex(4)}"
         _check_name(name)
         content = _encode_definition(given)
@@ -224,6 +225,8 @@ class Functions:
             f"{DEFINITION_PREFIX}{name}": content,
             f"{DIGEST_PREFIX}{name}": digest,
         }
+        if may_be_reused:  # an approval for an earlier function with this name must not reach the new one
+            await self._with_function_records(partial(delete_messages, name=name, kinds=[ANSWER_PREFIX]))
         with trace_submission(FUNCTIONS_QUEUE, ATTEMPTS_PREFIX, [name]) as links:
             write = partial(Store.commit, expect=absent, put=put | links, blobs=referenced_blobs(given.spec))
             outcome = await self._with_function_records(write)
@@ -485,8 +488,7 @@ async def _cancel_function(store: Store, name: str) -> bool:
 
 async def _delete_function_records(store: Store, name: str) -> None:
     await store.delete(*(f"{kind}{name}" for kind in (FUNCTION_PREFIX, DEFINITION_PREFIX, STATE_PREFIX)))
-    for kind in (ANSWER_PREFIX, EARLY_ANSWER_PREFIX, CANCEL_PREFIX):  # before the name can be used again
-        await delete_keys_with_prefix(store, f"{kind}{name}/")
+    await delete_messages(store, name)
     await store.delete(f"{RESULT_PREFIX}{name}", f"{DIGEST_PREFIX}{name}", f"{ATTEMPTS_PREFIX}{name}")
 
 

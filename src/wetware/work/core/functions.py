@@ -30,6 +30,8 @@ Invariants:
    question under the same number, the stored answer is deleted.
 7. A repeated step is not suspended for a wait that an earlier attempt passed without saving. Otherwise it
    would repeat the calls after that wait with the idempotency keys of the next step.
+8. A function never receives an answer that was sent to an earlier function with the same name. A crash can
+   leave answers behind, so they are also deleted when the result expires and when the name is reused.
 
 Tests: `tests/work/test_functions_simulation.py`.
 """

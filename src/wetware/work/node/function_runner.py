@@ -19,10 +19,10 @@ import os
 import time
 from collections import Counter, defaultdict
 from dataclasses import replace
+from itertools import starmap
 from typing import TYPE_CHECKING, ClassVar, Final
 
 from wetware.errors import NodeLostError, WetwareError
-from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
 from wetware.process.reasons import Limit, Trapped
 from wetware.sandbox import tracing
 from wetware.services.blobs.core.blob_cid import BlobCid
@@ -59,6 +59,7 @@ if TYPE_CHECKING:
 
 __all__ = ["FunctionRunner"]
 
+EXPIRED_RESULTS_PER_STEP: Final = 16
 MAX_ATTEMPTS_PER_STEP: Final = 10
 """The maximum number of attempts at one step.
 
@@ -109,7 +110,7 @@ class FunctionRunner(TaskRunner[Function]):
         self._release_tasks: set[asyncio.Task[None]] = set()
         self.staying: set[RecordKey] = set()
         self.ending: set[RecordKey] = set()
-        self._finish_times: dict[RecordKey, float] = {}
+        self._results: dict[RecordKey, tuple[float, int]] = {}  # the end time and the record's version
         self._counts = Counter[str]()  # the number of functions of each account, by queue
 
     @property
@@ -120,7 +121,7 @@ class FunctionRunner(TaskRunner[Function]):
     def clear_cached_records(self) -> None:
         super().clear_cached_records()
         self._function_records.clear()
-        self._finish_times.clear()
+        self._results.clear()
         self._counts.clear()
         self._messages.clear()
 
@@ -132,9 +133,9 @@ class FunctionRunner(TaskRunner[Function]):
         name, _, rest = place.key.partition("/")
         function = place._replace(kind=FUNCTION_PREFIX, key=name)
         if place.kind == RESULT_PREFIX:
-            self._finish_times.pop(place, None)
+            self._results.pop(place, None)
             if value is not None:
-                self._finish_times[place] = FunctionOutcome.read(value).at
+                self._results[place] = FunctionOutcome.read(value).at, version
         elif place.kind == STATE_PREFIX:
             self._record_saved_state(function, "" if value is None else State.read(value).cid)
         elif value is None:
@@ -257,19 +258,15 @@ class FunctionRunner(TaskRunner[Function]):
     async def _delete_expired_results(self) -> None:
         """Delete a batch of expired results."""
         long_ago = time.time() - RESULT_RETENTION_SECONDS
-        old = [place for place, at in self._finish_times.items() if at < long_ago][
-            : MAX_TRANSACTION_KEYS // 3
-        ]
-        if old:
-            await self.worker.write_records(
-                {},
-                {},
-                [
-                    str(at._replace(kind=kind))
-                    for at in old
-                    for kind in (RESULT_PREFIX, DIGEST_PREFIX, ATTEMPTS_PREFIX)
-                ],
-            )
+        expired = [(place, version) for place, (at, version) in self._results.items() if at < long_ago]
+        await asyncio.gather(*starmap(self._delete_result, expired[:EXPIRED_RESULTS_PER_STEP]))
+
+    async def _delete_result(self, place: RecordKey, version: int) -> None:
+        self._results.pop(place, None)  # otherwise concurrent steps would repeat this work
+        await self.worker.delete_messages(place)  # first, because nothing else would find them later
+        keys = [place.sibling(kind) for kind in (RESULT_PREFIX, DIGEST_PREFIX, ATTEMPTS_PREFIX)]
+        # Without the version check, a node whose watch lags could delete a new function with this name.
+        await self.worker.write_records({str(place): version}, {}, keys)
 
     async def fail_after_last_attempt(self, choice: ClaimCandidate, task: Function) -> None:
         step = FunctionExecutionStep(self, choice.place, task, choice.version)

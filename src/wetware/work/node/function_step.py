@@ -508,8 +508,5 @@ class FunctionExecutionStep:
         put = {self._attempts_key: runs.content()}
         put[place.sibling(RESULT_PREFIX)] = FunctionOutcome(content, time.time()).content()
         if await self._worker.write_when_possible(expect, put, gone, blobs):
-            # No further answer can be written now. If this node dies here, `remove` deletes the leftovers.
-            await self._worker.delete_prefix(f"{place.queue}{ANSWER_PREFIX}{place.key}/")
-            await self._worker.delete_prefix(
-                f"{place.queue}{EARLY_ANSWER_PREFIX}{place.key}/{self._task.instance_id}/"
-            )
+            # No further answers can be written now. If this node dies here, they expire with the result.
+            await self._worker.delete_messages(place)

@@ -33,7 +33,7 @@ from wetware.kv.core.transaction import (
     Transaction,
 )
 from wetware.kv.server import RESERVED_PREFIX
-from wetware.work.answers import delete_keys_with_prefix
+from wetware.work.answers import delete_messages
 from wetware.work.core.quota import WorkQuota
 from wetware.work.core.records import LEASE_HOLDER_PREFIX, QUEUE_CLAIM_KEY, WORK_PREFIX, QueueClaim, RecordKey
 from wetware.work.core.waiting import waiting_reason_key
@@ -463,10 +463,10 @@ class Worker:
                 )
         raise AssertionError("unreachable")
 
-    async def delete_prefix(self, prefix: str) -> None:
-        """Delete all records with this prefix, retrying until the store responds."""
+    async def delete_messages(self, function: RecordKey) -> None:
+        """Delete the messages that an ended function has left behind, retrying until the store responds."""
         while True:
             try:
-                return await delete_keys_with_prefix(self._store, prefix)
+                return await delete_messages(self._store, function.key, queue=function.queue)
             except (BrokenError, ClosedError):
                 await asyncio.sleep(RETRY_DELAY_SECONDS)
