@@ -26,6 +26,7 @@ jobs:
       fail-fast: false
       matrix:
         suite: ${{ fromJSON(needs.suites.outputs.names) }}
+        exclude: [suite: native, suite: sandbox] # the job `packages` runs these
     runs-on: ubuntu-24.04
     timeout-minutes: 350
     container: # as for the integration job in tests.yml
@@ -40,12 +41,35 @@ jobs:
         with:
           go-version: stable
           cache: false
-      - run: apt-get update && apt-get install -y --no-install-recommends chromium etcd-server iproute2 redis-server
-      - if: matrix.suite == 'sandbox'
-        run: python3 make.py data
-      - run: python3 make.py slow "$SUITE"
+      - run: >-
+          apt-get update && apt-get install -y --no-install-recommends
+          binaryen chromium etcd-server iproute2 prometheus redis-server
+          cargo libstd-rust-dev-wasm32 lld mmdebstrap qemu-user
+      - if: matrix.suite == 'cli'
+        uses: actions/checkout@v4
+        with:
+          repository: WebAssembly/wasi-testsuite
+          ref: prod/testsuite-base
+          path: build/wasi-testsuite
+      - run: WASI_TESTSUITE="$PWD/build/wasi-testsuite" python3 make.py slow "$SUITE"
         env:
           SUITE: ${{ matrix.suite }}
+
+  packages: # these suites skip the tests of every extra that is not installed
+    runs-on: ubuntu-24.04
+    timeout-minutes: 350
+    container: # as for the job `data` in release.yml
+      image: python:3.14-trixie
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v4
+      - name: Install the programs that recipes need
+        run: |
+          apt-get update
+          apt-get install --yes $(PYTHONPATH=native python3 -c 'from builder.recipe import read_recipes
+          print(*{name for recipe in read_recipes().values() for name in recipe.programs})')
+      - run: python3 make.py data all
+      - run: python3 make.py slow native sandbox
 
   newest:
     runs-on: ubuntu-24.04

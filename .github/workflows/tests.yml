@@ -45,6 +45,16 @@ jobs:
           name: site
           path: build/docs
 
+  compiled: # the published wheels contain compiled modules, which check types that plain Python does not
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.13"
+      - run: python3 make.py slow compiled
+
   integration:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
