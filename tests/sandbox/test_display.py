@@ -81,7 +81,7 @@ sold.plot.bar()
     table, chart = result.display
     assert "<td>8</td>" in table["text/html"]
     assert "Plotly.newPlot" in chart["text/html"]
-    assert result.stderr.endswith('`.plot(backend="plotly")` draws the chart\n')
+    assert result.stderr.endswith('pass packages=["matplotlib"]\n')
 
 
 def test_malformed_display_output_is_left_out_of_the_result():

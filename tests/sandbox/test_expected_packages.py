@@ -86,8 +86,9 @@ async def test_package_behaves_as_documented(node, package, says):
         pytest.skip(f"wetware[{extra}] is not installed: python3 make.py data {extra}")
     limits = Limits(memory="1GiB", deadline="1h")
     if package not in WORK:
+        requirement = "gensim>=1" if package == "gensim" else package
         with pytest.raises(LocalError):
-            await node.run("1", packages=[package], limits=limits)
+            await node.run("1", packages=[requirement], limits=limits)
         return
     result = await node.run(WORK[package], packages=[package], limits=limits)
     assert result.value is True or result.value_repr == "np.True_", result.stderr or result.reason

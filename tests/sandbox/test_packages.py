@@ -45,6 +45,13 @@ async def test_bundle_is_cached_until_a_wheel_changes(wheels):
     assert await packages.program_with_packages(["first", wheels]) != program
 
 
+async def test_warning_is_logged_if_an_older_version_is_chosen(wheels, caplog):
+    make_wheel(wheels, "shapes", "1.0", files={"shapes.py": ""})
+    make_wheel(wheels, "shapes", "2.0", files={"shapes.so": b""}, tag="cp314-cp314-linux_x86_64")
+    await packages.program_with_packages(["shapes", wheels])
+    assert caplog.messages == ["shapes 1.0 is used instead of 2.0, which has native code"]
+
+
 async def test_directory_without_wheels_is_an_error(tmp_path, wheels):
     with pytest.raises(LocalError, match="no wheels in"):
         await packages.program_with_packages([tmp_path])

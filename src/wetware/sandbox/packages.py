@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import logging
 import tempfile
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
@@ -41,6 +42,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
 __all__ = ["compile_modules", "program_with_packages", "script_with_packages"]
+
+_log: Final = logging.getLogger(__name__)
 
 PRECOMPILE_THRESHOLD_BYTES: Final = 64 << 10
 """The program size from which modules are compiled before the first run."""
@@ -145,7 +148,7 @@ def _get_or_build_program(
     requirements: list[str],
     links: list[Path],
     imports: bytes,
-    say: Callable[[str], object] = lambda _line: None,
+    say: Callable[[str], object] | None = None,
 ) -> tuple[Path, bool]:
     """Return the program's path in the cache, and whether this call built it."""
     # Without the extras in the key, a list that was cached before their installation would not use them.
@@ -174,7 +177,7 @@ def _find_wheels(links: list[Path]) -> list[Path]:
 
 
 def _build_program(
-    requirements: list[str], links: list[Path], imports: bytes, say: Callable[[str], object]
+    requirements: list[str], links: list[Path], imports: bytes, say: Callable[[str], object] | None
 ) -> bytes:
     from wetware.wasm.python.build import build
 
@@ -191,4 +194,6 @@ def _build_program(
         program = Path(scratch, MAIN_FILE_NAME)
         declared = f"# /// script\n# dependencies = {json.dumps(named)}\n# ///\n"
         program.write_bytes(declared.encode() + SNIPPET_RUNNER_SOURCE)
-        return build(program, links=links, say=say, more=more, index_only=True).content
+        # Without `say`, progress is dropped. Warnings are not: the chosen version may be years old.
+        progress, warn = say or (lambda _line: None), say or _log.warning
+        return build(program, links=links, say=progress, warn=warn, more=more, index_only=True).content

@@ -42,6 +42,7 @@ def build(
     *,
     links: Sequence[Path] = (),
     say: Callable[[str], object] = lambda _line: None,
+    warn: Callable[[str], object] | None = None,
     more: Mapping[str, bytes] | None = None,
     index_only: bool = False,
 ) -> BuiltProgram:
@@ -55,6 +56,7 @@ def build(
         path: The program.
         links: Additional directories of wheels.
         say: Called with each progress message.
+        warn: Called for each package of which an older version had to be chosen; by default, `say`.
         more: Additional files for the archive, by name.
         index_only: Whether to reject requirements given as URLs, even in dependencies.
 
@@ -78,7 +80,7 @@ def build(
         wheels = [read_wheel(wheel) for wheel in needed.wheels]
     else:
         with tempfile.TemporaryDirectory(prefix="ww-build-") as scratch:
-            fetched = fetch(needed, Path(scratch), links=places, say=say, index_only=index_only)
+            fetched = fetch(needed, Path(scratch), links=places, say=say, warn=warn, index_only=index_only)
             wheels = [read_wheel(wheel) for wheel in fetched]
     compression = data_package.wheels().get(COMPRESSION)
     if compression is None and required:

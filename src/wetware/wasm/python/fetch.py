@@ -81,6 +81,7 @@ def fetch(
     *,
     links: Sequence[Path],
     say: Callable[[str], object],
+    warn: Callable[[str], object] | None = None,
     index_only: bool = False,
 ) -> list[Path]:
     """Download the wheels of a program's packages and their dependencies into a directory.
@@ -90,6 +91,7 @@ def fetch(
         into: The directory for the wheels.
         links: Wheels and directories of wheels to use instead of the package index.
         say: Called with each progress message.
+        warn: Called for each package of which an older version had to be chosen; by default, `say`.
         index_only: Whether to reject requirements given as URLs, even in dependencies.
 
     Raises:
@@ -105,6 +107,7 @@ def fetch(
         if (resolved := data_package.resolve_to_installed_wheels(needed.requirements)) is not None:
             return resolved
         options += _find_links_arguments(data_package.installed_folders(data_package.WHEELS_FOLDER))
+    found = None
     native = {name: path for name, path in installed.items() if data_package.is_native_wheel(path)}
     if native:
         said: list[str] = []
@@ -113,15 +116,18 @@ def fetch(
                 pins.writelines(f"{name}=={path.name.split('-')[1]}\n" for name, path in native.items())
                 pins.flush()
                 local = ["--constraint", pins.name, f"{guest_pip.LOCAL_PROJECTS_OPTION}{','.join(native)}"]
-                found = _fetch(needed, into, links, said.append, [*options, *local])
+                found, warnings = _fetch(needed, into, links, said.append, [*options, *local])
         except BundleError:  # the program needs versions other than the precompiled ones
             for path in into.glob("*.whl"):
                 path.unlink()
         else:
             for line in said:
                 say(line)
-            return found
-    return _fetch(needed, into, links, say, options)
+    if found is None:
+        found, warnings = _fetch(needed, into, links, say, options)
+    for line in warnings:
+        (warn or say)(line)
+    return found
 
 
 def _fetch(
@@ -130,8 +136,8 @@ def _fetch(
     links: Sequence[Path],
     say: Callable[[str], object],
     more: Sequence[str],
-) -> list[Path]:
-    """Like `fetch`, with additional arguments for pip."""
+) -> tuple[list[Path], list[str]]:
+    """Like `fetch`, with additional arguments for pip. Return the wheels and the warnings."""
     if find_spec("pip") is None:
         raise MissingPipError(
             f"dependencies are fetched by pip, but {sys.executable} does not have pip; install it with: "
@@ -180,9 +186,7 @@ def _fetch(
         )
     if code:
         raise _error_for_pip_failure(said, links, needed.folder, native)
-    for line in output.downgrades(taken):
-        say(line)
-    return found
+    return found, output.downgrades(taken)
 
 
 class _MessageFilter:
