@@ -125,8 +125,10 @@ class Peer:
         finally:
             for way in ways:
                 way.cancel()
-        if self.there.lost.is_set():
+        if not self.there.colleagues.finished.is_set():
             await self.there.world.pause(0.5)  # the loss is detected with a delay
+            await self.there.world.pause(0.005)
+            raise BrokenError("the connection was lost")  # even if there is a new connection by now
         await self._cross()
 
 
