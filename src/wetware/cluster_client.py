@@ -92,7 +92,14 @@ class ClusterClient(RemoteWorkMethods):
     """
 
     def __init__(
-        self, session: Session, node: PeerId, address: Address, key: NodeKey, connection: Connection
+        self,
+        session: Session,
+        node: PeerId,
+        address: Address,
+        key: NodeKey,
+        connection: Connection,
+        *,
+        timeout: float = DEFAULT_TIMEOUT,
     ) -> None:
         self.session = session
         self.node = node
@@ -102,7 +109,7 @@ class ClusterClient(RemoteWorkMethods):
         self._search: NodeSearch | None = None
         self._others: dict[PeerId, NodeLogin | None] = {}
         self._connect_locks: defaultdict[PeerId, asyncio.Lock] = defaultdict(asyncio.Lock)
-        self._timeout = DEFAULT_TIMEOUT
+        self._timeout = timeout
         self._watching: asyncio.Task[None] | None = None
         self._search_task: asyncio.Task[None] | None = None
         self._abandoned_connection: Connection | None = None  # to a node that is shutting down
@@ -127,10 +134,14 @@ class ClusterClient(RemoteWorkMethods):
             UnreachableError: no node was found in time; the message lists the attempts.
             RemoteError: every reachable node rejects the account.
         """
-        from wetware.client.remote import RemoteNode
-
         await self._wait_connected()
-        return RemoteNode(self.session)
+        return self._remote_node(self.session)
+
+    def _remote_node(self, session: Session) -> RemoteNode:
+        from wetware.client.remote import DEFAULT_TIMEOUT_SECONDS, RemoteNode
+
+        # A long timeout means that the cluster is slow. A short one only means to fail fast if there is none.
+        return RemoteNode(session, timeout=max(DEFAULT_TIMEOUT_SECONDS, self._timeout))
 
     async def _wait_connected(self) -> None:
         """Wait until this client is connected to a node. Raises the same errors as the method `reached`."""
@@ -156,8 +167,6 @@ class ClusterClient(RemoteWorkMethods):
         return await self._connect_directly(PeerId.parse(str(peer))) or await here.dial(peer) or here
 
     async def _connect_directly(self, peer: PeerId) -> RemoteNode | None:
-        from wetware.client.remote import RemoteNode
-
         search = self._search
         # a concurrent caller would mistake the placeholder for an unreachable node
         async with self._connect_locks[peer]:
@@ -169,7 +178,7 @@ class ClusterClient(RemoteWorkMethods):
                         if not search.has_address(peer):
                             await self._nodes({})
                         self._others[peer] = known = await search.connect_to(peer)
-        return None if known is None else RemoteNode(known.session)
+        return None if known is None else self._remote_node(known.session)
 
     @renamed_keywords(each="per_node_concurrency")
     def pool(self, *, where: Sequence[Condition | str] = (), per_node_concurrency: int | None = None) -> Pool:
@@ -255,9 +264,9 @@ class ClusterClient(RemoteWorkMethods):
                 await asyncio.sleep(backoff.wait())
 
     @contextlib.asynccontextmanager
-    async def _enable_failover(self, search: NodeSearch, timeout: float) -> AsyncIterator[None]:  # noqa: ASYNC109 - stored, not awaited
+    async def _enable_failover(self, search: NodeSearch) -> AsyncIterator[None]:
         """Enable failover for the duration of the block."""
-        self._search, self._timeout = search, timeout
+        self._search = search
         self._watching = asyncio.create_task(self._watch(), name="watch the node that is reached")
         cutting = asyncio.create_task(disconnect_frozen_nodes(self), name="cut off frozen nodes")
         try:
@@ -341,7 +350,8 @@ async def connect(
         ring: the cluster key. The default is `WW_CLUSTER_KEY` or this user's cluster key, together with the
             key of the runtime directory.
         runtime: the runtime directory, if it differs from this user's default.
-        timeout: the connection timeout in seconds. The default is `WW_TIMEOUT`, or 15.
+        timeout: the connection timeout in seconds. The default is `WW_TIMEOUT`, or 15. A value above 15
+            is also the timeout of each request.
         reconnect: fail over to another node if the connection is lost. If false, all later calls fail.
 
     Raises:
@@ -353,9 +363,9 @@ async def connect(
     async with Vat(options=_CONNECTION_OPTIONS) as vat:
         search = NodeSearch(vat, found, ns, key, ring, runtime)
         session, node, address, connection = await search.find(timeout)
-        client = ClusterClient(session, node, address, search.key, connection)
+        client = ClusterClient(session, node, address, search.key, connection, timeout=timeout)
         if not reconnect:
             yield client
             return
-        async with client._enable_failover(search, timeout):  # noqa: SLF001 - same module
+        async with client._enable_failover(search):  # noqa: SLF001 - same module
             yield client

@@ -73,6 +73,21 @@ async def test_connect_honors_ww_environment_variables(tmp_path, monkeypatch):
             await connect().__aenter__()
 
 
+@pytest.mark.parametrize(("timeout", "expected"), [(14, 15), (60, 60)])
+async def test_long_connection_timeout_also_applies_to_requests(tmp_path, timeout, expected):  # noqa: ASYNC109
+    where = {"runtime": RuntimeDirectory(tmp_path / "run")}
+    async with (
+        Node() as one,
+        Cluster(one, **where),
+        Node() as two,
+        Cluster(two, **where),
+        connect(timeout=timeout, **where) as client,
+    ):
+        while len(records := await client.nodes()) < 2:  # noqa: ASYNC110 - the client has no event for this
+            await asyncio.sleep(0.01)
+        assert [(await client.at(record.peer)).timeout for record in records] == [expected, expected]
+
+
 async def test_pending_call_raises_outcome_unknown_error_when_its_node_is_lost(tmp_path):
     async with several(tmp_path, 1) as cluster:
         node = await cluster.client.reached()
