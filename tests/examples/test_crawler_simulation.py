@@ -228,9 +228,9 @@ def test_crawl_is_complete_when_workers_die(seed):
     survive(seed)
 
 
-@pytest.mark.parametrize("seed", [20, 43])
+@pytest.mark.parametrize("seed", [101, 305])
 def test_copied_results_of_a_worker_are_committed_if_it_dies_right_after_losing_a_connection(seed):
-    """Seed 20 sends backups during the grace period; seed 43 spreads them over two workers."""
+    """Seed 101 fails if backups sent during the grace period are held, and 305 if earlier ones are."""
     survive(seed, pages=400)
 
 
