@@ -221,7 +221,7 @@ async def test_close_cancels_fetches_and_refuses_new_ones(blob, fetcher):
     waiting = asyncio.ensure_future(fetcher.fetch(blob.cid, client(Kept(blob, gate=asyncio.Event()))))
     await asyncio.sleep(0.01)
     await fetcher.close()
-    with pytest.raises((ClosedError, asyncio.CancelledError)):
+    with pytest.raises(ClosedError):
         await waiting
     with pytest.raises(ClosedError):
         await fetcher.fetch(blob.cid)

@@ -179,6 +179,12 @@ class BlobFetcher:
         fetch.waiting += 1
         try:
             await asyncio.shield(fetch.task)
+        except asyncio.CancelledError:
+            # If `close` cancelled the transfer, the caller must not appear to be cancelled itself.
+            caller = asyncio.current_task()
+            if self._closed and caller is not None and not caller.cancelling():
+                raise ClosedError("cannot fetch the blob: this node is closing") from None
+            raise
         finally:
             fetch.waiting -= 1
             if on_progress is not None:
