@@ -177,6 +177,7 @@ def test_names_documented_in_earlier_versions_still_work(today, version, module)
     lost = [
         f"{module}.{name}: {one}"
         for name, was in BEFORE[version]["names"][module].items()
+        if name != "TypedDict"  # a re-export, whose signature depends on the version of Python
         for one in lost_of_name(was, today["names"][module][name])
     ]
     assert not lost, "\n".join(lost)

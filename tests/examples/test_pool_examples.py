@@ -40,8 +40,9 @@ async def test_shop_example_accepts_orders_until_its_plugin_reaches_a_limit():
 
         for _ in range(5):
             assert await asyncio.to_thread(ask) == b"3 things were ordered\n"
-        with pytest.raises(urllib.error.HTTPError, match="429"):
+        with pytest.raises(urllib.error.HTTPError, match="429") as refusal:
             await asyncio.to_thread(ask)
+        refusal.value.close()
     finally:
         shop.send_signal(signal.SIGINT)
         output, _ = await shop.communicate()

@@ -167,7 +167,9 @@ except OSError as error:
 async def test_sqlite_connections_in_one_process_lock_each_other_as_on_linux(node, tmp_path, dirs, top):
     source = """
 import sqlite3
-sqlite3.connect(path).executescript("create table t(x); insert into t values (1), (2), (3)")
+first = sqlite3.connect(path)
+first.executescript("create table t(x); insert into t values (1), (2), (3)")
+first.close()
 uris = [f"file:{path}?mode=ro", path, path]
 connections = [sqlite3.connect(uri, timeout=0, isolation_level=None, uri=True) for uri in uris]
 outcomes = []

@@ -32,7 +32,7 @@ def test_top_level_and_nested_functions_run_from_source():
     b"""
         return number, text, [n + 1 for n in range(2)]
 
-    assert _result(source_with_call(area, "item"), item=2) == (13, "Two lines:\n    of text.")
+    assert _result(source_with_call(area, "item"), item=2) == (13, area.__doc__)
     assert _result(source_with_call(inner, "item"), item=2) == (2, "a\n    b", [1, 2])
 
 

@@ -5,6 +5,7 @@ import random
 
 import pytest
 
+from wetware.base.linux import memfd_create
 from wetware.sandbox.snapshots.shared_pages import MIN_SHARED_FILE_BYTES, SharedPages
 from wetware.wasm.dirty_pages import PAGE_BYTES, OwnedFile
 from wetware.wasm.memory_image import PageRun
@@ -14,7 +15,7 @@ PAGES = MIN_SHARED_FILE_BYTES // PAGE_BYTES + 4
 
 def memory(content):
     """Return the pages of a memory, starting at its second page."""
-    file = OwnedFile(os.memfd_create("test"))
+    file = OwnedFile(memfd_create("test"))
     os.pwrite(file.descriptor, content, 0)
     return [PageRun(PAGE_BYTES, len(content), file, 0)]
 

@@ -17,6 +17,7 @@ from wetware.wasm.limits import Limits
 ATTEMPTS = """
 import fcntl, json, mmap, os, socket, sys
 from types import SimpleNamespace
+from wetware.base.linux import memfd_create
 from wetware.wasm.isolation.confinement import confine
 from wetware.wasm.isolation.messages import Directory
 from wetware.wasm.limits import Limits
@@ -37,7 +38,7 @@ attempts = {
     "fork": lambda: os.fork() or os._exit(0),
     "look at its parent": lambda: os.kill(os.getppid(), 0),
     "make code": lambda: mmap.mmap(-1, 4096, prot=mmap.PROT_READ | mmap.PROT_WRITE | mmap.PROT_EXEC),
-    "make memory that nobody counts": lambda: os.memfd_create("x"),
+    "make memory that nobody counts": lambda: memfd_create("x"),
     "have a signal sent": lambda: fcntl.fcntl(opened, 8, os.getppid()),
     "take memory": lambda: mmap.mmap(-1, 1 << 20).close(),
 }

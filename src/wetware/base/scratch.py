@@ -8,6 +8,8 @@ import tempfile
 from pathlib import Path
 from typing import IO, TYPE_CHECKING
 
+from wetware.base.linux import memfd_create
+
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
@@ -20,9 +22,8 @@ def scratch_file() -> IO[bytes]:
     Raises:
         OSError: neither an in-memory file nor a temporary file can be created.
     """
-    if hasattr(os, "memfd_create"):
-        with contextlib.suppress(OSError):
-            return os.fdopen(os.memfd_create("wetware"), "w+b")
+    with contextlib.suppress(OSError):
+        return os.fdopen(memfd_create("wetware"), "w+b")
     return tempfile.TemporaryFile()
 
 
@@ -34,11 +35,11 @@ def scratch_path() -> Iterator[Path]:
         OSError: as for `scratch_file`.
     """
     with contextlib.ExitStack() as cleanup:
-        if hasattr(os, "memfd_create"):
-            with contextlib.suppress(OSError):
-                file = cleanup.enter_context(os.fdopen(os.memfd_create("wetware"), "w+b"))
-                path = Path(f"/proc/{os.getpid()}/fd/{file.fileno()}")
-                if path.exists():
-                    yield path
-                    return
+        path = None
+        with contextlib.suppress(OSError):
+            file = cleanup.enter_context(os.fdopen(memfd_create("wetware"), "w+b"))
+            path = Path(f"/proc/{os.getpid()}/fd/{file.fileno()}")
+        if path is not None and path.exists():
+            yield path
+            return
         yield Path(cleanup.enter_context(tempfile.TemporaryDirectory(prefix="ww-"))) / "file"

@@ -102,7 +102,7 @@ def _call_pickled(content: bytes) -> Any:
 class ProcessPoolExecutor(ThreadPoolExecutor):
     """A replacement for `concurrent.futures.ProcessPoolExecutor` that uses threads instead of processes."""
 
-    BROKEN: type[Exception]
+    BROKEN: type[Any]
     """The base class raises this after an initializer has failed. `runner/package_patches.py` sets it."""
 
     def __init__(

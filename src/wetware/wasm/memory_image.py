@@ -19,8 +19,8 @@ import os
 from collections import Counter
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from wetware.base.linux import memfd_create
 from wetware.wasm.dirty_pages import PAGE_BYTES, OwnedFile
-from wetware.wasm.linux import memfd_create
 from wetware.wasm.memories import ANONYMOUS_MAP_FLAGS, PROT_READ_WRITE, map_pages, protect, unmap
 
 if TYPE_CHECKING:

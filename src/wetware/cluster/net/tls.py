@@ -20,6 +20,7 @@ import ssl
 import tempfile
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.linux import memfd_create
 from wetware.cluster.core.login import Channel
 from wetware.cluster.net.certificate import (
     CertificateError,
@@ -115,10 +116,10 @@ def channel_of(connection: Connection) -> Channel:
 def _temporary_file_with(content: bytes) -> Iterator[str]:
     """Yield the path of a temporary file with this content, for libraries that accept only paths."""
     try:
-        descriptor = os.memfd_create("ww", os.MFD_CLOEXEC)
+        descriptor = memfd_create("ww")
         path = f"/proc/self/fd/{descriptor}"
         temporary = False
-    except (AttributeError, OSError):
+    except OSError:
         descriptor, path = tempfile.mkstemp(prefix="ww-")
         temporary = True
     try:

@@ -19,6 +19,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary
 
+from wetware.base.linux import memfd_create
 from wetware.base.units import format_size
 from wetware.capnp.client import hook_of
 from wetware.errors import BrokenError, LimitError
@@ -35,7 +36,6 @@ from wetware.services.blobs.local_source import LocalSource
 from wetware.services.blobs.store import NoBlobError
 from wetware.wasm.dirty_pages import PAGE_BYTES, OwnedFile
 from wetware.wasm.fiber import Fiber
-from wetware.wasm.linux import memfd_create
 from wetware.wasm.memory_image import MemoryImage, MemoryRange, PageRun, differing_ranges, visible_page_runs
 from wetware.wasm.python import session_format as layout
 from wetware.wasm.python.resumed import ProcessSnapshot, ResumedProgram, capture_when_idle

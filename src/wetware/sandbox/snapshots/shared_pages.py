@@ -22,8 +22,8 @@ from collections import OrderedDict
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.linux import memfd_create
 from wetware.wasm.dirty_pages import PAGE_BYTES, OwnedFile
-from wetware.wasm.linux import memfd_create
 from wetware.wasm.memory_image import PageRun
 
 if TYPE_CHECKING:

@@ -25,9 +25,9 @@ import socket
 import sys
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.linux import pidfd_open
 from wetware.wasm.asyncio_without_tls import import_asyncio_without_tls
 from wetware.wasm.isolation.records import STILL_RUNNING, WORKER_STATUS_RECORD
-from wetware.wasm.linux import pidfd_open
 
 if TYPE_CHECKING:
     from wetware.wasm.isolation.recipes import Engines

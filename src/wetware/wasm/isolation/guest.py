@@ -21,6 +21,7 @@ import time
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Literal
 
+from wetware.base.linux import pidfd_send_signal
 from wetware.errors import LocalError
 from wetware.process.reasons import ExitReason, Limit, Trapped
 from wetware.wasm.isolation import messages
@@ -34,7 +35,6 @@ from wetware.wasm.isolation.messages import (
     encode_message,
 )
 from wetware.wasm.isolation.stream_server import StreamServer
-from wetware.wasm.linux import pidfd_send_signal
 from wetware.wasm.streams.inputs import CLOSED_INPUT, BytesInput
 from wetware.wasm.streams.outputs import NULL_OUTPUT, FileOutput
 

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import LocalError
 from wetware.process.reasons import Exited, ExitReason, Limit, Trapped
+from wetware.wasm.buffers import copy_range
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -136,7 +137,7 @@ class MessageParser:
             end = _HEADER.size + length
             if len(self._buffer) < end:
                 return
-            content = bytes(memoryview(self._buffer)[_HEADER.size : end])
+            content = copy_range(self._buffer, _HEADER.size, end)
             del self._buffer[:end]
             yield kind, content
 

@@ -22,12 +22,12 @@ from collections import deque
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.linux import pidfd_open
 from wetware.errors import LocalError
 from wetware.process.reasons import ExitReason, Trapped
 from wetware.wasm.installation import check_installation_unchanged
 from wetware.wasm.isolation.guest import IsolatedGuest, Worker
 from wetware.wasm.isolation.records import STILL_RUNNING, WORKER_STATUS_RECORD
-from wetware.wasm.linux import pidfd_open
 
 if TYPE_CHECKING:
     from collections.abc import Callable

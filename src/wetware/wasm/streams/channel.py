@@ -22,6 +22,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from wetware.errors import ClosedError, LocalError
+from wetware.wasm.buffers import copy_range
 from wetware.wasm.limits import CHANNEL_BUFFER_BYTES
 from wetware.wasm.wasi.abi import FILETYPE_SOCKET_STREAM
 
@@ -69,7 +70,7 @@ class Reader:
                 chunk = bytes(buffer)
                 buffer.clear()
             else:
-                chunk = bytes(memoryview(buffer)[:limit])
+                chunk = copy_range(buffer, 0, limit)
                 del buffer[:limit]
             callback = None
             if self._on_space is not None and len(buffer) <= CHANNEL_BUFFER_BYTES // 2:

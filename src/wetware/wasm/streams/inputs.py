@@ -21,6 +21,7 @@ import threading
 from typing import TYPE_CHECKING, Final, Protocol
 
 from wetware.errors import BrokenError, ClosedError, LocalError
+from wetware.wasm.buffers import copy_range
 from wetware.wasm.limits import INPUT_BUFFER_BYTES
 from wetware.wasm.wasi.abi import FILETYPE_CHARACTER_DEVICE, FILETYPE_UNKNOWN
 
@@ -187,7 +188,7 @@ class PipeInput:
                     return b""
                 self._waiting = waker
                 return None
-            chunk = bytes(memoryview(self._buffer)[:limit])
+            chunk = copy_range(self._buffer, 0, limit)
             del self._buffer[:limit]
             self._wake_writer()
         return chunk

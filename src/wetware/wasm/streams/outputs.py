@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from wetware.base.lines import lines
 from wetware.errors import LocalError
+from wetware.wasm.buffers import copy_range
 from wetware.wasm.limits import CAPTURE_BUFFER_BYTES, LINE_BUFFER_BYTES
 from wetware.wasm.wasi.abi import FILETYPE_REGULAR, FILETYPE_UNKNOWN
 
@@ -156,7 +157,7 @@ class Capture:
                 content, self._buffer = self._buffer, bytearray()
                 self._start += len(content)
                 return bytes(content)
-            taken = bytes(memoryview(self._buffer)[:limit])
+            taken = copy_range(self._buffer, 0, limit)
             del self._buffer[:limit]
             self._start += limit
             return taken
@@ -183,7 +184,7 @@ class Capture:
                 else:
                     at = min(max(since, self._start), end)
                     begin = at - self._start
-                    content = bytes(memoryview(self._buffer)[begin : begin + limit])
+                    content = copy_range(self._buffer, begin, begin + limit)
                     return at, content, self._ended and at + len(content) == end
             await waiter
 

@@ -19,6 +19,7 @@ import stat
 import time
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.wasm.buffers import copy_range
 from wetware.wasm.component.bytes_as_text import bytes_of, text_of
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import DIRENT_HEADER
@@ -366,7 +367,7 @@ class FileTree:
         if node.kind == abi.FILETYPE_CHARACTER_DEVICE:
             content: bytes = node.content(length)
             return content
-        return bytes(memoryview(node.decoded_content())[offset : offset + length])
+        return copy_range(node.decoded_content(), offset, offset + length)
 
     def write(self, descriptor: int, content: bytes, offset: int) -> int:
         """Write all of the content at an offset, and return its length."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ctypes
+import errno
 import fcntl
 import os
 import platform
@@ -34,6 +35,8 @@ def memfd_create(name: str, *, sealable: bool = False) -> int:
     flags = _MFD_CLOEXEC | (_MFD_ALLOW_SEALING if sealable else 0)
     if hasattr(os, "memfd_create"):
         return os.memfd_create(name, flags)
+    if platform.system() != "Linux":  # the numbers mean other calls there
+        raise OSError(errno.ENOSYS, os.strerror(errno.ENOSYS))
     return _syscall(
         _MEMFD_CREATE_SYSCALLS.get(platform.machine(), -1), name.encode(), flags
     )  # -1 gives ENOSYS
