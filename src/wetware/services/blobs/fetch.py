@@ -182,7 +182,7 @@ class BlobFetcher:
         except asyncio.CancelledError:
             # If `close` cancelled the transfer, the caller must not appear to be cancelled itself.
             caller = asyncio.current_task()
-            if self._closed and caller is not None and not caller.cancelling():
+            if fetch.task.cancelled() and caller is not None and not caller.cancelling():
                 raise ClosedError("cannot fetch the blob: this node is closing") from None
             raise
         finally:
