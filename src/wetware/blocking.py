@@ -27,19 +27,31 @@ CLOSE_TIMEOUT_SECONDS: Final = 5.0
 """How long to wait for the node to shut down when the program exits."""
 
 
+class _BackgroundLoop(asyncio.SelectorEventLoop):
+    """An event loop that can be closed while the program exits."""
+
+    async def shutdown_default_executor(self, timeout: float | None = None) -> None:  # noqa: ASYNC109 - overrides
+        """Do nothing: the default starts a thread, which Python 3.12 forbids in an `atexit` handler.
+
+        By then Python has already joined the executor's threads.
+        """
+
+
 class _BackgroundNode:
     """A node with its own thread and event loop."""
 
     def __init__(self) -> None:
         started: Future[tuple[Node, asyncio.AbstractEventLoop]] = Future()
         self._ended = asyncio.Event()
-        self._thread = threading.Thread(
-            target=asyncio.run, args=(self._serve(started),), name="wetware", daemon=True
-        )
+        self._thread = threading.Thread(target=self._run, args=(started,), name="wetware", daemon=True)
         self._thread.start()
         self.node, self.loop = started.result()
         self.pid = os.getpid()
         self.closed = False
+
+    def _run(self, started: Future[tuple[Node, asyncio.AbstractEventLoop]]) -> None:
+        with asyncio.Runner(loop_factory=_BackgroundLoop) as runner:
+            runner.run(self._serve(started))
 
     async def _serve(self, started: Future[tuple[Node, asyncio.AbstractEventLoop]]) -> None:
         try:

@@ -159,11 +159,12 @@ import sys
 sys.stdout = open('out.txt', 'w')
 print('in file')
 ### pickle and shelve
-import pickle, shelve
+import glob, os, pickle, shelve
 pickle.dump({1: {2}}, open('a.bin', 'wb'), 4)
 print(pickle.load(open('a.bin', 'rb')))
 with shelve.open('kept.db') as s: s['a'] = [1]
 with shelve.open('kept.db') as s: print(s['a'])
+for name in glob.glob('kept.db*'): os.remove(name)  # which files `dbm` creates depends on the Python
 ### links
 import os
 open('a.txt', 'w').write('1')
@@ -364,13 +365,6 @@ GIVEN = {
     "gzip and tar": {"files": CSV},
     "errors": {"files": CSV},
     "standard input": {"stdin": "a\nb\nc\nd\n"},
-    "pickle and shelve": {
-        "differs": {
-            "run": "which files `dbm` makes depends on the Python",
-            "session": "which files `dbm` makes depends on the Python",
-            "ww run": "which files `dbm` makes depends on the Python",
-        }
-    },
     "sorted lines": {"files": {"in.txt": "b\na\nc\n"}},
     "configparser": {"files": {"a.txt": "[s]\na = 1\n"}},
     "a module beside it": {"files": MODULES},
