@@ -119,6 +119,28 @@ def test_one_way_partition_removes_only_the_cut_off_node(seed):
     world.until(world.agree, 15)
 
 
+@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize(
+    ("count", "cut_off", "crashed", "seconds"),
+    [(3, 1, 0, 7), (3, 1, 0, 120), (3, 1, 10, 7), (5, 2, 0, 7), (14, 1, 0, 7)],
+)
+def test_nodes_rejoin_quickly_after_a_partition_heals(seed, count, cut_off, crashed, seconds):
+    """A request to the store waits two seconds for a quorum. Nodes that crashed earlier cause no delay."""
+    world = SimulatedCluster(seed)
+    peers = [world.start(number) for number in range(count + crashed)]
+    world.until(world.agree, 5)
+    for _ in range(crashed):
+        world.crash(peers.pop())
+    world.until(world.agree, 30)
+    world.random.shuffle(peers)
+    world.partition(peers[:cut_off], peers[cut_off:])
+    world.run(seconds + world.random.random())
+    assert world.agree(peers[:cut_off])
+    assert world.agree(peers[cut_off:])
+    world.heal()
+    assert world.until(world.agree, 60) < 1.5 * world.settings.interval
+
+
 @pytest.mark.parametrize("seed", range(5))
 def test_no_member_is_removed_if_only_two_nodes_cannot_reach_each_other(seed):
     """Two nodes cannot reach each other, and indirect probes through the others keep both alive."""
@@ -131,6 +153,15 @@ def test_no_member_is_removed_if_only_two_nodes_cannot_reach_each_other(seed):
     assert any(isinstance(event, Suspected) for _, _, event in world.events)
     assert any(isinstance(event, Recovered) for _, _, event in world.events)
     assert world.agree()
+
+
+def test_only_observers_probe_a_lost_node():
+    world = converged_cluster(1, 30)
+    world.crash(peer_number(7))
+    world.until(world.agree, 10)
+    world.sent.clear()
+    world.run(1)
+    assert 0 < world.sent["Probe"] <= world.settings.observers
 
 
 def test_restart_with_a_clock_set_back_gets_a_higher_epoch():

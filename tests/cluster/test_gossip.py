@@ -7,7 +7,7 @@ from cluster_simulation import FakeGossipSigner
 from heartbeats import beat, peer
 
 from wetware.cluster.core.anti_entropy import BUCKET_COUNT, MAX_MEMBERS_PER_MESSAGE
-from wetware.cluster.core.gossip import Gossip
+from wetware.cluster.core.gossip import MAX_LOST_NODE_PROBES, Gossip
 from wetware.cluster.core.indirect_probes import MAX_INDIRECTLY_PROBED_NODES
 from wetware.cluster.core.messages import (
     MAX_HEARTBEATS_PER_MESSAGE,
@@ -206,6 +206,28 @@ def test_work_caused_by_probe_requests_is_bounded():
         for about in range(1, 40):
             made.receive(peer(n + 100), Probe(peer(about), (1, 5), peer(n + 100)), 1.1)
     assert len(made._indirect_probes) <= MAX_INDIRECTLY_PROBED_NODES * 16
+
+
+def test_lost_node_is_probed_every_interval_until_its_tombstone_expires():
+    made = core(1, settings=Settings(tombstone=30))
+    wait(made, 5)
+    assert peer(1) not in made.table
+    assert sent(wait(made, 10, 5), Probe) == [(peer(1), Probe(peer(1), (1, 5), ME))] * 10
+    wait(made, 25, 15)
+    assert sent(wait(made, 10, 40), Probe) == []
+
+
+def test_node_that_left_gracefully_is_not_probed():
+    made = core(1)
+    made.receive(peer(1), MembershipUpdates(obituaries=(Obituary(peer(1), 1, 5, peer(1)),)), 0.0)
+    assert sent(wait(made, 10), Probe) == []
+
+
+def test_number_of_lost_nodes_probed_per_interval_is_limited():
+    made = core(*range(1, 40))
+    wait(made, 5)
+    assert made.members == []
+    assert len(sent(wait(made, 10, 5), Probe)) == 10 * MAX_LOST_NODE_PROBES
 
 
 def test_number_of_routing_table_entries_and_tombstones_is_limited():

@@ -31,6 +31,8 @@ Invariants:
    members (test_no_member_is_removed_during_a_minute_of_overload).
 8. Sending and forwarding heartbeats follows the machine's clock, because other nodes rely on the timing.
    Everything else follows this node's own, possibly slower, clock.
+9. Observers keep probing a node that was removed without leaving, so it rejoins about one `interval` after
+   the network recovers (test_nodes_rejoin_quickly_after_a_partition_heals).
 
 The named tests are in `tests/cluster/test_gossip.py` and `test_cluster_simulation.py`.
 
@@ -40,6 +42,7 @@ algorithms for replicated database maintenance (1987), for rumours and anti-entr
 
 from __future__ import annotations
 
+from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 from wetware.cluster.core.anti_entropy import are_valid_buckets
@@ -82,6 +85,8 @@ MIN_REPLY_GAP_SECONDS: Final = 0.2
 """The minimum time in seconds between two new heartbeats that are created in reply to probes."""
 MAX_OVERDUE_PROBES: Final = 8
 """The maximum number of overdue nodes probed at once. More probes would only add load to a slow cluster."""
+MAX_LOST_NODE_PROBES: Final = 4
+"""The maximum number of lost nodes probed per interval. The most recently lost ones come first."""
 _OUTCOMES_WITHOUT_CHANGE: Final = frozenset(
     {UpsertOutcome.RENEWED, UpsertOutcome.DUPLICATE, UpsertOutcome.STALE}
 )
@@ -242,6 +247,7 @@ class Gossip:
         if now >= self._next_overdue:
             self._next_overdue = now + settings.interval
             self._probe_overdue_nodes(now)
+            self._probe_lost_nodes()
         if now >= self._next_sync:
             self._next_sync = now + settings.sync * self._random.uniform(0.5, 1.0)
             for peer in self._ring.sample(self._random, 1):
@@ -338,6 +344,18 @@ class Gossip:
             self._send(beat.peer, Probe(beat.peer, beat.version, self.me))
         self._indirect_probes.expire(now)
 
+    def _probe_lost_nodes(self) -> None:
+        """Probe the nodes that were removed without leaving, since they may only be partitioned."""
+        # Only observers probe, or the whole cluster would flood a node at the moment it returns.
+        observed = (
+            (peer, tombstone)
+            for peer, tombstone in self._tombstones.lost_nodes()
+            if self._ring.is_among_successors(peer, self.settings.observers, self.me)
+        )
+        for peer, tombstone in islice(observed, MAX_LOST_NODE_PROBES):
+            # Sending a heartbeat instead would keep a node that can send but not receive in the cluster.
+            self._send(peer, Probe(peer, tombstone.version, self.me))
+
     def _send(self, to: PeerId, message: Message) -> None:
         if to != self.me:
             self._instructions.append(SendMessage(to, message))
@@ -347,7 +365,7 @@ class Gossip:
         return out
 
     def _contact_absent_node(self, now: float) -> None:
-        """Contact a random seed or dead node that is missing from the table, to heal partitions."""
+        """Contact a random seed or removed node, which may have started or become reachable since."""
         self._tombstones.forget(now - self.settings.tombstone)
         absent = [peer for peer in (*self.contacts, *self._tombstones) if peer not in self.table]
         if absent:
@@ -419,7 +437,9 @@ class Gossip:
             self._instructions.append(Updated(peer, restarted=outcome is UpsertOutcome.RESTARTED))
         if self.member_list.record_heartbeat(beat, now - age, now):
             self._instructions.append(Recovered(peer))
-        if spread and outcome is not UpsertOutcome.RENEWED:
+        # Announce a removed node that has answered, or the others would learn of it only by anti-entropy.
+        has_returned = tombstone is not None and sender == peer
+        if (spread or has_returned) and outcome is not UpsertOutcome.RENEWED:
             self._dissemination.forward_change(beat)
         for origin in self._indirect_probes.take_waiters(peer, now):
             self._send(origin, MembershipUpdates(((beat, age),)))

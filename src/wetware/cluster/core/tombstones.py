@@ -61,6 +61,12 @@ class Tombstones:
         tombstone = self._tombstones.get(peer)
         return None if tombstone is None else tombstone.obituary
 
+    def lost_nodes(self) -> Iterator[tuple[PeerId, Tombstone]]:
+        """Yield the nodes that were removed without announcing their departure, most recent first."""
+        for peer, tombstone in reversed(self._tombstones.items()):
+            if tombstone.obituary is None or tombstone.obituary.by != peer:
+                yield peer, tombstone
+
     def add_tombstone(
         self, peer: PeerId, version: tuple[int, int], now: float, obituary: Obituary | None
     ) -> None:
