@@ -125,7 +125,7 @@ def test_partitioned_node_creates_no_second_store(monkeypatch):
         await spare.crash()
         world.part([spare])
         await spare.start()
-        with pytest.raises(BrokenError, match="start them again"):
+        with pytest.raises(BrokenError, match="restart them"):
             await spare.store.commit(write("k", "second"))
         world.parted = set()
         await asyncio.sleep(3)

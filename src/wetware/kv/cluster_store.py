@@ -419,7 +419,7 @@ class ClusterStore:
         if status.voters and living <= len(status.voters) // 2:
             raise NoMajorityError(
                 f"the store has lost its majority: {living} of the {len(status.voters)} nodes that vote "
-                "can be reached, which is not a quorum; restart the others"
+                "can be reached, which is not a quorum; restart the others, or check the network"
             )
 
     async def voters(self) -> list[str | None]:
@@ -439,7 +439,9 @@ class ClusterStore:
         peers = {copy.member: peer for peer, copy in self._neighbours.replicas().items()}
         voters = [peers.get(member) for member in members]
         if voters.count(None) * 2 >= len(voters):  # heartbeats can lag behind Raft
-            raise BrokenError("a majority of the store's voters cannot be reached: start them again")
+            raise BrokenError(
+                "a majority of the store's voters cannot be reached: restart them, or check the network"
+            )
         return voters
 
     # --- the `Engine` interface

@@ -98,7 +98,10 @@ class Operations:
         if best.leader == best.id:
             roles[best.id] = "leader"
         elif not problems:
-            advice = ": start its unreachable voters, or run `ww kv recover`"
+            advice = (
+                ": start its unreachable voters, or check the network; "
+                "run `ww kv recover` only if they are lost for good"
+            )
             if {row.get("member") for row in rows}.issuperset(best.voters):  # a recovery would not help
                 advice = ", although all voters are reachable: see their warnings, or wait for the election"
             problems.append(f"the store has no leader{advice}")
