@@ -4,10 +4,11 @@ import json
 import subprocess
 import sys
 import time
+from functools import partial
 
 import pytest
 from network_namespaces import Network, unavailable_reason
-from node_fleet import finish
+from node_fleet import finish, until
 
 WHY_NOT = unavailable_reason()
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT)]
@@ -55,6 +56,13 @@ def keys(fleet, host):
     return [item["key"] for item in json.loads(done.stdout)["items"]]
 
 
+def all_vote(fleet, host):
+    """Return whether a host's node reaches three voters, one of which is the leader."""
+    done = fleet.ww("kv", "status", "--json", prefix=host.prefix, **home(fleet, host))
+    nodes = json.loads(done.stdout)["nodes"] if done.returncode == 0 else []
+    return sorted(node["role"] for node in nodes if node["reachable"]) == ["leader", "voter", "voter"]
+
+
 def test_partitions_lose_no_acknowledged_write(fleet, network):
     fleet.ww("cluster", "key", "create", code=0)
     hosts = network.add(3)
@@ -66,7 +74,7 @@ def test_partitions_lose_no_acknowledged_write(fleet, network):
     ]
     fleet.meet(nodes)
     fleet.ww("kv", "put", "first", "1", prefix=hosts[0].prefix, code=0, **home(fleet, hosts[0]))
-    time.sleep(10)  # until all three vote
+    until(partial(all_vote, fleet, hosts[0]))
     written, waits = set(), []
     for number, (host, node) in enumerate(zip(hosts, nodes, strict=True)):
         command = [*host.prefix, sys.executable, "-c", WRITER, node.address, f"w{number}"]
@@ -84,7 +92,8 @@ def test_partitions_lose_no_acknowledged_write(fleet, network):
                     other.cut()
                     time.sleep(6)
                     other.mend()
-                    assert keys(fleet, other)  # it is back, and has caught up
+                    until(partial(all_vote, fleet, other))
+                    assert keys(fleet, other)
         finally:
             code, out, errors = finish(writer)
         assert code == 0, errors
