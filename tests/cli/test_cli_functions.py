@@ -92,5 +92,6 @@ def test_no_function_is_lost_when_nodes_are_killed(fleet, count, pause):
         nodes[at] = fleet.start("--data", place)
     found = dict(line.split(" ", 1) for line in answering.communicate(timeout=1800)[0].splitlines())
     assert found == {f"f{number}": f"{1000 * number + 32} exited with code 0" for number in range(count)}
+    fleet.meet(nodes)  # the last node has no quorum until it has found the others
     shown = json.loads(fleet.ww("work", "logs", "functions", "f7", "--json", code=0).stdout)
     assert shown["stdout"] == "added 7000\n"

@@ -6,6 +6,7 @@ import signal
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from node_fleet import WAIT_SECONDS, until
+from store_voters import wait_for_three_voters
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, pytest.mark.timeout(8 * WAIT_SECONDS)]
 
@@ -36,6 +37,7 @@ def test_replicas_are_replaced_when_their_nodes_fail(fleet, tmp_path):
         b"0: 0 1: 1 2: 2".split()
     )
 
+    wait_for_three_voters(fleet, nodes[0])
     for how in (signal.SIGKILL, signal.SIGSTOP):
         at = next(at for at, node in enumerate(nodes) if node.peer in nodes_of(fleet, "waiters"))
         gone = nodes[at].peer
@@ -44,9 +46,9 @@ def test_replicas_are_replaced_when_their_nodes_fail(fleet, tmp_path):
         until(lambda: service(fleet, "waiters")["ready"] == 3)
         if how == signal.SIGKILL:
             nodes[at] = fleet.start("--data", places[at])
-            fleet.meet(nodes)
         else:
             nodes[at].process.send_signal(signal.SIGCONT)
+        wait_for_three_voters(fleet, *nodes)  # the next command may connect to any of them
 
     failed = fleet.ww("service", "update", "waiters", str(broken), code=1)
     assert b"rolled back: exited with code 1" in failed.stderr

@@ -15,18 +15,7 @@ from wetware.services.pubsub.topic import join, router_of
 async def test_subscription_continues_after_its_node_is_lost(tmp_path):
     """Each message is published on the subscriber's node, because subscriptions can be slow to propagate."""
     one, two = [await StartedNode.start(tmp_path) for _ in range(2)]
-    command = await asyncio.create_subprocess_exec(
-        *(sys.executable, "-c", START, "cluster", "subscribe", "news", "--count", "2"),
-        *("--peer", str(one.address)),
-        stdout=asyncio.subprocess.PIPE,
-        stderr=asyncio.subprocess.PIPE,
-        env={
-            **os.environ,
-            "PYTHONPATH": str(SOURCE),
-            "WW_RUNTIME": str(tmp_path / "run"),
-            "WW_DATA": str(tmp_path / "data"),
-        },
-    )
+    command = None
     try:
         runtime = RuntimeDirectory(tmp_path / "run")
         async with (
@@ -36,6 +25,20 @@ async def test_subscription_continues_after_its_node_is_lost(tmp_path):
         ):
             while len(await first.nodes()) < 2:  # noqa: ASYNC110 - nobody tells a client
                 await asyncio.sleep(0.05)
+            # Started only now, so that it learns the second node's address when it logs in.
+            command = await asyncio.create_subprocess_exec(
+                *(sys.executable, "-c", START, "cluster", "subscribe", "news", "--count", "2"),
+                *("--peer", str(one.address)),
+                stdout=asyncio.subprocess.PIPE,
+                stderr=asyncio.subprocess.PIPE,
+                env={
+                    **os.environ,
+                    "PYTHONPATH": str(SOURCE),
+                    "WW_RUNTIME": str(tmp_path / "run"),
+                    "WW_DATA": str(tmp_path / "data"),
+                    "WW_TIMEOUT": str(WAIT_SECONDS),
+                },
+            )
             assert b"subscribed to news" in await command.stderr.readline()
             await (await join(router_of(first.session), "news")).publish(b"before")
             assert await command.stdout.readline() == b"before\n"
@@ -47,6 +50,7 @@ async def test_subscription_continues_after_its_node_is_lost(tmp_path):
     finally:
         for node in (one, two):
             await node.end()
-        if command.returncode is None:
-            command.kill()
-        await command.communicate()
+        if command is not None:
+            if command.returncode is None:
+                command.kill()
+            await command.communicate()

@@ -8,6 +8,7 @@ import time
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from node_fleet import EXAMPLES, WAIT_SECONDS
+from store_voters import wait_for_three_voters
 
 pytestmark = PYTHON_GUESTS
 
@@ -84,6 +85,7 @@ def test_no_job_is_lost_when_nodes_are_killed(fleet):
         nodes[at].kill()
         time.sleep(3)
         nodes[at] = fleet.start("--data", place)
+    fleet.meet(nodes)  # the last node has no quorum until it has found the others
     found = dict(line.split() for line in python(fleet, READ, cap=900))
     assert found == {str(number): str(2 * number) for number in range(2000)}
 
@@ -96,7 +98,7 @@ def test_pipeline_completes_after_its_client_exits_and_nodes_die(fleet):
     nodes += [fleet.start() for _ in range(2)]
     fleet.meet(nodes)
     fleet.ww("kv", "put", "a", "b", code=0)
-    time.sleep(8)  # until three nodes have a replica of the store
+    wait_for_three_voters(fleet, nodes[0])
     assert pipeline(fleet, "600", "--leave") == []
     time.sleep(2)
     nodes[1].kill()

@@ -6,12 +6,15 @@ import signal
 import urllib.error
 import urllib.request
 from collections import Counter
+from functools import partial
 
 import pytest
+from cluster_of_nodes import until
 from guests_fixtures import PYTHON_GUESTS
 from started_nodes import StartedNode, started
 
 from wetware import Node, Serve
+from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError, RemoteError
 
 pytestmark = PYTHON_GUESTS
@@ -104,6 +107,9 @@ async def test_a_rolling_restart_loses_no_request(tmp_path, fresh):
             nodes[number] = await StartedNode.start(tmp_path, "--meta", f"n={number}", *words)
             stack.push_async_callback(nodes[number].end)
             await asyncio.sleep(3)  # an operator waits between nodes, too
+            # The client must learn the new address before the only other node stops. `client.nodes()` would
+            # refresh the addresses, and so hide a client that does not do that by itself.
+            await until(partial(client._search.has_address, PeerId.parse(nodes[number].peer)))
             seen = len(answers)
             while len(answers) < seen + 20:
                 assert not [task.result() for task in asking if task.done()]
