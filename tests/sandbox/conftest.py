@@ -1,8 +1,14 @@
-"""A node, shared by the tests of a file."""
+"""Fixtures that the sandbox tests share."""
 
 import pytest
 
 from wetware import Node
+
+
+@pytest.fixture
+def patient(monkeypatch):
+    """Give interruptions as much time as a loaded machine needs."""
+    monkeypatch.setattr("wetware.sandbox.interpreter.INTERRUPT_GRACE_SECONDS", 6.0)
 
 
 @pytest.fixture

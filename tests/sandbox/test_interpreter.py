@@ -14,12 +14,6 @@ from wetware.sandbox import interpreter as module
 pytestmark = PYTHON_GUESTS
 
 
-@pytest.fixture
-def patient(monkeypatch):
-    """Give interruptions as much time as a loaded machine needs."""
-    monkeypatch.setattr(module, "INTERRUPT_GRACE_SECONDS", 6.0)
-
-
 async def test_variables_and_files_persist_between_snippets(node):
     async with node.interpreter(values={"a": 1}, files={"f": "1"}) as python:
         assert (await python.run("x = a")).value is None

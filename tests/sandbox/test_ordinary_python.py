@@ -4,7 +4,6 @@ import asyncio
 import signal
 import subprocess
 import sys
-import time
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -71,20 +70,19 @@ async def test_output_streams_while_the_snippet_computes(node):
 
 
 def ended(source, *, interrupt=False):
-    """Run a host program, and return its exit code, output, and seconds from its last line to exit."""
+    """Run a host program, and return its exit code and output."""
     child = subprocess.Popen([sys.executable, "-c", source], stdout=subprocess.PIPE, text=True)
     said = child.stdout.readline()
-    begun = time.monotonic()
     if interrupt:
         child.send_signal(signal.SIGINT)
     said += child.communicate(timeout=60)[0]
-    return child.returncode, said, time.monotonic() - begun
+    return child.returncode, said
 
 
 def test_host_program_exits_promptly_after_running_snippets():
-    code, _, seconds = ended("import wetware\nfor n in range(3): wetware.run(str(n))\nprint()")
-    assert code == 0
-    assert seconds < 5  # the timeout for closing its node
+    """A program that waited for the timeout for closing its node would exceed the timeout of `ended`."""
+    setup = "import wetware.blocking\nwetware.blocking.CLOSE_TIMEOUT_SECONDS = 120\n"
+    assert ended(f"{setup}for n in range(3): wetware.run(str(n))\nprint(flush=True)")[0] == 0
 
 
 def test_ctrl_c_ends_a_program_that_waits_for_a_snippet():
@@ -95,7 +93,7 @@ def test_ctrl_c_ends_a_program_that_waits_for_a_snippet():
 def test_snippet_can_run_from_an_atexit_handler():
     last = "lambda: print(wetware.run('6 * 7').value)"
     source = f"import atexit, wetware\natexit.register({last})\nwetware.run('1')"
-    assert ended(source)[:2] == (0, "42\n")
+    assert ended(source) == (0, "42\n")
 
 
 async def test_thread_pool_module_can_be_preimported(node):

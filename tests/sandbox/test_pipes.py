@@ -72,7 +72,7 @@ async def test_pipe_behaves_as_on_linux(node, name):
     assert (result.ok, result.value) == (True, native["seen"]), result.stderr
 
 
-async def test_interrupted_read_leaves_the_pipe_usable(node):
+async def test_interrupted_read_leaves_the_pipe_usable(node, patient):
     async with node.interpreter() as python:
         await python.run(PRELUDE)
         assert not (await python.run("os.read(reader, 1)", timeout=0.1)).ok

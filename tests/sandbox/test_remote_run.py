@@ -50,7 +50,7 @@ async def test_cancellation_kills_the_remote_process(there):
         await asyncio.sleep(0.001)
 
 
-async def test_remote_interpreter_keeps_state_after_a_timeout(there):
+async def test_remote_interpreter_keeps_state_after_a_timeout(there, patient):
     async with there.interpreter() as python:
         await python.run("x = 1")
         assert (await python.run("while True: x += 1", timeout=0.2)).reason.kind == "limit"

@@ -311,16 +311,16 @@ async def test_damaged_or_forged_saved_session_does_not_harm_the_node(node, tmp_
         await python.run("x = 1")
         saved = await python.save()
 
-    async def go_on(cid):
+    async def go_on(cid, **options):
         async with node.interpreter(start=cid) as python:
-            return await python.run("x", timeout=2)
+            return await python.run("x", **options)
 
     copy = await node.blobs.save(saved.cid, tmp_path / "copy")
     assert (await go_on(await node.blobs.put(copy))).value == 1
     pages = copy / "pages" / "0"
     content = pages.read_bytes()
     pages.write_bytes(random.Random(1).randbytes(len(content)))
-    result = await go_on(await node.blobs.put(copy))
+    result = await go_on(await node.blobs.put(copy), timeout=2)  # it may loop forever
     assert not result.ok, "it has run in a memory of random bytes"
     pages.write_bytes(content[:PAGE_BYTES])
     with pytest.raises(InvalidSessionError, match="not a saved session, or it is corrupt"):

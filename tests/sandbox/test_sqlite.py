@@ -66,7 +66,7 @@ db.execute("create index i on t(time(x, 'localtime'))")"""
 
 
 @pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])
-async def test_interpreter_survives_a_timeout_during_a_long_wait_for_a_lock(node, isolation):
+async def test_interpreter_survives_a_timeout_during_a_long_wait_for_a_lock(node, patient, isolation):
     async with node.interpreter(isolation=isolation) as python:
         await python.run(LOCKED)
         assert not (await python.run("waiter.execute('insert into t values (2)')", timeout=0.2)).ok

@@ -223,7 +223,7 @@ async def test_process_ends_if_its_threads_deadlock_or_one_of_them_calls_os_exit
 # --- sessions ---
 @pytest.mark.slow
 @BOTH_WAYS
-async def test_threads_keep_running_between_snippets(node, where):
+async def test_threads_keep_running_between_snippets(node, patient, where):
     source = """
 stop = False
 def chatter():

@@ -13,10 +13,12 @@ from wetware.work.access import NodeAccess
 from wetware.work.core.replicas import Version
 from wetware.work.services import Service, services
 
+READY_AFTER = "wetware.work.node.replica_runner.READY_AFTER_SECONDS"
+
 
 @pytest.fixture
 async def node(tmp_path, monkeypatch):
-    monkeypatch.setattr("wetware.work.node.replica_runner.READY_AFTER_SECONDS", 0.05)
+    monkeypatch.setattr(READY_AFTER, 0.05)
     monkeypatch.setattr("wetware.work.node.replica_runner.BALANCING_DELAY_SECONDS", 0.01)
     monkeypatch.setattr("wetware.work.core.replicas.FIRST_RESTART_DELAY_SECONDS", 0.01)
     where = {"ns": "services", "runtime": RuntimeDirectory(tmp_path / "run")}
@@ -52,7 +54,8 @@ async def test_service_can_be_run_updated_scaled_and_removed(node):
         await service.state()
 
 
-async def test_service_reports_why_its_replicas_are_not_ready(node):
+async def test_service_reports_why_its_replicas_are_not_ready(node, monkeypatch):
+    monkeypatch.setattr(READY_AFTER, 3600.0)  # or a replica that exits slowly would count as ready
     service = await node.service("leavers")
     await service.run(EXIT_7)
     with pytest.raises(RemoteError, match=r"replica 0 has exited . times in a row: exited with code 7"):
@@ -72,9 +75,11 @@ async def test_update_that_fixes_a_crash_loop_skips_the_backoff(node, monkeypatc
     monkeypatch.setattr("wetware.work.core.replicas.MAX_RESTART_DELAY_SECONDS", 3600.0)
     monkeypatch.setattr("wetware.work.services.MAX_CONSECUTIVE_EXITS", 1)
     service = await node.service("mail")
-    await service.run(EXIT_7)
-    with pytest.raises(RemoteError):
-        await service.ready()
+    with monkeypatch.context() as patch:
+        patch.setattr(READY_AFTER, 3600.0)  # or a replica that exits slowly would count as ready
+        await service.run(EXIT_7)
+        with pytest.raises(RemoteError):
+            await service.ready()
     await service.update(SLEEP)
     assert [(copy.ends, copy.why) for copy in (await service.ready()).copies] == [(0, "")]
 
