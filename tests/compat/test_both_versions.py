@@ -15,7 +15,9 @@ from versions import LATEST_FIRST, ROOT, TIMEOUT_SECONDS, NodeProcess, checkout_
 
 from wetware import connect
 from wetware.capnp.rpc.vat import Vat
+from wetware.cli.kv_members import read_status
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.kv import store_of
 from wetware.raft.node import RaftClient
 from wetware.schema.raft_capnp import Raft, Role
 
@@ -141,14 +143,19 @@ def test_store_survives_restarting_nodes_with_the_other_version(trees, tmp_path)
             words = ["--data", tmp_path / str(number), "--listen", "127.0.0.1:0", "--no-multicast"]
             return stack.enter_context(NodeProcess(env[versions[number]], *words))
 
+        def settle():
+            current = next(nodes[number] for number in versions if versions[number] == "today")
+            asyncio.run(all_vote(tmp_path, current.address))
+
         nodes = {number: start(number) for number in versions}
         for number in versions:
             for user in trees:
                 ww(env[user], "kv", "put", f"{number}/{user}", number, "--peer", nodes[number].address)
-            asyncio.run(all_vote(tmp_path, nodes[number].address))
+            settle()
             assert nodes[number].stop() == 0
             versions[number] = {"before": "today", "today": "before"}[versions[number]]
             nodes[number] = start(number)
+            settle()
         for node in nodes.values():
             for user in trees:
                 items = json.loads(ww(env[user], "kv", "ls", "--json", "--peer", node.address))["items"]
@@ -159,17 +166,17 @@ def test_store_survives_restarting_nodes_with_the_other_version(trees, tmp_path)
 
 
 async def all_vote(folder, address):
-    """Wait until three nodes have a non-empty replica of the store, and then until they are voters."""
+    """Wait until three nodes are voters, and each has applied the log. Only a current node reports this."""
     async with (
         asyncio.timeout(TIMEOUT_SECONDS),
         connect([address], runtime=RuntimeDirectory(folder / "run")) as client,
     ):
         while True:
-            said = [entry for record in await client.nodes() for entry in record.heartbeat.meta]
-            if sum(entry.startswith("ww.store=") and entry.endswith(".full") for entry in said) == 3:
-                break
+            rows = (await read_status(store_of(client.session))).nodes
+            roles = sorted(row["role"] for row in rows if row["reachable"] and not row["lag"])
+            if roles == ["leader", "voter", "voter"]:
+                return
             await asyncio.sleep(0.1)
-    await asyncio.sleep(3)
 
 
 @contextlib.contextmanager

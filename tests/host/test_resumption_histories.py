@@ -110,4 +110,4 @@ async def test_two_surviving_members_elect_a_leader(tmp_path, seed):
         history.part()
         await history.agree(b"at last")
         for member in members:
-            assert await member.raft.get(b"x") == b"at last"
+            assert await member.raft.get(b"x", timeout=TIMEOUT_SECONDS) == b"at last"

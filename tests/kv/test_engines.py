@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from wetware.errors import LimitError, LocalError, RemoteError
-from wetware.kv import CompactedError, Event
+from wetware.kv import CompactedError, Event, Store
 
 
 async def first(events, count):
@@ -85,11 +85,18 @@ async def test_watch_yields_each_change_in_order(store):
     assert await first(store.watch("a/", since=two), 3) == events_seen[2:]
 
 
-async def test_watch_starts_at_the_current_revision_by_default(store):
+async def test_watch_starts_at_the_current_revision_by_default(store, monkeypatch):
+    changes, started = Store.changes, asyncio.Event()
+
+    def report_start(*arguments):
+        started.set()
+        return changes(*arguments)
+
+    monkeypatch.setattr(Store, "changes", report_start)
     await store.put("a", "before")
     events = store.watch("a")
     next_event = asyncio.create_task(anext(events))
-    await asyncio.sleep(0.2)
+    await started.wait()
     version = await store.put("a", "after")
     assert await next_event == Event("a", b"after", version)
     await events.aclose()

@@ -56,8 +56,14 @@ async def test_store_keeps_working_when_the_etcd_member_in_use_freezes(tmp_path)
             since = await engine.put("colour", b"green")
             assert await watch == ([("colour", b"green", since)], since)
             process.send_signal(signal.SIGCONT)
-            async with engine_at(etcd.address(member)) as thawed:
-                await thawed.get([])
+            await wait_until_healthy(etcd, member)
+
+
+async def wait_until_healthy(etcd, endpoint):
+    """Wait until a member serves reads. After a fault, it fails them until it has found the leader."""
+    async with engine_at(etcd.address(endpoint)) as single:
+        while not await succeeds(single.get([])):  # noqa: ASYNC110 - it recovers by itself
+            await asyncio.sleep(0.1)
 
 
 async def is_leader(engine, member):
@@ -72,9 +78,7 @@ async def fail_over(etcd, fault, *, leader):
     """Fail the member in use, and return the seconds until a write succeeds."""
     while True:
         for endpoint in etcd.endpoints:  # each member must be healthy, and the right one in use
-            async with engine_at(etcd.address(endpoint)) as single:
-                while not await succeeds(single.get([])):  # noqa: ASYNC110 - it recovers by itself
-                    await asyncio.sleep(0.1)
+            await wait_until_healthy(etcd, endpoint)
         async with engine_at(etcd.address(*random.sample(etcd.endpoints, 3))) as engine:
             try:
                 since = await engine.put("colour", b"blue")

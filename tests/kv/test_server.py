@@ -36,8 +36,7 @@ async def test_handle_can_be_restricted_but_not_widened(store):
     for write in (reader.put("1", "x"), reader.delete("1"), reader.narrowed().put("1", "x")):
         with pytest.raises(RemoteError, match="may not write"):
             await write
-    event = asyncio.create_task(anext(reader.watch()))
-    await asyncio.sleep(0.05)
+    event = asyncio.create_task(anext(reader.watch(since=await reader.revision())))
     await store.put("a/b/1", "y")
     assert (await event)[:2] == ("1", b"y")
 

@@ -346,7 +346,7 @@ async def test_client_without_reachable_members_times_out(tmp_path):
 async def test_put_without_a_majority_raises_outcome_unknown(tmp_path):
     async with site_of(tmp_path, 1, 2) as site:
         client = site.client(1, 2, timeout=1.0)
-        await client.put(b"a", b"1")
+        await client.put(b"a", b"1", timeout=60)
         await site.kill(2)
         with pytest.raises(OutcomeUnknownError):
             await client.put(b"a", b"2")
