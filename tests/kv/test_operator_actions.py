@@ -82,6 +82,51 @@ def test_node_whose_disk_was_replaced_or_rolled_back_rejoins_as_a_new_member(mon
     simulated(monkeypatch, 1, 3, run)
 
 
+@pytest.mark.parametrize("machine", ["same", "new"])
+def test_another_node_can_be_stopped_as_soon_as_a_replacement_is_ready(monkeypatch, machine):
+    """The replacement votes before the old member is removed. Meanwhile, the quorum is three of four."""
+
+    async def run(world):
+        a, b, c = world.hosts
+        await put(a, "first")
+        await settle(world)
+        if machine == "new":
+            await b.crash()
+            b = world.named["new"] = Host(world, "new")
+            world.hosts.append(b)
+        await restart(b, (None, {}))
+        async with asyncio.timeout(60):
+            while await b.store.not_ready_reason():  # noqa: ASYNC110 - as a readiness probe does
+                await asyncio.sleep(0.05)
+        await c.crash()
+        assert await keys(b) == {"first"}
+
+    simulated(monkeypatch, 1, 3, run)
+
+
+@pytest.mark.slow
+def test_restarted_voter_is_ready_while_one_of_four_voters_is_down(monkeypatch):
+    """It replaces no one, and would otherwise receive no traffic until the missing voter is removed."""
+
+    async def run(world):
+        await put(world.hosts[0], "first")
+        await settle(world, 60, voters=5)
+        restarted, down, retired, *_ = [host for host in world.hosts if host.store.own.is_voter]
+        member = retired.store.replica_state.member
+        for host in (*(host for host in world.hosts if not host.store.own.is_voter), retired):
+            await host.crash()
+        await asyncio.sleep(5)
+        await restarted.store.service.operations.remove(member)
+        await settle(world, voters=4)
+        await down.crash()
+        await restart(restarted)
+        await asyncio.sleep(10)
+        assert len(restarted.store.own.engine.node.status().voters) == 4
+        assert await restarted.store.not_ready_reason() == ""
+
+    simulated(monkeypatch, 1, 7, run)
+
+
 @pytest.mark.slow
 def test_replica_with_writes_that_the_store_lacks_is_quarantined_and_reported(monkeypatch, caplog):
     async def run(world):

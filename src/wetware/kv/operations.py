@@ -36,6 +36,7 @@ class Operations:
         self._store = store
         self._neighbours = neighbours
         self._ready_member_id: int | None = None
+        self._member_id_at_start = (store.replica_state or ReplicaState()).member
 
     def report(self) -> dict[str, Any]:
         """Return a description of this node's replica, as the response to `Member.report`."""
@@ -232,6 +233,13 @@ class Operations:
             # A replica that has failed is reopened periodically, and meanwhile others serve the read.
             if own.engine is None or own.engine.keyspace.revision < revision:
                 return "this node's replica of the store has not caught up"
+            # A replacement votes before the lost voter is removed. Until then, the quorum is one larger, so
+            # stopping another node would lose it.
+            voters = list(own.engine.node.status().voters)
+            unreachable = {row.get("member") for row in rows if not row["reachable"]}
+            is_new_member = copy.member != self._member_id_at_start
+            if is_new_member and len(voters) % 2 == 0 and not unreachable.isdisjoint(voters):
+                return "the store has not yet removed the unreachable voter that this node replaces"
             if not await self._store.blobs.wait_caught_up():
                 return "this node is fetching the blobs that the store references"
         else:
