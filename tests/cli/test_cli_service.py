@@ -48,7 +48,8 @@ def test_replicas_are_replaced_when_their_nodes_fail(fleet, tmp_path):
             nodes[at] = fleet.start("--data", places[at])
         else:
             nodes[at].process.send_signal(signal.SIGCONT)
-        wait_for_three_voters(fleet, *nodes)  # the next command may connect to any of them
+        for node in nodes:  # the next command may connect to any of them
+            wait_for_three_voters(fleet, node)
 
     failed = fleet.ww("service", "update", "waiters", str(broken), code=1)
     assert b"rolled back: exited with code 1" in failed.stderr

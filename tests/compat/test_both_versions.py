@@ -11,11 +11,11 @@ import sys
 from pathlib import Path
 
 import pytest
+from store_voters import until_three_vote
 from versions import LATEST_FIRST, ROOT, TIMEOUT_SECONDS, NodeProcess, checkout_or_skip, environment, ww
 
 from wetware import connect
 from wetware.capnp.rpc.vat import Vat
-from wetware.cli.kv_members import read_status
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.kv import store_of
 from wetware.raft.node import RaftClient
@@ -171,12 +171,7 @@ async def all_vote(folder, address):
         asyncio.timeout(TIMEOUT_SECONDS),
         connect([address], runtime=RuntimeDirectory(folder / "run")) as client,
     ):
-        while True:
-            rows = (await read_status(store_of(client.session))).nodes
-            roles = sorted(row["role"] for row in rows if row["reachable"] and not row["lag"])
-            if roles == ["leader", "voter", "voter"]:
-                return
-            await asyncio.sleep(0.1)
+        await until_three_vote(store_of(client.session))
 
 
 @contextlib.contextmanager

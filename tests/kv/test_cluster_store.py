@@ -7,9 +7,9 @@ import pytest
 from etcd_server import HAS_ETCD, etcd_server
 from started_nodes import StartedNode
 from store_nodes import Nodes
+from store_voters import until_three_vote
 
 from wetware import Cluster, Node, connect
-from wetware.cli.kv_members import read_status
 from wetware.cli.metrics import metrics_server
 from wetware.cluster.net.addresses import Address
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
@@ -241,23 +241,11 @@ async def test_leases_of_a_killed_node_end_immediately(tmp_path):
         lease = await stores[0].lease(1000).__aenter__()
         version = await stores[0].put("held", "x", lease=lease)
         gone = asyncio.create_task(anext(stores[1].watch("held", since=version)))
-        await _all_vote(stores[1], version)
+        await until_three_vote(stores[1], version)
         started[0].process.kill()
         async with asyncio.timeout(60):
             assert (await gone)[:2] == ("held", None)
         assert (await stores[2].get("a")).value == b"1"
-
-
-async def _all_vote(store, version):
-    """Wait until three nodes are voters, and each has applied the log, including the write of `version`."""
-    async with asyncio.timeout(60):
-        while True:
-            rows = (await read_status(store)).nodes
-            voters = [row for row in rows if row["role"] in ("leader", "voter")]
-            has_leader = any(row["role"] == "leader" for row in voters)
-            if has_leader and sum(row["revision"] >= version and not row["lag"] for row in voters) == 3:
-                return
-            await asyncio.sleep(0.05)
 
 
 @pytest.mark.slow

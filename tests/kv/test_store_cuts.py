@@ -1,14 +1,15 @@
 """A store on three hosts that are partitioned in turn while a client writes."""
 
 import json
+import math
 import subprocess
 import sys
 import time
-from functools import partial
 
 import pytest
 from network_namespaces import Network, unavailable_reason
-from node_fleet import finish, until
+from node_fleet import finish
+from store_voters import wait_for_three_voters
 
 WHY_NOT = unavailable_reason()
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT)]
@@ -56,13 +57,6 @@ def keys(fleet, host):
     return [item["key"] for item in json.loads(done.stdout)["items"]]
 
 
-def all_vote(fleet, host):
-    """Return whether a host's node reaches three voters, one of which is the leader."""
-    done = fleet.ww("kv", "status", "--json", prefix=host.prefix, **home(fleet, host))
-    nodes = json.loads(done.stdout)["nodes"] if done.returncode == 0 else []
-    return sorted(node["role"] for node in nodes if node["reachable"]) == ["leader", "voter", "voter"]
-
-
 def test_partitions_lose_no_acknowledged_write(fleet, network):
     fleet.ww("cluster", "key", "create", code=0)
     hosts = network.add(3)
@@ -74,7 +68,7 @@ def test_partitions_lose_no_acknowledged_write(fleet, network):
     ]
     fleet.meet(nodes)
     fleet.ww("kv", "put", "first", "1", prefix=hosts[0].prefix, code=0, **home(fleet, hosts[0]))
-    until(partial(all_vote, fleet, hosts[0]))
+    wait_for_three_voters(fleet, nodes[0], prefix=hosts[0].prefix, **home(fleet, hosts[0]))
     written, waits = set(), []
     for number, (host, node) in enumerate(zip(hosts, nodes, strict=True)):
         command = [*host.prefix, sys.executable, "-c", WRITER, node.address, f"w{number}"]
@@ -86,13 +80,15 @@ def test_partitions_lose_no_acknowledged_write(fleet, network):
             stderr=subprocess.PIPE,
         )
         try:
-            for other in hosts:
+            for other, other_node in zip(hosts, nodes, strict=True):
                 if other is not host:
                     time.sleep(2)
                     other.cut()
                     time.sleep(6)
                     other.mend()
-                    until(partial(all_vote, fleet, other))
+                    # Followers always lag behind the busy writer. The read shows that this one catches up.
+                    where = {"prefix": other.prefix, **home(fleet, other)}
+                    wait_for_three_voters(fleet, other_node, max_lag=math.inf, **where)
                     assert keys(fleet, other)
         finally:
             code, out, errors = finish(writer)
