@@ -141,6 +141,69 @@ def test_partitioned_node_creates_no_second_store(monkeypatch):
     simulated(monkeypatch, 1, 4, run)
 
 
+async def isolate_spare(world):
+    """Write a key, and partition the node that has no replica from the others. Return that node."""
+    await world.hosts[0].store.commit(write("k", "first"))
+    await world.until(lambda: sum(host.store.own.is_voter for host in world.hosts) == 3)
+    spare = next(host for host in world.hosts if host.disk.saved is None)
+    await spare.store.get(["k"])
+    world.part([spare])
+    await asyncio.sleep(5)
+    return spare
+
+
+def test_partitioned_spare_reports_that_the_store_is_unreachable(monkeypatch):
+    async def run(world):
+        spare = await isolate_spare(world)
+        status = await spare.store.service.operations.status()
+        assert status["store"] == spare.disk.last_store_id()
+        [problem] = status["problems"]
+        assert "check the network" in problem
+        assert await spare.store.not_ready_reason() == problem
+        world.parted = set()
+        await asyncio.sleep(3)
+        assert (await spare.store.service.operations.status())["problems"] == []
+        assert await spare.store.not_ready_reason() == ""
+
+    simulated(monkeypatch, 1, 4, run)
+
+
+def test_empty_recovery_on_a_partitioned_spare_does_not_replace_the_store(monkeypatch):
+    async def run(world):
+        spare = await isolate_spare(world)
+        voter = next(host for host in world.hosts if host is not spare)
+        await spare.store.recover()
+        world.parted = set()
+        await asyncio.sleep(10)
+        with pytest.raises(LocalError, match="two stores"):
+            await voter.store.get(["k"])
+        await spare.crash()
+        await asyncio.sleep(5)
+        assert (await voter.store.get(["k"]))[0][0].value == b"first"
+
+    simulated(monkeypatch, 1, 4, run)
+
+
+def test_status_lists_a_voter_once_right_after_it_is_partitioned(monkeypatch):
+    """Its heartbeat has not expired yet, but it does not respond."""
+
+    async def run(world):
+        await world.hosts[0].store.commit(write("k"))
+        await world.until(lambda: all(host.store.own.is_voter for host in world.hosts))
+        await asyncio.sleep(1)
+        leader = next(host for host in world.hosts if host.store.own.engine.node.member.is_leader())
+        lost = next(host for host in world.hosts if host is not leader)
+        world.part([lost])
+        lost.cut(leader.me)
+        leader.cut(lost.me)
+        rows = (await leader.store.service.operations.status())["nodes"]
+        assert [(row["role"], row["reachable"]) for row in rows if row["peer"] == lost.me] == [
+            ("voter", False)
+        ]
+
+    simulated(monkeypatch, 1, 3, run)
+
+
 @pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in (1, 2))])
 def test_store_stays_usable_if_its_first_request_is_a_read(monkeypatch, seed):
     async def run(world):

@@ -82,8 +82,9 @@ def test_node_whose_disk_was_replaced_or_rolled_back_rejoins_as_a_new_member(mon
     simulated(monkeypatch, 1, 3, run)
 
 
+@pytest.mark.parametrize("seed", [5, 6, *(pytest.param(n, marks=pytest.mark.slow) for n in range(7, 40))])
 @pytest.mark.parametrize("machine", ["same", "new"])
-def test_another_node_can_be_stopped_as_soon_as_a_replacement_is_ready(monkeypatch, machine):
+def test_another_node_can_be_stopped_as_soon_as_a_replacement_is_ready(monkeypatch, machine, seed):
     """The replacement votes before the old member is removed. Meanwhile, the quorum is three of four."""
 
     async def run(world):
@@ -97,11 +98,11 @@ def test_another_node_can_be_stopped_as_soon_as_a_replacement_is_ready(monkeypat
         await restart(b, (None, {}))
         async with asyncio.timeout(60):
             while await b.store.not_ready_reason():  # noqa: ASYNC110 - as a readiness probe does
-                await asyncio.sleep(0.05)
+                await asyncio.sleep(0.005)
         await c.crash()
         assert await keys(b) == {"first"}
 
-    simulated(monkeypatch, 1, 3, run)
+    simulated(monkeypatch, seed, 3, run)
 
 
 @pytest.mark.slow

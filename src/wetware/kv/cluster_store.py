@@ -310,6 +310,7 @@ class ClusterStore:
             discovery_settled = neighbours.discovery_settled()
             copies = neighbours.replicas()
             try:
+                self.own.check_known_store_is_reachable(copies)
                 route = choose_route(neighbours.me, copies)
                 self.own.record_cluster_store_id(copies)
             except BrokenError as error:

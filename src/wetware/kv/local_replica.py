@@ -60,6 +60,7 @@ class LocalReplica:
         divergences: the number of replicas that were moved to a backup directory because their history may
             have diverged from the store's history.
         abandoned_revision: the highest revision that such a replica may have issued; see `fencing.py`.
+        known_store_id: the id of the last store with data that this node has used; empty if there is none.
     """
 
     def __init__(self, data: Path | None) -> None:
@@ -73,7 +74,7 @@ class LocalReplica:
         self._closed_state = ReplicaState()
         self._directory = None if data is None else ReplicaDirectory(data)
         self._identity: Identity | None = None
-        self._known_store = "" if self._directory is None else self._directory.last_store_id()
+        self.known_store_id = "" if self._directory is None else self._directory.last_store_id()
         self._open_lock = asyncio.Lock()  # without it, two concurrent calls would create two stores
         self._neighbours: StoreNeighbours | None = None
         self._leader_task: asyncio.Task[None] | None = None
@@ -154,24 +155,21 @@ class LocalReplica:
         """Record the id of the cluster's store, so that this node never creates a second store.
 
         Without the record, that could happen during a network partition.
-
-        Raises:
-            BrokenError: no node with a replica of the known store is reachable.
         """
         stores = {copy.store for copy in copies.values() if copy.store and not copy.empty}
-        if stores and self._known_store not in stores:
-            self._known_store = min(stores)
+        if stores and self.known_store_id not in stores:
+            self.known_store_id = min(stores)
             if self._directory is not None:
-                self._directory.save_store_id(self._known_store)
-        elif not stores and all(copy.store != self._known_store for copy in copies.values()):
-            # Empty replicas count too: after a start, a replica reports data until it has applied its log.
-            self._check_no_known_store()
+                self._directory.save_store_id(self.known_store_id)
 
-    def _check_no_known_store(self) -> None:
-        if self._known_store:
+    def check_known_store_is_reachable(self, copies: Mapping[str, ReplicaState]) -> None:
+        """Raise `BrokenError` if this node has used a store, and `copies` has no replica to use instead."""
+        known = self.known_store_id
+        # Empty replicas count too: after a start, a replica reports data until it has applied its log.
+        if known and all(copy.empty and copy.store != known for copy in copies.values()):
             raise BrokenError(
-                f"no node with a replica of the store {self._known_store[:8]} is reachable: start them "
-                "again or, if they are lost for good, create an empty store with `ww kv recover`"
+                f"no node with a replica of the store {known[:8]} is reachable: restart them, or check the "
+                "network; only if they are lost for good, create an empty store with `ww kv recover`"
             )
 
     # --- opening and replacing
@@ -194,7 +192,7 @@ class LocalReplica:
                 if identity is None:
                     if had_replica:  # it was set aside while this call waited: do not create a second store
                         raise BrokenError("this node is rejoining the store: try again")
-                    self._check_no_known_store()
+                    self.check_known_store_is_reachable({})
                     identity = Identity(new_store_id(), new_member_id(), founder=True)
                     self._directory.create(identity)
                 await self._open(identity)
@@ -269,9 +267,14 @@ class LocalReplica:
         """
         async with self._open_lock:
             engine, old = self.engine, self._identity
-            if self._directory is None or (old is None and not self._known_store):
+            if self._directory is None or (old is None and not self.known_store_id):
                 raise LocalError("no reachable node has a replica of the store: start a node with a replica")
             await self.close()
+            previous = self.known_store_id if old is None else old.store
+            # An empty store replaces no other. Otherwise a recovery on a partitioned spare would make the
+            # healthy replicas set their data aside once the partition heals.
+            is_successor = old is not None or bool(content)
+            replaced = (*self.replaced_store_ids, previous) if is_successor else ()
             if not content and engine is not None:
                 engine.keyspace.skip_revisions(
                     VERSIONS_SKIPPED_ON_RESTORE
@@ -280,13 +283,12 @@ class LocalReplica:
             content = content or encode_initial_snapshot(
                 State(VERSIONS_SKIPPED_ON_RESTORE, 0, {}, {}, (VERSIONS_SKIPPED_ON_RESTORE, []))
             )
-            replaced = (self._known_store,) if old is None else (*old.replaced, old.store)
             identity = Identity(new_store_id(), new_member_id(), founder=True, replaced=replaced)
             self._directory.create(identity)
             self._directory.save_store_id("")
-            self._known_store = ""
+            self.known_store_id = ""
             await self._open(identity, content)
-        log.warning("the store %s was replaced by the new store %s", replaced[-1][:8], identity.store[:8])
+        log.warning("the store %s was replaced by the new store %s", previous[:8], identity.store[:8])
         return identity.store
 
     async def create_replica(self, store: str) -> int:

@@ -49,6 +49,8 @@ class Operations:
         """Return a node's row in the status report, and its Raft status if it has a replica."""
         copy, raft, report = self._neighbours.replicas().get(peer), None, None
         row = {"peer": peer, "name": self._neighbours.name(peer), "role": "spare", "reachable": False}
+        if copy is not None and copy.store:  # otherwise a voter that does not respond would be listed twice
+            row["member"] = copy.member
         with contextlib.suppress(WetwareError, TimeoutError):
             async with asyncio.timeout(REPORT_TIMEOUT_SECONDS):
                 try:
@@ -63,7 +65,6 @@ class Operations:
                     raise
                 row["reachable"] = True
                 if copy is not None and copy.store:
-                    row["member"] = copy.member
                     raft = (await (await self._neighbours.replica_connector(peer).raft()).status()).status
                 report = await member.report()  # last: earlier versions do not have it
         if report is not None:
@@ -77,11 +78,12 @@ class Operations:
         if copy is not None and copy.store == ETCD_STORE_ID:
             return await self._etcd_status()
         copies, problems = neighbours.replicas(), list[str]()
-        if copies:
-            try:
+        try:
+            self._store.own.check_known_store_is_reachable(copies)
+            if copies:
                 choose_route(neighbours.me, copies)
-            except WetwareError as error:
-                problems.append(str(error))
+        except WetwareError as error:
+            problems.append(str(error))
         # Nodes without a replica are listed only if they have a problem.
         everyone = await asyncio.gather(*map(self._query, sorted({*copies, *neighbours.admitted_peers()})))
         answers = [(row, raft) for row, raft in everyone if row["peer"] in copies or row.get("problems")]
@@ -93,7 +95,7 @@ class Operations:
                 row["problems"] = [each for each in row.get("problems", ()) if "ww kv recover" not in each]
         known = [(row, raft) for row, raft in answers if raft is not None]
         if not known:
-            return {"nodes": rows, "problems": problems}
+            return {"store": self._store.own.known_store_id, "nodes": rows, "problems": problems}
         first, best = max(known, key=lambda it: (it[1].leader == it[1].id, it[1].term, it[1].committed))
         roles = dict.fromkeys(best.learners, "learner") | dict.fromkeys(best.voters, "voter")
         if best.leader == best.id:
@@ -103,7 +105,8 @@ class Operations:
                 ": start its unreachable voters, or check the network; "
                 "run `ww kv recover` only if they are lost for good"
             )
-            if {row.get("member") for row in rows}.issuperset(best.voters):  # a recovery would not help
+            reachable = {row.get("member") for row in rows if row.get("reachable")}
+            if reachable.issuperset(best.voters):  # a recovery would not help
                 advice = ", although all voters are reachable: see their warnings, or wait for the election"
             problems.append(f"the store has no leader{advice}")
         for row, raft in answers:
@@ -221,6 +224,7 @@ class Operations:
             async with asyncio.timeout(READY_TIMEOUT_SECONDS):
                 while not self._neighbours.discovery_settled():  # noqa: ASYNC110 - there is no event for it
                     await asyncio.sleep(0.05)
+                own.check_known_store_is_reachable(self._neighbours.replicas())
                 if not self._store.exists:
                     return ""
                 revision = (await self._store.get(()))[1]
@@ -229,31 +233,35 @@ class Operations:
             return "this node's replica of the store has not caught up"
         except WetwareError as error:
             return str(error)
-        if own.is_voter:
-            # A replica that has failed is reopened periodically, and meanwhile others serve the read.
-            if own.engine is None or own.engine.keyspace.revision < revision:
-                return "this node's replica of the store has not caught up"
-            # A replacement votes before the lost voter is removed. Until then, the quorum is one larger, so
-            # stopping another node would lose it.
-            voters = list(own.engine.node.status().voters)
-            unreachable = {row.get("member") for row in rows if not row["reachable"]}
-            is_new_member = copy.member != self._member_id_at_start
-            if is_new_member and len(voters) % 2 == 0 and not unreachable.isdisjoint(voters):
-                return "the store has not yet removed the unreachable voter that this node replaces"
-            if not await self._store.blobs.wait_caught_up():
-                return "this node is fetching the blobs that the store references"
+        member = (own.state or copy).member  # the node may have joined the store meanwhile
+        voters = [row["member"] for row in rows if row["role"] in ("leader", "voter")]
+        lost = {row["member"] for row in rows if "member" in row and not row["reachable"]}
+        if own.is_voter or member in voters:  # the leader knows of a promotion before this node does
+            if reason := await self._voter_not_ready_reason(revision, lost):
+                return reason
         else:
             copies = self._neighbours.replicas()
-            voters = [row["member"] for row in rows if row["role"] in ("leader", "voter")]
             learners = [row["member"] for row in rows if row["role"] == "learner"]
-            lost = {
-                row["member"]: VOTER_LOST_AFTER_SECONDS
-                for row in rows
-                if "member" in row and not row["reachable"]
-            }
             store = next((each.store for each in copies.values() if each.member in voters), "")
-            change = next_change(store, voters, learners, copies, lost)
+            silent = dict.fromkeys(lost, VOTER_LOST_AFTER_SECONDS)
+            change = next_change(store, voters, learners, copies, silent)
             if change is not None and change.goal != "gone":
                 return "this node is joining the store"
-        self._ready_member_id = copy.member
+        self._ready_member_id = member
+        return ""
+
+    async def _voter_not_ready_reason(self, revision: int, unreachable: set[int]) -> str:
+        """Return why this voter is not ready, given the store's revision and its unreachable members."""
+        own = self._store.own
+        # A replica that has failed is reopened periodically, and meanwhile others serve the read.
+        if own.engine is None or not own.is_voter or own.engine.keyspace.revision < revision:
+            return "this node's replica of the store has not caught up"
+        # A replacement votes before the lost voter is removed. Until then, the quorum is one larger, so
+        # stopping another node would lose it.
+        status = own.engine.node.status()
+        is_new_member = status.id != self._member_id_at_start
+        if is_new_member and len(status.voters) % 2 == 0 and not unreachable.isdisjoint(status.voters):
+            return "the store has not yet removed the unreachable voter that this node replaces"
+        if not await self._store.blobs.wait_caught_up():
+            return "this node is fetching the blobs that the store references"
         return ""

@@ -113,7 +113,8 @@ async def _handshake(
             said = await caller.read(REPLY_BYTES)
     except TimeoutError:
         raise UnreachableError(
-            f"{address} accepted the connection but sent no handshake: it is not a wetware node"
+            f"{address} accepted the connection but sent no handshake: it is frozen or overloaded, or it is "
+            "not a wetware node"
         ) from None
     except EOFError:
         if caller.total < CHALLENGE_BYTES:
