@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
-from wetware.errors import BrokenError, ClosedError
+from wetware.errors import BrokenError, ClosedError, OutcomeUnknownError
 from wetware.kv.client import event_from_message, item_from_message
 from wetware.kv.core.entries import (
     encode_commit_entry,
@@ -19,7 +19,7 @@ from wetware.kv.core.entries import (
     outcome_of,
 )
 from wetware.kv.core.transaction import CompactedError
-from wetware.raft.node import RaftClient
+from wetware.raft.node import RaftClient, SessionExpiredError
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable, Sequence
@@ -95,7 +95,14 @@ class RemoteEngine:
 
     # --- writes
     async def _commit_log_entry(self, entry: bytes) -> Committed:
-        return outcome_of(await self._client.put(b"", entry))
+        try:
+            return outcome_of(await self._client.put(b"", entry))
+        except SessionExpiredError:
+            # The session is closed when the set of replicas changes. This error is a `RemoteError`, which
+            # tells the store's callers that nothing was written, but an earlier attempt may have succeeded.
+            raise OutcomeUnknownError(
+                "the session with the store ended before the response arrived"
+            ) from None
 
     async def commit(self, transaction: Transaction) -> Committed:
         """See `Engine.commit`."""
