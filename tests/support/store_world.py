@@ -352,6 +352,9 @@ class World:
                     note(given, None)
             except OutcomeUnknownError:
                 note(given, None, called, known=False)
+            except asyncio.CancelledError:  # another client may have seen the write already
+                note(given, None, called, known=False)
+                raise
             except WetwareError:
                 if not host.up or host.store is not store:  # it has crashed meanwhile
                     note(given, None, called, known=False)
