@@ -63,9 +63,9 @@ def test_replica_of_an_empty_or_superseded_store_is_dropped_when_another_store_i
 
 
 def test_routing_a_request_fails_if_two_different_stores_have_data():
-    copies = {"anna": full("s1"), "bert": full("s2")}
+    copies = {"anna": full("s1"), "bert": full("s2"), "cleo": full("s2", 2)}
     for peer in copies:
-        with pytest.raises(TwoStoresError, match=r"s1 \(on anna\) and s2 \(on bert\)"):
+        with pytest.raises(TwoStoresError, match=r"s1 \(on anna\) and s2 \(on bert, cleo\)"):
             choose_route(peer, copies)
     assert choose_route("bert", {"anna": ReplicaState("s1", 1), "bert": full("s2")}) == ReplicaRoute("here")
 

@@ -123,9 +123,10 @@ def choose_route(me: str, copies: Mapping[str, ReplicaState]) -> ReplicaRoute:
         raise LocalError(
             "other nodes of this cluster use etcd for the store: start this one with the same --store"
         )
-    full = {copy.store: peer for peer, copy in sorted(copies.items(), reverse=True) if not copy.empty}
+    full = {copy.store for copy in copies.values() if not copy.empty}
     if len(full) > 1:
-        stores = " and ".join(f"{store[:8]} (on {peer})" for store, peer in sorted(full.items()))
+        nodes = {store: sorted(peer for peer in copies if copies[peer].store == store) for store in full}
+        stores = " and ".join(f"{store[:8]} (on {', '.join(nodes[store])})" for store in sorted(full))
         raise TwoStoresError(
             f"the cluster has two stores with data, {stores}, and rejects all calls until one is left: "
             "stop the nodes of one store, and restart them with another --data"
