@@ -107,7 +107,7 @@ def test_another_node_can_be_stopped_as_soon_as_a_replacement_is_ready(monkeypat
 
 @pytest.mark.slow
 def test_restarted_voter_is_ready_while_one_of_four_voters_is_down(monkeypatch):
-    """It replaces no one, and would otherwise receive no traffic until the missing voter is removed."""
+    """Only a new member waits for a voter's removal. A restarted one must keep receiving traffic."""
 
     async def run(world):
         await put(world.hosts[0], "first")
