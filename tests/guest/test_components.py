@@ -1,6 +1,5 @@
 """WASI 0.2 command components run on fibers, and can be killed, paused and limited like core modules."""
 
-import asyncio
 import contextlib
 import errno
 import random
@@ -9,6 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 from channel_host import until
+from pausing import check_pause_and_resume
 
 from wetware import Limits, NotRunnableError
 from wetware.errors import LimitError
@@ -131,14 +131,7 @@ async def test_component_can_be_killed_in_any_state(node, command, mode):
 async def test_paused_component_uses_no_cpu(node, command):
     process = await node.spawn(command, args=["spin"], stdout="capture")
     await process.stdout.read(8)
-    process.pause()
-    await until(lambda: process.info().state == "paused")
-    await until(lambda: process.fiber.state == "parked")  # it runs until the end of its slice
-    used = process.info().cpu
-    await asyncio.sleep(0.02)
-    assert process.info().cpu == used
-    process.resume()
-    await until(lambda: process.info().cpu > used)
+    await check_pause_and_resume(process)
     process.kill()
     assert await process.monitor() == Killed()
 

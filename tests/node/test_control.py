@@ -22,6 +22,7 @@ from node_guests import (
     settled,
     until,
 )
+from pausing import check_pause_and_resume
 
 from wetware import Node
 from wetware.errors import BrokenError, ClosedError, LocalError
@@ -167,15 +168,7 @@ async def test_many_spinning_processes_can_be_killed_at_once(node):
 async def test_busy_loop_can_be_paused_and_resumed(node):
     process = await node.spawn(SPIN)
     await settled(process, "running")
-    process.pause()
-    assert process.info().state == "paused"
-    await settled(process, "paused")
-    await until(lambda: process.fiber.state == "parked")
-    used = process.info().cpu
-    await responsive(200)
-    assert process.info().cpu == used
-    process.resume()
-    await until(lambda: process.info().cpu > used)
+    await check_pause_and_resume(process)
     process.kill()
     await process.wait()
 

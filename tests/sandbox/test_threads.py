@@ -5,6 +5,7 @@ import urllib.request
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from pausing import check_pause_and_resume
 from threaded_programs import PRELUDE, PROGRAMS
 
 from wetware import Limits, Node, Serve
@@ -202,14 +203,7 @@ async def test_pause_and_kill_act_on_all_threads(node, tmp_path, where):
     path.write_text(f"{PRELUDE}{SPIN}start(spin); start(time.sleep, 1e6); start(lambda: (print(1), spin()))")
     process = await node.spawn(path, stdout="capture", **where)
     assert await process.stdout.read(1) == b"1"
-    await process.pause()
-    if not where:  # an isolated process is stopped by the kernel
-        while process.fiber.state != "parked":  # noqa: ASYNC110 - the scheduler reports nothing
-            await asyncio.sleep(0.001)
-        used = process.fiber.cpu_ns
-        await asyncio.sleep(0.02)
-        assert process.fiber.cpu_ns == used
-    await process.resume()
+    await check_pause_and_resume(process)
     process.kill()
     assert await process.monitor() == Killed()
 
