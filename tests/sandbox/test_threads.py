@@ -290,7 +290,9 @@ await begin("name", function, [], {}, 0.02)"""
     async with node.interpreter() as python:
         report = (await python.run(PRELUDE + source)).value
         assert (report["rests"], report["stays"]) == (False, ["the thread ThreadPoolExecutor-0_0"])
-        report = (await python.run("stop.set()\nawait go_on({}, 200)")).value
+        # Poll, as a node does: the worker may become idle only after the event loop has blocked.
+        resume = "stop.set()\nwhile not (report := await go_on({}, 0.02))['rests']: pass\nreport"
+        report = (await python.run(resume)).value
         assert (report["rests"], report["stays"], list(report["asks"])) == (True, [], ["1"])
         await python.save()
 
