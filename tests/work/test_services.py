@@ -6,11 +6,13 @@ import pytest
 from memory_cluster import EXIT_7, SLEEP, WAIT_SECONDS
 
 from wetware import Cluster, Node
+from wetware.client.remote_process import RemoteProcess
 from wetware.cluster.keys.identity import PeerId
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import LocalError, RemoteError
 from wetware.work.access import NodeAccess
 from wetware.work.core.replicas import Version
+from wetware.work.node.replica_runner import ReplicaRunner
 from wetware.work.services import Service, services
 
 READY_AFTER = "wetware.work.node.replica_runner.READY_AFTER_SECONDS"
@@ -26,13 +28,21 @@ async def node(tmp_path, monkeypatch):
         yield node
 
 
-async def test_service_can_be_run_updated_scaled_and_removed(node):
+async def test_service_can_be_run_updated_scaled_and_removed(node, monkeypatch):
+    wait_until_ready = ReplicaRunner._wait_until_ready
+
+    async def ready_unless_exiting(process):
+        if not any(each.pid == process.pid and "exit" not in each.args for each in node.ps()):
+            await asyncio.Event().wait()  # or a replica that exits slowly would count as ready
+        return await wait_until_ready(process)
+
+    monkeypatch.setattr(ReplicaRunner, "_wait_until_ready", staticmethod(ready_unless_exiting))
     service = await node.service("sleepers")
     await service.run(SLEEP, replicas=2)
     await service.run(SLEEP, copies=2)  # the same, with the argument's former name
     state = await service.ready()
     assert (state.ready, str(state), {copy.version for copy in state.copies}) == (2, "ready", {1})
-    await service.update(EXIT_7)
+    await service.update(EXIT_7, args=["exit"])
     with pytest.raises(RemoteError, match="version 2 was rolled back: exited with code 7"):
         await service.ready()
     await service.scale(3)
@@ -52,6 +62,27 @@ async def test_service_can_be_run_updated_scaled_and_removed(node):
         await asyncio.sleep(0.01)
     with pytest.raises(LocalError, match="no service"):
         await service.state()
+
+
+async def test_update_starts_a_replica_only_after_its_predecessor_has_exited(node, monkeypatch):
+    kill, start, running_at_start = RemoteProcess.kill, ReplicaRunner._start, []
+
+    async def slow_kill(process):
+        if (local := node.find(process.pid)) is not None:
+            asyncio.get_running_loop().call_later(0.1, local.kill)
+
+    async def recording_start(*arguments):
+        running_at_start.extend(node.ps())
+        monkeypatch.setattr(RemoteProcess, "kill", kill)
+        return await start(*arguments)
+
+    service = await node.service("singleton")
+    await service.run(SLEEP)
+    await service.ready()
+    monkeypatch.setattr(RemoteProcess, "kill", slow_kill)
+    monkeypatch.setattr(ReplicaRunner, "_start", recording_start)
+    await service.update(SLEEP)
+    assert ((await service.ready()).version, running_at_start) == (2, [])
 
 
 async def test_service_reports_why_its_replicas_are_not_ready(node, monkeypatch):
@@ -141,3 +172,14 @@ async def test_service_bundles_the_packages_declared_in_its_script_header(node, 
     assert Version.read((await service._records())["version/1"][0]).source == b"bundled"
     await service.update(program, fetch_packages=False)
     assert fetched == [program.read_bytes()]
+
+
+async def test_node_stops_following_the_records_of_work_when_it_leaves_its_cluster(tmp_path):
+    def is_following():
+        return any(task.get_name() == "index of work" for task in asyncio.all_tasks())
+
+    async with Node(data=tmp_path / "data") as node:
+        async with Cluster(node, runtime=RuntimeDirectory(tmp_path / "run")):
+            await node.features.work.metrics()
+            assert is_following()
+        assert not is_following()

@@ -139,7 +139,7 @@ class WorkExtension(Extension):
             try:
                 working.cancel()
                 await asyncio.wait([working])
-                if (follower := self.__dict__.pop("follower", None)) is not None:
+                if (follower := self.__dict__.pop("index_follower", None)) is not None:
                     await follower.close()
             finally:
                 sealing.cancel()

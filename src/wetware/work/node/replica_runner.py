@@ -355,7 +355,8 @@ class ReplicaRunner(TaskRunner[Replica]):
         if step is Step.REPLACE and known.placement == Placement(wanted, place.key_as_int):
             if wanted not in known.versions or not known.versions[wanted].max_surge:
                 await _drain(process)
-                await process.kill()  # first: the successor of a singleton must not overlap with it
+                await process.kill()
+                await process.monitor()  # `kill` does not wait, and a singleton's runs must not overlap
                 await self._release_for_replacement(place, run, wanted)
                 return True
             twin = str(place._replace(key=str(alternate_replica_slot(place.key_as_int))))
