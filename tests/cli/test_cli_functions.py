@@ -51,11 +51,12 @@ async def main():
         while True:
             try:
                 if await answer_all(client.functions):
+                    results = [done async for done in client.functions.results()]
                     break
             except BrokenError:  # a majority is about to come back
                 pass
             await asyncio.sleep(0.5)
-        async for done in client.functions.results():
+        for done in results:
             print(done.key, done.value, done.reason, flush=True)
 
 asyncio.run(main())

@@ -33,9 +33,9 @@ def test_replicas_are_replaced_when_their_nodes_fail(fleet, tmp_path):
     fleet.ww("service", "run", "waiters", "--replicas", "3", str(program), code=0)
     # Spreading over nodes depends on timing here, so tests/work/test_schedule.py checks it with a fake clock.
     assert service(fleet, "waiters")["ready"] == 3
-    assert sorted(fleet.ww("service", "logs", "waiters", code=0).stdout.split()) == sorted(
-        b"0: 0 1: 1 2: 2".split()
-    )
+    # A replica counts as ready after a fixed time, whether or not it has printed its line.
+    lines = [b"0: 0", b"1: 1", b"2: 2"]
+    until(lambda: sorted(fleet.ww("service", "logs", "waiters", code=0).stdout.splitlines()) == lines)
 
     wait_for_three_voters(fleet, nodes[0])
     for how in (signal.SIGKILL, signal.SIGSTOP):

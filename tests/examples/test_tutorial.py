@@ -3,13 +3,13 @@
 import os
 import re
 import shlex
-import socket
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
+from ports import reserve_port
 
 ROOT = Path(__file__).parents[2]
 CENTRAL = ROOT / "examples" / "crawler_central"
@@ -24,16 +24,10 @@ def test_tutorial_files_match_the_example():
         assert content == (CENTRAL / name).read_text(encoding="utf-8"), name
 
 
-@pytest.fixture
-def port():
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        return str(server.getsockname()[1])
-
-
 @pytest.mark.timeout(400)  # the first Python guest builds the interpreter
 @NEEDS_PYTHON_GUESTS
 @pytest.mark.slow
-def test_tutorial_commands_give_the_documented_output(tmp_path, port):
+def test_tutorial_commands_give_the_documented_output(tmp_path):
     programs = tmp_path / "bin"
     programs.mkdir()
     for name, words in {"python": [], "ww": ["-c", "from wetware.cli.main import main; main()"]}.items():
@@ -43,8 +37,10 @@ def test_tutorial_commands_give_the_documented_output(tmp_path, port):
     for name, content in FILES.items():
         (tmp_path / name).write_text(content, encoding="utf-8")
     setup, *commands = COMMANDS
-    typed = [setup.splitlines()[-1], *commands]
-    script = "trap 'kill $(jobs -p); wait' EXIT\n" + "\n".join(typed).replace("8080", port)
+    # The site starts in the background, and a script does not give it the time that a reader does.
+    wait_for_site = "until (: </dev/tcp/127.0.0.1/8080) 2>/dev/null; do kill -0 $!; sleep 0.05; done"
+    typed = [setup.splitlines()[-1], wait_for_site, *commands]
+    script = "trap 'kill $(jobs -p); wait' EXIT\n" + "\n".join(typed).replace("8080", str(reserve_port()))
     kept = {name: value for name, value in os.environ.items() if name[:3] != "WW_" or name == "WW_CACHE"}
     done = subprocess.run(
         ["bash", "-eu", "-c", script],

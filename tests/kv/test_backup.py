@@ -216,6 +216,7 @@ async def test_the_runbook_for_moving_to_etcd_works(tmp_path):
     async with etcd_server(tmp_path / "etcd") as port:
         env = {**os.environ, "ETCD": f"etcd://127.0.0.1:{port}"}
         env |= {"WW_RUNTIME": str(tmp_path / "run"), "WW_DATA": str(tmp_path / "home")}
+        env["WW_TIMEOUT"] = "60s"  # a busy machine must not fail the test
         env["PATH"] = os.pathsep.join([str(Path(sys.executable).parent), env["PATH"]])
         command = ["bash", "-ec", f"{before}\n{runbook}\n{after}"]
         done = await asyncio.to_thread(subprocess.run, command, cwd=tmp_path, env=env, capture_output=True)

@@ -56,7 +56,7 @@ async def test_all_nodes_share_one_store(nodes):
     stores = await nodes.start("anna", "bert", "cleo")
     [guest] = await nodes.start("dora", data=False)
     versions = await asyncio.gather(*(store.put(f"a/{n}", "x") for n, store in enumerate((*stores, guest))))
-    assert sorted(versions) == [1, 2, 3, 4]
+    assert len(set(versions)) == 4  # not always consecutive: the nodes' own records use versions too
     await nodes.voters("anna", "bert", "cleo")
     for store in (*stores, guest):
         assert [item.version async for item in store.items("a/")] == versions

@@ -47,15 +47,15 @@ async def test_store_keeps_working_when_the_etcd_member_in_use_freezes(tmp_path)
             watch = asyncio.ensure_future(engine.events("colour", since))
             await asyncio.sleep(0.2)
             member = engine.keys.connection.current.endpoint
-            process = etcd.processes[etcd.endpoints.index(member)]
-            process.send_signal(signal.SIGSTOP)
+            index = etcd.endpoints.index(member)
+            etcd.freeze(index)
             with pytest.raises(OutcomeUnknownError):
                 await engine.put("unknown")
             assert (await engine.get(["held"]))[0][0].lease == lease
             assert engine.keys.connection.current.endpoint != member
             since = await engine.put("colour", b"green")
             assert await watch == ([("colour", b"green", since)], since)
-            process.send_signal(signal.SIGCONT)
+            etcd.processes[index].send_signal(signal.SIGCONT)
             await wait_until_healthy(etcd, member)
 
 
@@ -92,7 +92,7 @@ async def fail_over(etcd, fault, *, leader):
             await asyncio.sleep(random.uniform(0.1, 0.6))  # any phase of the probe interval
             started = time.monotonic()
             if fault == "frozen":
-                etcd.processes[index].send_signal(signal.SIGSTOP)
+                etcd.freeze(index)
             else:
                 etcd.isolated.add(index)
             while not await succeeds(engine.put("colour", b"green")):

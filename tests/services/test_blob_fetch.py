@@ -109,7 +109,9 @@ def content(fetcher, blob):
     return {path: fetcher.store.read(blob.cid, path, 0, 1 << 30) for path in FILES}
 
 
-async def test_blob_is_fetched_from_several_holders(blob, fetcher):
+async def test_blob_is_fetched_from_several_holders(blob, fetcher, monkeypatch):
+    # A chunk that is written slowly would be requested from a second holder.
+    monkeypatch.setattr("wetware.services.blobs.core.download.HEDGE_DELAY_SECONDS", WAIT_SECONDS)
     holders, told = [Kept(blob) for _ in range(3)], []
     fetcher.peers = Others(*holders, None, Nothing(blob))
     await fetcher.fetch(blob.cid, on_progress=lambda *how: told.append(how), pin=fetcher.store.pin)

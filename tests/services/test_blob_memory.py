@@ -1,13 +1,28 @@
 """Large files transfer in constant memory, and a killed node resumes its transfer."""
 
 import random
+import signal
+import sys
 from pathlib import Path
 
 import pytest
-from node_fleet import WAIT_SECONDS, Fleet, until
+from node_fleet import START, WAIT_SECONDS, Fleet, NodeProcess
 
 GROWTH = 120 << 20
 """Allowed growth of a node's memory in bytes, for any file size. About 30 chunks are in flight."""
+
+DYING = f"""
+import os, signal
+from wetware.services.blobs.incoming import IncomingBlob
+
+def write_and_die(*arguments, write=IncomingBlob.write):
+    write(*arguments)
+    os.kill(os.getpid(), signal.SIGKILL)
+
+IncomingBlob.write = write_and_die
+{START}
+"""
+"""A `ww` that dies after it has written its first chunks. A kill from outside could miss the transfer."""
 
 
 def write_large(path, size):
@@ -61,21 +76,14 @@ def test_memory_used_for_a_blob_transfer_does_not_grow_with_the_blob_size(fleet,
 def test_node_that_was_killed_during_a_transfer_completes_it_after_a_restart(fleet, tmp_path):
     """The node is killed with SIGKILL during a transfer, and fetches the rest after a restart."""
     large = write_large(tmp_path / "large", 64 << 20)
-    one, two = start(fleet, "a"), start(fleet, "b")
+    one = start(fleet, "a")
+    two = NodeProcess([sys.executable, "-c", DYING, "start", "--json", "--data", tmp_path / "b"], fleet.env)
+    fleet.nodes.append(two)
     fleet.meet([one, two])
     cid = fleet.ww("blob", "put", "--on", one.short, large, code=0).stdout.decode().strip()
-    getting = fleet.command("blob", "pin", cid, "--on", two.short)
+    fleet.ww("blob", "pin", cid, "--on", two.short, code=1)
+    assert two.process.wait(timeout=WAIT_SECONDS) == -signal.SIGKILL
     incoming = tmp_path / "b" / "blobs" / "incoming"
-
-    def begun():
-        found = [path for path in incoming.glob("*/*") if path.name not in {"manifest", "room"}]
-        # A name with a leading dot is a temporary file: it holds no content, and can vanish at any moment.
-        return any(path.stat().st_blocks for path in found if not path.name.startswith("."))
-
-    until(begun)
-    two.kill()
-    assert getting.wait(timeout=WAIT_SECONDS) == 1
-    getting.communicate()
     assert list(incoming.iterdir())
     again = start(fleet, "b")
     fleet.meet([one, again])

@@ -3,26 +3,24 @@
 import asyncio
 import contextlib
 import importlib.util
+import os
 import shutil
-import socket
+import signal
 from functools import partial
 from typing import NamedTuple
 
+import pytest
 from certificates import make_certificate
+from ports import reserve_port
 
 ETCD = shutil.which("etcd")
 HAS_ETCD = ETCD is not None and importlib.util.find_spec("aetcd") is not None
 
 
-def free_port():
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        return server.getsockname()[1]
-
-
 @contextlib.asynccontextmanager
 async def etcd_server(folder, *words, scheme="http"):
     """Run etcd with its data in a folder, and yield the client port."""
-    port, peers = free_port(), free_port()
+    port, peers = reserve_port(), reserve_port()
     mine = f"{scheme}://127.0.0.1:{port}"
     process = await asyncio.create_subprocess_exec(
         *(ETCD, "--data-dir", str(folder), "--log-level", "error", "--unsafe-no-fsync"),
@@ -62,6 +60,11 @@ class EtcdCluster(NamedTuple):
         """Return the address for `--store`; by default with all members."""
         return f"etcd://{user}:pw@{','.join(endpoints or self.endpoints)}{self.files}"
 
+    def freeze(self, index):
+        """Stop a member with SIGSTOP. Its threads keep serving until one of them has handled the signal."""
+        self.processes[index].send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, self.processes[index].pid, os.WSTOPPED)
+
 
 @contextlib.asynccontextmanager
 async def etcd_cluster(folder, *, token_ttl="1h", proxied=False):
@@ -70,9 +73,7 @@ async def etcd_cluster(folder, *, token_ttl="1h", proxied=False):
     for path, content in zip((certificate, key), make_certificate("localhost"), strict=True):
         path.write_bytes(content)
     secret.write_text("a key for tests")
-    ports = set()
-    while len(ports) < 6:
-        ports.add(free_port())
+    ports = [reserve_port() for _ in range(6)]
     peers = {name: f"http://127.0.0.1:{ports.pop()}" for name in "abc"}
     cluster = EtcdCluster([], [f"localhost:{port}" for port in ports], f"?ca={certificate}", set())
     listening, proxies = dict(peers), _PeerProxies(cluster.isolated)
@@ -149,10 +150,12 @@ async def _enable_logins(endpoints, certificate):
 
     options = [("grpc.max_reconnect_backoff_ms", 200), ("grpc.initial_reconnect_backoff_ms", 100)]
     async with contextlib.AsyncExitStack() as stack, asyncio.timeout(60):
+        members = []
         for endpoint in endpoints:
             channel = grpc.aio.secure_channel(endpoint, grpc.ssl_channel_credentials(certificate), options)
             await stack.enter_async_context(channel)
-            await rpc.KVStub(channel).Range(rpc.RangeRequest(key=b"x"), wait_for_ready=True)
+            members.append(rpc.KVStub(channel))
+            await members[-1].Range(rpc.RangeRequest(key=b"x"), wait_for_ready=True)
         auth = rpc.AuthStub(channel)
         for user in ("root", "ada"):
             await auth.UserAdd(rpc.AuthUserAddRequest(name=user, password="pw"))
@@ -161,4 +164,6 @@ async def _enable_logins(endpoints, certificate):
         rights = rpc.Permission(permType=rpc.Permission.READWRITE, key=b"wetware/", range_end=b"wetware0")
         await auth.RoleGrantPermission(rpc.AuthRoleGrantPermissionRequest(name="ada", perm=rights))
         await auth.AuthEnable(rpc.AuthEnableRequest())
-        await asyncio.sleep(0.3)  # the other members apply it with their next heartbeat
+        for member in members:  # a linearizable read waits until the member has applied the change
+            with pytest.raises(grpc.aio.AioRpcError, match="user name is empty"):
+                await member.Range(rpc.RangeRequest(key=b"x"))

@@ -235,8 +235,7 @@ async def test_function_whose_state_cannot_be_saved_keeps_running_and_can_still_
     with monkeypatch.context() as patch:
         patch.setattr(Session, "save_provisionally", full)
         await functions.start(CLEANUP, name="f")
-        state = await _state(functions, "f", lambda state: state.stays)
-        assert "the disk is nearly full" in state.stays[0]
+        await _state(functions, "f", lambda state: "the disk is nearly full" in str(state.stays))
     await functions.answer("f/1")
     await _state(functions, "f", lambda state: state.state == "waiting" and "/2" in str(state.asks))
     assert await functions.cancel("f", "unknown") == 1
@@ -261,7 +260,7 @@ async def test_function_that_cannot_be_suspended_reports_the_source_line_where_i
         (await functions.wait("stuck")).reason
     )
     await functions.start(napping, name="nap")
-    state = await _state(functions, "nap", lambda state: state.stays)
+    state = await _state(functions, "nap", lambda state: state.stays and state.lines)
     assert state.lines == ("line 4 of napping: time.sleep(8)  # noqa: ASYNC251 - that is the test",)
     assert (await functions.wait("nap")).ok
     await functions.start(napping, name="again")
