@@ -322,7 +322,7 @@ async def test_retried_function_asks_again_if_its_question_has_changed(node, mon
 
 
 async def pay_after_sleeping():
-    await sleep(1.5)  # noqa: F821 - a built-in of functions
+    await sleep(3)  # noqa: F821 - a built-in of functions
     await shop.pay("order 1")  # noqa: F821 - a granted capability
     await expect("the receipt")  # noqa: F821 - a built-in of functions
 
