@@ -64,25 +64,39 @@ async def test_service_can_be_run_updated_scaled_and_removed(node, monkeypatch):
         await service.state()
 
 
-async def test_update_starts_a_replica_only_after_its_predecessor_has_exited(node, monkeypatch):
+@pytest.mark.parametrize("cause", ["update", "readiness timeout"])
+async def test_replica_starts_only_after_its_predecessor_has_exited(node, monkeypatch, cause):
     kill, start, running_at_start = RemoteProcess.kill, ReplicaRunner._start, []
+    wait_until_ready = ReplicaRunner._wait_until_ready
 
     async def slow_kill(process):
         if (local := node.find(process.pid)) is not None:
             asyncio.get_running_loop().call_later(0.1, local.kill)
 
     async def recording_start(*arguments):
-        running_at_start.extend(node.ps())
+        running_at_start.append(node.ps())
         monkeypatch.setattr(RemoteProcess, "kill", kill)
         return await start(*arguments)
 
+    def watch_the_next_start():
+        monkeypatch.setattr(RemoteProcess, "kill", slow_kill)
+        monkeypatch.setattr(ReplicaRunner, "_start", recording_start)
+
+    async def time_out_once(_process):
+        monkeypatch.setattr(ReplicaRunner, "_wait_until_ready", staticmethod(wait_until_ready))
+        watch_the_next_start()
+        raise TimeoutError
+
     service = await node.service("singleton")
+    if cause == "readiness timeout":
+        monkeypatch.setattr(ReplicaRunner, "_wait_until_ready", staticmethod(time_out_once))
     await service.run(SLEEP)
+    if cause == "update":
+        await service.ready()
+        watch_the_next_start()
+        await service.update(SLEEP)
     await service.ready()
-    monkeypatch.setattr(RemoteProcess, "kill", slow_kill)
-    monkeypatch.setattr(ReplicaRunner, "_start", recording_start)
-    await service.update(SLEEP)
-    assert ((await service.ready()).version, running_at_start) == (2, [])
+    assert running_at_start == [[]]
 
 
 async def test_service_reports_why_its_replicas_are_not_ready(node, monkeypatch):

@@ -245,6 +245,9 @@ class ReplicaRunner(TaskRunner[Replica]):
                 watch.cancel()
             with contextlib.suppress(WetwareError):  # the node is stopping, which also ends the process
                 await process.kill()
+        # Not in the `finally` block: a process that is stuck in a host call must not delay a shutdown.
+        with contextlib.suppress(WetwareError):
+            await process.monitor()  # or the next run could overlap with this one
         if why:
             lasted = asyncio.get_running_loop().time() - started_at
             await self._record_exit(
@@ -318,7 +321,7 @@ class ReplicaRunner(TaskRunner[Replica]):
             if end.done():
                 return "" if isinstance(end.result(), Shutdown | NodeLost) else str(end.result())
             if cut_off.done():
-                await process.kill()
+                await _kill_and_wait(process)
                 await self._update_record(place, run, Replica.without_node)
                 return ""
             if ready.done() and isinstance(ready.exception(), TimeoutError):
@@ -355,8 +358,7 @@ class ReplicaRunner(TaskRunner[Replica]):
         if step is Step.REPLACE and known.placement == Placement(wanted, place.key_as_int):
             if wanted not in known.versions or not known.versions[wanted].max_surge:
                 await _drain(process)
-                await process.kill()
-                await process.monitor()  # `kill` does not wait, and a singleton's runs must not overlap
+                await _kill_and_wait(process)
                 await self._release_for_replacement(place, run, wanted)
                 return True
             twin = str(place._replace(key=str(alternate_replica_slot(place.key_as_int))))
@@ -436,3 +438,9 @@ async def _drain(process: RemoteProcess) -> None:
         with contextlib.suppress(WetwareError, TimeoutError):
             async with asyncio.timeout(DRAIN_GRACE_SECONDS + 1):
                 await process.site.drain()
+
+
+async def _kill_and_wait(process: RemoteProcess) -> None:
+    """Kill a replica and wait for its exit. Otherwise a singleton could overlap with its successor."""
+    await process.kill()
+    await process.monitor()
