@@ -85,6 +85,20 @@ def test_store_keeps_its_guarantees_under_random_faults(monkeypatch):
     assert world.blobs
 
 
+def test_same_seed_gives_the_same_history(monkeypatch):
+    """With this seed, the store loses its quorum while several calls wait."""
+
+    async def run(world):
+        for number in range(6):
+            world.run(world.client(number))
+        await asyncio.sleep(4)
+        await world.trouble(8)
+
+    first, second = (simulated(monkeypatch, 7, 3, run) for _ in range(2))
+    assert first.history == second.history
+    assert first.chance.getstate() == second.chance.getstate()
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("first", range(100, 500, 10))
 def test_store_keeps_its_guarantees_under_random_faults_with_many_seeds(monkeypatch, first):

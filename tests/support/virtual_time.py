@@ -1,6 +1,12 @@
-"""An event loop with virtual time: sleeping tasks are woken immediately, in the correct order."""
+"""An event loop with virtual time: sleeping tasks are woken immediately, in the correct order.
+
+A program that takes its randomness from a seed runs the same way every time: neither memory addresses nor the
+garbage collector affect the order of its tasks.
+"""
 
 import asyncio
+import gc
+import itertools
 import selectors
 
 
@@ -19,12 +25,36 @@ class _Selector(selectors.SelectSelector):
         return ready
 
 
+class _Numbered:
+    """Hashes by order of creation instead of by address. asyncio cancels and wakes the members of sets."""
+
+    def __init__(self, *arguments, loop, **options):
+        self._number = next(loop.numbers)
+        super().__init__(*arguments, loop=loop, **options)
+
+    def __hash__(self):
+        return self._number
+
+
+class _Future(_Numbered, asyncio.Future):
+    pass
+
+
+class _Task(_Numbered, asyncio.Task):
+    pass
+
+
 class VirtualTimeLoop(asyncio.SelectorEventLoop):
     """The virtual-time loop. Its tasks must not wait for sockets or threads."""
 
     def __init__(self):
         self._virtual = _Selector()
         super().__init__(self._virtual)
+        self.numbers = itertools.count()
+        self.set_task_factory(lambda loop, work, **options: _Task(work, loop=loop, **options))
+
+    def create_future(self):
+        return _Future(loop=self)
 
     def time(self):
         """Return the virtual seconds since the loop was created."""
@@ -33,5 +63,12 @@ class VirtualTimeLoop(asyncio.SelectorEventLoop):
 
 def run(main):
     """Run a coroutine like `asyncio.run`, in a virtual-time loop."""
-    with asyncio.Runner(loop_factory=VirtualTimeLoop) as runner:
-        return runner.run(main)
+    # A collected capability sends a message, and the time of a collection depends on what ran earlier.
+    was_enabled = gc.isenabled()
+    gc.disable()
+    try:
+        with asyncio.Runner(loop_factory=VirtualTimeLoop) as runner:
+            return runner.run(main)
+    finally:
+        if was_enabled:
+            gc.enable()

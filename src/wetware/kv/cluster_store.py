@@ -118,7 +118,7 @@ class ClusterStore:
         # The cached engine, its expiry time, and the clock of that time.
         self._route: tuple[Engine, float, Callable[[], float]] | None = None
         self._leases: set[int] = set()
-        self._waiting: set[asyncio.Timeout] = set()  # the timeouts of calls in progress
+        self._waiting: dict[asyncio.Timeout, None] = {}  # the timeouts of calls in progress, oldest first
 
     # --- lifecycle
     async def open(self) -> None:
@@ -386,7 +386,7 @@ class ClusterStore:
         waiting = asyncio.timeout(None)
         try:
             async with waiting:
-                self._waiting.add(waiting)
+                self._waiting[waiting] = None
                 return await response
         except TimeoutError:
             if not waiting.expired():
@@ -394,7 +394,7 @@ class ClusterStore:
             self._check_majority()
             raise NoMajorityError("the store briefly lost its quorum: try again") from None
         finally:
-            self._waiting.discard(waiting)
+            self._waiting.pop(waiting, None)
 
     def _fail_calls_without_quorum(self) -> None:
         """Fail the calls in progress if the store has no quorum."""

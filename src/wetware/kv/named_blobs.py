@@ -265,7 +265,8 @@ class ReferencedBlobs:
         fetcher = await self._blobs.ensure_open()
         held = await asyncio.to_thread(_blobs_held_by_store_values, fetcher.store)
         # A copy that is here already needs all its holds too, or an earlier version's pin stays unclaimed.
-        for cid in mine | {cid for cid, _ in held if cid in named}:
+        needed = mine | {cid for cid, _ in held}
+        for cid in filter(needed.__contains__, named):  # in key order, which does not depend on hashes
             try:
                 for hold in named[cid]:
                     if cid in mine or (cid, hold) not in held:
