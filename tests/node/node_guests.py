@@ -122,6 +122,11 @@ async def settled(process, *states):
     await until(lambda: process.info().state in states)
 
 
+async def idle(node):
+    """Wait until a node has no processes, and all its spare workers, each of which takes descriptors."""
+    await until(lambda: not node.ps() and not getattr(node, "is_forking", False))
+
+
 async def responsive(turns=20):
     """Check that the event loop is still running."""
     for _ in range(turns):

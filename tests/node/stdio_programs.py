@@ -10,10 +10,11 @@ import resource
 import sys
 from pathlib import Path
 
-from node_guests import FLOODING, guest, responsive, saying, settled
+from node_guests import CAP, FLOODING, guest, responsive, saying, settled
 
 from wetware import Node
 from wetware.errors import LocalError
+from wetware.host import executor
 from wetware.process.reasons import Killed
 
 WRITE = "(drop (call $fd_write (i32.const 1) (i32.const 512) (i32.const 1) (i32.const 520)))"
@@ -156,4 +157,6 @@ def memory():
 
 if __name__ == "__main__":
     name, *arguments = sys.argv[1:]
+    if name != "blocked":  # the test reads all output, however slow the machine is
+        executor.OUTPUT_GRACE_SECONDS = CAP
     asyncio.run(globals()[name](*arguments))

@@ -10,6 +10,7 @@ from guests import build
 from wetware import Dir, Limits, Node
 from wetware.process.reasons import Exited, Killed, Limit, Trapped
 from wetware.wasm.engine import wat_to_wasm
+from wetware.wasm.fiber import SHORT_WRITES_BEFORE_BUFFERING
 from wetware.wasm.loading.module import read_module
 from wetware.wasm.loading.output_buffering import BUFFER_BYTES, BUFFER_MEMORY_EXPORT, add_output_buffering
 from wetware.wasm.streams.outputs import FileOutput
@@ -144,7 +145,8 @@ async def test_write_error_is_reported_to_the_guest(tmp_path, monkeypatch, then,
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
     monkeypatch.setattr(FileOutput, "write_all", full)
-    body = f"(call $lines (i32.const 9) (i32.const 1)) {READ} {then}"
+    # Only the last line is buffered. Preemption between two buffered lines would make the second one fail.
+    body = f"(call $lines (i32.const {SHORT_WRITES_BEFORE_BUFFERING + 3}) (i32.const 1)) {READ} {then}"
     async with Node(cache=False) as node:
         process = await node.spawn(writer(body), stdout=tmp_path / "out")
         assert await process.monitor() == reason

@@ -5,7 +5,7 @@ import socket
 from pathlib import Path
 
 import pytest
-from node_guests import guest, responsive
+from node_guests import guest, idle, responsive
 
 from wetware import Node
 from wetware.errors import LocalError
@@ -342,9 +342,10 @@ async def test_opening_a_file_succeeds_only_if_the_descriptor_limit_is_high_enou
         assert reason.which == "descriptors"
 
 
-async def test_host_descriptors_do_not_leak(files, shared):
+async def test_host_descriptors_do_not_leak(node, files, shared):
     dirs = [Dir(shared, "/data", writable=True)]
     await files("open", "/data/file", "20", dirs=dirs)
+    await idle(node)
     before = open_descriptors()
     for _ in range(20):
         await files("open", "/data/file", "20", dirs=dirs)

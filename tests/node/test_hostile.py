@@ -4,7 +4,7 @@ import itertools
 import random
 
 import pytest
-from node_guests import EMPTY, SPIN, guest, responsive, settled
+from node_guests import CAP, EMPTY, SPIN, guest, responsive, settled
 
 from wetware.errors import LimitError, LocalError
 from wetware.node import Dir, Limits
@@ -12,7 +12,7 @@ from wetware.process.reasons import Exited, Killed, Limit, Trapped
 from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.wasi import abi
 
-LIMITS = Limits(deadline=5, cpu=2, memory=16 << 20)
+LIMITS = Limits(deadline=CAP, cpu=2, memory=16 << 20)
 NATURAL = Exited | Trapped | Limit
 
 

@@ -23,6 +23,7 @@ from node_guests import (
     YIELDING,
     exiting,
     guest,
+    idle,
     run_python,
     saying,
     sleeping,
@@ -143,8 +144,7 @@ async def crowd(node, kind, count):
         program = await node.load(program)
     for _ in range(count // AT_ONCE):
         await asyncio.gather(*(life(node, program) for _ in range(AT_ONCE)))
-    # Spare workers that arrive after a snapshot of the footprint would count as leaked descriptors.
-    await until(lambda: not node.ps() and not getattr(node, "is_forking", False))
+    await idle(node)
 
 
 @pytest.mark.parametrize("kind", KINDS)
@@ -178,6 +178,7 @@ async def test_spawns_with_directories_do_not_leak(node, tmp_path, c_program):
             await asyncio.gather(
                 *(ends(node, program, args=["read", "/data/file"], dirs=dirs) for _ in range(AT_ONCE))
             )
+        await idle(node)
 
     await some(300)
     before = Footprint()
@@ -206,13 +207,14 @@ async def test_repeatedly_opening_and_closing_a_node_leaks_no_memory_or_threads(
             await node.spawn(SPIN)
             await node.spawn(SLEEPING)
 
+    threads = set(threading.enumerate())  # the node of `wetware.run` outlives the test that started it
     for _ in range(5):
         await one()
     before = Footprint()
     for _ in range(30):
         await one()
     Footprint().assert_no_more_than(before, megabytes=12)
-    assert not [thread.name for thread in threading.enumerate() if thread.name.startswith("ww-")]
+    assert not [thread for thread in set(threading.enumerate()) - threads if thread.name.startswith("ww-")]
 
 
 async def test_ended_process_is_freed_without_gc(node):

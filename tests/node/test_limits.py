@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 from isolated_node import IN_THE_NODE
 from node_guests import (
+    CAP,
     EMPTY,
     FLOODING,
     SLEEP_BODY,
@@ -29,6 +30,11 @@ from wetware.wasm.program import Program
 
 PAGE = 65536
 MIB = 1 << 20
+READING_THEN_SPINNING = guest(
+    """(i32.store (i32.const 0) (i32.const 64)) (i32.store (i32.const 4) (i32.const 1))
+    (drop (call $fd_read (i32.const 0) (i32.const 0) (i32.const 1) (i32.const 8))) (loop $e (br $e))""",
+    "fd_read",
+)
 
 
 async def end_of(node, program, limits, **options):
@@ -175,8 +181,10 @@ async def test_cpu_limit_terminates_the_process(node, program):
 
 async def test_sleeping_and_pausing_use_no_cpu(node):
     sleeper = await node.spawn(SLEEPING, limits=Limits(cpu=0.05))
-    spinning = await node.spawn(SPIN, limits=Limits(cpu=0.05))
+    # It spins only after its input has ended, or it could use up its CPU time before it is paused.
+    spinning = await node.spawn(READING_THEN_SPINNING, stdin="pipe", limits=Limits(cpu=0.05))
     spinning.pause()
+    spinning.stdin.write_eof()
     await until(lambda: spinning.fiber.state == "parked")
     assert (await (await node.spawn(SPIN, limits=Limits(cpu=0.1))).monitor()).which == "cpu"
     assert sleeper.reason is None
@@ -216,7 +224,8 @@ async def test_process_whose_children_limit_is_zero_cannot_spawn_a_child(node):
     await parent.wait()
 
 
-async def test_ended_processes_do_not_count_toward_the_process_limit():
+async def test_ended_processes_do_not_count_toward_the_process_limit(monkeypatch):
+    monkeypatch.setattr("wetware.host.executor.CAPACITY_WAIT_SECONDS", CAP)
     async with Node(runners=1, max_processes=8) as node:
         program = await node.load(saying("x", "(drop (call $sched_yield))", "sched_yield"))
         processes = [await node.spawn(program, stdout="null") for _ in range(300)]
@@ -225,6 +234,7 @@ async def test_ended_processes_do_not_count_toward_the_process_limit():
 
 async def test_spawn_at_the_process_limit_waits_for_a_process_that_is_about_to_end(monkeypatch):
     """The process may be queued, running, or between slices."""
+    monkeypatch.setattr("wetware.host.executor.CAPACITY_WAIT_SECONDS", CAP)
     monkeypatch.setattr(Program, "observe_first_slice", lambda *_, **__: None)  # all start on a runner thread
     yielding = saying("x", "(drop (call $sched_yield))" * 50, "sched_yield")
     async with Node(runners=2, max_processes=2) as node:

@@ -116,8 +116,8 @@ async def test_all_linear_memories_of_a_process_are_charged_to_the_node(node):
     await until(lambda: node.info().memory == first.info().memory == 7 * PAGE)
     grown = SLEEPING_COMPONENT.replace(b"(loop", b"(drop (memory.grow (i32.const 3))) (loop")
     second = await node.spawn(grown)
-    await until(lambda: second.info().memory == 19 * PAGE)
-    assert node.info().memory == 26 * PAGE
+    await until(lambda: node.info().memory == 26 * PAGE)  # the node is charged last
+    assert second.info().memory == 19 * PAGE
     first.kill()
     assert await first.monitor() == Killed()
     assert node.info().memory == 19 * PAGE

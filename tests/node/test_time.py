@@ -89,7 +89,7 @@ async def test_extremely_long_sleep_does_not_affect_other_timers(node, nanosecon
     assert await code_of(node, sleeping(1_000_000)) == 0
     spinning = await node.spawn(SPIN, limits=Limits(deadline=0.01))
     assert await spinning.monitor() == Limit("deadline", 0.01, 0.01)
-    assert forever.info().state == "waiting"
+    await settled(forever, "waiting")  # a worker also waits now and then while it starts
     forever.kill()
     assert await forever.wait() == 0xFFFFFFFF
 
@@ -198,15 +198,18 @@ async def test_nonblocking_read_returns_eagain(node):
         (drop (call $fd_fdstat_get (i32.const 0) (i32.const 128)))
         (if (i32.ne (i32.load16_u (i32.const 130)) (i32.const {abi.FDFLAGS_NONBLOCK}))
             (then (call $proc_exit (i32.const 2))))
+        (drop (call $fd_write (i32.const 1) (i32.const 0) (i32.const 1) (i32.const 8)))
         (drop (call $fd_fdstat_set_flags (i32.const 0) (i32.const 0)))
         (drop (call $fd_read (i32.const 0) (i32.const 0) (i32.const 1) (i32.const 8)))
         (call $proc_exit (i32.load (i32.const 8)))""",
         "fd_fdstat_set_flags",
         "fd_fdstat_get",
         "fd_read",
+        "fd_write",
         "proc_exit",
     )
-    process = await node.spawn(program, stdin="pipe")
+    process = await node.spawn(program, stdin="pipe", stdout="capture")
+    assert await process.stdout.read(8)  # "waiting" is not enough: a worker also waits for EAGAIN to arrive
     await settled(process, "waiting")
     await process.stdin.write(b"abc")
     assert await process.wait() == 3
@@ -219,11 +222,11 @@ async def test_thousand_sleeping_processes_need_no_extra_threads(node):
     program = await node.load(SLEEPING)
     first = await node.spawn(program)
     await settled(first, "waiting")
-    before = threading.active_count()
+    before = set(threading.enumerate())
     processes = [await node.spawn(program, parent=first) for _ in range(1000)]
     for process in processes:
         await settled(process, "waiting")
-    assert threading.active_count() == before
+    assert set(threading.enumerate()) <= before
     assert len(node.ps()) == 1001
     first.kill()
     assert {(await process.monitor()).kind for process in processes} == {"killed"}

@@ -1,7 +1,7 @@
 """Limits on a whole process subtree: processes, memory and CPU time."""
 
 import pytest
-from node_guests import SLEEP_BODY, SLEEPING, SPIN, guest, until
+from node_guests import SLEEP_BODY, SLEEPING, SPIN, guest, settled, until
 
 from wetware.errors import LimitError
 from wetware.node import Limits
@@ -61,7 +61,10 @@ async def test_growth_beyond_total_memory_ends_the_process(node):
 
 async def test_total_cpu_limit_ends_the_subtree(node):
     root = await node.spawn(SLEEPING, limits=Limits(total_cpu=0.05))
-    idle, busy = await node.spawn(SLEEPING, parent=root), await node.spawn(SPIN, parent=root)
+    # A process that is charged once the budget is spent ends at the limit too, and workers are charged often.
+    idle = await node.spawn(SLEEPING, parent=root, isolation="shared")
+    await settled(idle, "waiting")
+    busy = await node.spawn(SPIN, parent=root)
     for process in (busy, root):
         reason = await process.monitor()
         assert (reason.which, reason.allowed) == ("total-cpu", 0.05)

@@ -75,12 +75,13 @@ async def test_worker_crash_ends_only_its_guest(node, program):
 
 
 async def test_process_in_a_hung_worker_ends_when_it_is_killed_or_reaches_its_deadline(node):
-    killed, late = await running(node, SPIN), await running(node, SPIN, limits=Limits(deadline=0.5))
+    killed, late = await running(node, SPIN), await running(node, SPIN, limits=Limits(deadline=3600))
     for process in (killed, late):
         os.kill(process.fiber.worker.pid, signal.SIGSTOP)
     killed.kill()
     assert await killed.monitor() == Killed()
-    assert await late.monitor() == Limit("deadline", 0.5, 0.5)
+    late.fiber._timers["deadline"]._run()  # a short deadline could expire before the worker has started
+    assert await late.monitor() == Limit("deadline", 3600, 3600)
 
 
 async def test_fork_server_is_restarted_after_it_dies(node):
