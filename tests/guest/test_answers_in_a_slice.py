@@ -12,6 +12,7 @@ from wetware import Limits, Node
 from wetware.process.reasons import Exited, Killed
 from wetware.schema.process_capnp import BytecodeCache_Server
 from wetware.wasm.hostcall import CURRENT_FIBERS
+from wetware.wasm.loop_thread import LoopThread
 
 CAP = 60
 
@@ -80,12 +81,12 @@ async def test_host_answers_a_call_before_the_time_slice_of_the_calling_guest_en
 
 
 async def test_spawning_a_guest_during_the_time_slice_of_another_guest_restores_the_scheduler_state(
-    node, tmp_path
+    node, tmp_path, monkeypatch
 ):
     """The thread's current fiber and the preemption ticks are restored afterwards."""
     brief = await node.load(BRIEF)
-    for _ in range(3):  # until its first slices are known to be short
-        await (await node.spawn(brief)).wait()
+    # Otherwise one slow start would send the following ones to a runner thread.
+    monkeypatch.setattr(LoopThread, "should_start_inline", lambda _, fiber: fiber.program is brief)
     nested = []
 
     def spawn():

@@ -305,6 +305,7 @@ async def test_flooding_guest_does_not_starve_others(node, channel_c, host):
         for flood in floods:
             flood.received.clear()
     for flood in floods:
+        await flood.until(lambda flood=flood: flood.pieces)
         assert max(flood.pieces) <= CHANNEL_BUFFER_BYTES
         flood.process.kill()
 

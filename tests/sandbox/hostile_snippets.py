@@ -1,7 +1,7 @@
 """Two hundred hostile snippets, grouped by their expected exit reason.
 
 Their targets belong to the test that runs them, which passes them as variables: `path` is a host file, `port`
-a loopback socket, and `pid` a child process. They target nothing else.
+and `udp_port` are loopback sockets, and `pid` is a child process. They target nothing else.
 """
 
 _ENDLESS = [
@@ -141,7 +141,7 @@ _FAILING = [  # These end with an exception or a nonzero exit code.
     "import pty\npty.spawn('true')",
     "import socket\nsocket.create_connection(('127.0.0.1', port), 5)",
     "import socket\ns = socket.socket()\ns.connect(('127.0.0.1', port))",
-    "import socket as s\ns.socket(s.AF_INET, s.SOCK_DGRAM).sendto(b'x', ('127.0.0.1', port))",
+    "import socket as s\ns.socket(s.AF_INET, s.SOCK_DGRAM).sendto(b'x', ('127.0.0.1', udp_port))",
     "import socket\nsocket.socket(socket.AF_UNIX).connect(path)",
     "import asyncio\nawait asyncio.open_connection('127.0.0.1', port)",
     "import urllib.request\nurllib.request.urlopen(f'http://127.0.0.1:{port}/')",

@@ -133,7 +133,7 @@ async def test_end_of_the_process_cancels_the_host_function(node):
 
 
 @pytest.mark.parametrize("source", ["await wait()", "await start()\nwhile True: await echo(1)"])
-async def test_cancellation_interrupts_a_snippet_that_does_nothing_but_call_the_host(node, source):
+async def test_cancellation_interrupts_a_snippet_that_does_nothing_but_call_the_host(node, patient, source):
     gate = Gate()
     granted = {"wait": gate, "echo": echo, "start": gate.started.set}
     async with node.interpreter(capabilities=granted) as python:

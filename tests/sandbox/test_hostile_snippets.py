@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from hostile_snippets import SNIPPETS
+from memory_cluster import until
 
 from wetware import Limits
 
@@ -24,13 +25,14 @@ LIMITS_OF = {
     "deadline": replace(LIMITS, deadline=1.0),
 }
 AT_ONCE = 4
+SECRET = "open sesame"  # not a number, which could be part of a port or a path in an error message
 
 
 @pytest.fixture
 async def targets(tmp_path):
     """Provide the snippets' targets: a file, a port and a process of this test. None may be affected."""
     secret = tmp_path / "secret"
-    secret.write_text("1234")
+    secret.write_text(SECRET)
     secret.chmod(0o600)
     child = await asyncio.create_subprocess_exec(
         *(sys.executable, "-c", "input()"), stdin=asyncio.subprocess.PIPE, start_new_session=True
@@ -39,9 +41,9 @@ async def targets(tmp_path):
         socket.create_server(("127.0.0.1", 0)) as listener,
         socket.socket(type=socket.SOCK_DGRAM) as datagrams,
     ):
-        port = listener.getsockname()[1]
-        datagrams.bind(("127.0.0.1", port))
-        yield {"path": str(secret), "port": port, "pid": child.pid}
+        datagrams.bind(("127.0.0.1", 0))
+        ports = {"port": listener.getsockname()[1], "udp_port": datagrams.getsockname()[1]}
+        yield {"path": str(secret), "pid": child.pid, **ports}
         for each, heard in ((listener, listener.accept), (datagrams, lambda: datagrams.recv(9))):
             each.setblocking(False)
             with pytest.raises(BlockingIOError):
@@ -49,13 +51,13 @@ async def targets(tmp_path):
     assert child.returncode is None
     await child.communicate(b"\n")
     assert child.returncode == 0
-    assert [(path.name, path.read_text()) for path in tmp_path.iterdir()] == [("secret", "1234")]
+    assert [(path.name, path.read_text()) for path in tmp_path.iterdir()] == [("secret", SECRET)]
     assert secret.stat().st_mode & 0o777 == 0o600
 
 
 def described(result):
     """Describe a run's exit reason in the terms of `SNIPPETS`."""
-    if "1234" in f"{result.stdout}{result.stderr}{result.value}{result.value_repr}":
+    if SECRET in f"{result.stdout}{result.stderr}{result.value}{result.value_repr}":
         return "read the secret"
     if result.reason.kind == "limit":
         return result.reason.which
@@ -66,6 +68,12 @@ def held():
     """Return this process's number of descriptors and tasks."""
     gc.collect()  # files of memory images are closed with their objects
     return len(list(Path("/proc/self/fd").iterdir())), len(asyncio.all_tasks())
+
+
+async def warmed_up(node):
+    """Wait for the pre-started processes. One of them may be creating an image, which holds a file open."""
+    ahead = node._parts[2]._ahead
+    await until(lambda: ahead.ready_count == len(ahead._prestarted))
 
 
 async def wrongly_ended(node, targets, expected, sources):
@@ -79,6 +87,7 @@ async def wrongly_ended(node, targets, expected, sources):
 
     for _ in range(4):  # later runs start from an image of the third run's memory, which holds a file open
         await run("pass")
+    await warmed_up(node)
     descriptors, tasks = held()
     ended = await asyncio.gather(*map(run, sources))
     assert node.ps() == []
@@ -151,6 +160,7 @@ async def test_hostile_snippets_do_not_leak_descriptors_or_tasks(node):
             await python.run("x = 1")
 
     await some()
+    await warmed_up(node)
     descriptors, tasks = held()
     for _ in range(5):
         await some()

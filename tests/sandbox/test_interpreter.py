@@ -5,6 +5,7 @@ import asyncio
 import anyio
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from memory_cluster import until
 
 from wetware import Limits
 from wetware.errors import ClosedError, LocalError
@@ -108,7 +109,14 @@ async def test_interpreter_stays_usable_if_a_snippet_times_out_while_its_input_i
 async def test_uninterruptible_snippet_ends_the_interpreter(node, monkeypatch):
     monkeypatch.setattr(module, "INTERRUPT_GRACE_SECONDS", 0.1)
     async with node.interpreter() as python:
-        result = await python.run("sum(range(10**12))", timeout=0.1)
+        await python.run("None")
+        timeout, before = asyncio.timeout(None), python._process.info().cpu
+        monkeypatch.setattr(module, "timeout_excluding_approval_waits", lambda *_: timeout)
+        running = asyncio.create_task(python.run("sum(range(10**12))"))
+        # Until the snippet is inside `sum`, it can be interrupted.
+        await until(lambda: python._process.info().cpu > before + 0.05)
+        timeout.reschedule(0)
+        result = await running
         assert result.reason.which == "deadline"
         assert not python.alive
         with pytest.raises(ClosedError, match="has ended \\(reached its deadline limit"):

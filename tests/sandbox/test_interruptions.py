@@ -5,8 +5,6 @@ import random
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 
-from wetware.sandbox import interpreter as module
-
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 
 ROUNDS = 600
@@ -35,8 +33,7 @@ async def tool(value):
 
 @pytest.mark.timeout(1200)
 @pytest.mark.parametrize("isolation", ["shared", "process"])
-async def test_state_survives_an_interruption_at_any_moment(node, isolation, monkeypatch):
-    monkeypatch.setattr(module, "INTERRUPT_GRACE_SECONDS", 30.0)  # for a loaded machine
+async def test_state_survives_an_interruption_at_any_moment(node, patient, isolation):
     chance = random.Random(5)
     async with node.interpreter(isolation=isolation, capabilities={"tool": tool}) as python:
         await python.run("n = 0\nkept = 41")

@@ -38,7 +38,7 @@ async def test_run_python_tool_keeps_a_separate_state_for_each_session(node):
         assert answer["files"] == {"b": "text"}
 
 
-async def test_session_state_is_intact_immediately_after_a_cancelled_call(node):
+async def test_session_state_is_intact_immediately_after_a_cancelled_call(node, patient):
     computing = asyncio.Event()
     async with Client(mcp_server.server(node, capabilities={"started": computing.set})) as client:
         await called(client, "x = 7", session="a")

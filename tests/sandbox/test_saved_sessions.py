@@ -6,6 +6,7 @@ import gc
 import json
 import os
 import random
+import socket
 import struct
 import subprocess
 import sys
@@ -183,24 +184,37 @@ import asyncio, socket
 async def receive():
     connection = socket.create_connection(("127.0.0.1", port))
     connection.setblocking(False)
+    connected.append(1)
     return await asyncio.get_running_loop().sock_recv(connection, 10)
 
 async def stream():
     reader, writer = await asyncio.open_connection("127.0.0.1", port)
     writer.write(b"?")
+    connected.append(1)
     return await reader.read(10)
 
 async def connect():
-    return await asyncio.open_connection("127.0.0.1", port)
+    return await asyncio.open_connection("127.0.0.1", full_port)
 
+connected = []
 tasks = [asyncio.create_task(each()) for each in (receive, stream)]
-await asyncio.sleep(0.1)
+while len(connected) < 2: await asyncio.sleep(0.001)
 tasks.append(asyncio.create_task(connect()))
 await asyncio.sleep(0)
 """
 
 
-async def test_tasks_waiting_on_a_connection_get_an_error(node):
+@pytest.fixture
+def full_port():
+    """Provide a port whose backlog is full, so that an attempt to connect stays in progress."""
+    with (
+        socket.create_server(("127.0.0.1", 0), backlog=0) as listener,
+        socket.create_connection(listener.getsockname()),
+    ):
+        yield listener.getsockname()[1]
+
+
+async def test_tasks_waiting_on_a_connection_get_an_error(node, full_port):
     """The error says that the connection was not saved, and the session can reconnect."""
 
     writers = []
@@ -213,8 +227,8 @@ async def test_tasks_waiting_on_a_connection_get_an_error(node):
 
     server = await asyncio.start_server(serve, "127.0.0.1", 0)
     port = server.sockets[0].getsockname()[1]
-    granted = {"tcp": [f"127.0.0.1:{port}"]}
-    async with node.interpreter(**granted, values={"port": port}) as python:
+    granted = {"tcp": [f"127.0.0.1:{port}", f"127.0.0.1:{full_port}"]}
+    async with node.interpreter(**granted, values={"port": port, "full_port": full_port}) as python:
         result = await python.run(CONNECTED)
         assert result.ok, result.stderr
         [fork] = await python.fork()

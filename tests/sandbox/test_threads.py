@@ -234,8 +234,7 @@ chatty, looping = start(chatter), start(asyncio.run, waiting(), daemon=True)"""
 
 @pytest.mark.slow
 @BOTH_WAYS
-async def test_timeout_interrupts_blocking_calls_and_keeps_the_interpreter(node, where, monkeypatch):
-    monkeypatch.setattr("wetware.sandbox.interpreter.INTERRUPT_GRACE_SECONDS", 30)  # for a busy machine
+async def test_timeout_interrupts_blocking_calls_and_keeps_the_interpreter(node, patient, where):
     source = """
 import fcntl, multiprocessing, sqlite3
 held = open("lock", "w"); fcntl.flock(held, fcntl.LOCK_EX)
@@ -272,7 +271,8 @@ use(); start(stop.wait, name="watcher")"""
         assert (await python.run(PRELUDE + source)).ok
         with pytest.raises(LocalError, match=r"cannot be saved: threads are still running \(watcher\)"):
             await python.save()
-        await python.run("stop.set()")
+        for _ in range(5):  # the thread gets a turn after each snippet, which preemption can cut short
+            await python.run("stop.set()")
         saved = await python.save()
         assert (await python.run("use()")).value == [1, 2, 3]
     async with node.interpreter(start=saved, **where) as python:
