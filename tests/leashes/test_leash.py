@@ -1,6 +1,7 @@
 """Leashes (revocable proxies that enforce a call policy): rules, call limits, the call log and revocation."""
 
 import asyncio
+from functools import partial
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -10,8 +11,11 @@ from memory_cluster import EXIT_7, SLEEP, Cluster, until
 from web_server import WebServer
 
 from wetware import Http, Node, exported, leash
+from wetware.base.deadline import Deadline
+from wetware.base.stopwatch import Stopwatch
 from wetware.capnp.client import Client, hook_of
 from wetware.errors import LocalError, WetwareError
+from wetware.host import guest_sessions
 from wetware.leashes.approvals.local import local_approval_requests
 from wetware.leashes.calls import LeashedCall, sanitize
 from wetware.schema.core_capnp import Executor
@@ -295,20 +299,30 @@ async def test_calls_to_a_leashed_function_are_recorded_under_the_function_name(
     assert [str(each) for each in calls] == ["sanitize('x') -> 'x'"]
 
 
-async def test_time_spent_waiting_for_approval_does_not_count_toward_a_remote_deadline():
+async def test_time_spent_waiting_for_approval_does_not_count_toward_a_remote_deadline(monkeypatch):
     """The program holds the leash, and waits for an approval beyond its deadline."""
+    now = 0.0  # the node's clock; a short real deadline could expire before the node learns of the wait
+    watch = Stopwatch(lambda: now)
+    monkeypatch.setattr(guest_sessions, "Stopwatch", lambda: watch)
+    monkeypatch.setattr(guest_sessions, "Deadline", partial(Deadline, clock=lambda: now))
     answers = asyncio.Queue()
     held = leash(Shop, ask=lambda _: answers.get())
     async with Cluster() as cluster:
         waiting = asyncio.ensure_future(call(held.client, "find", "tea"))
         await until(lambda: held._membrane.under_way)
         there = (await cluster.client()).node
-        process = await there.spawn(SLEEP, capabilities={"shop": held}, limits={"deadline": 0.5})
+        process = await there.spawn(SLEEP, capabilities={"shop": held}, limits={"deadline": 600})
         fiber = cluster.nodes[0].find(process.pid).fiber
-        await until(lambda: fiber.deadline._excluded_seconds() > 0.6)
+        await until(lambda: watch.is_running)
+        now += 1000
+        fiber._scheduler._enforce_deadline(fiber)
+        assert fiber.ending is None
         assert process.pid in [info.pid for info in await there.ps()]
         answers.put_nowait(True)
         assert await waiting == "tea"
+        await until(lambda: not watch.is_running)
+        now += 1000
+        fiber._scheduler._enforce_deadline(fiber)
         assert (await process.monitor()).which == "deadline"
 
 

@@ -57,10 +57,9 @@ async def until(condition):
 
 def gone(pid):
     try:
-        os.kill(pid, 0)
-    except ProcessLookupError:
+        return Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[0] in ("Z", "X")
+    except (FileNotFoundError, ProcessLookupError):  # it can be reaped at any moment
         return True
-    return Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[0] == "Z"
 
 
 async def test_compiler_process_writes_its_result_to_the_output_file(output):
@@ -118,7 +117,7 @@ async def test_deadline_kills_the_compiler(output, tmp_path):
         await run(output, "wait_forever", str(started).encode(), seconds=1.5)
     assert error.value.limit == "compile-seconds"
     assert isinstance(error.value, LimitError)
-    if started.exists():
+    if started.exists() and started.read_text():
         assert gone(int(started.read_text()))
 
 

@@ -81,4 +81,4 @@ def test_close_releases_all_descriptors(tmp_path):
     found = KernelStatLookup([tmp_path])
     assert found.stat_at(0, ".", follow=True)
     found.close()
-    assert len(list(Path("/proc/self/fd").iterdir())) == before
+    assert len(list(Path("/proc/self/fd").iterdir())) <= before  # garbage of other tests may be closed

@@ -69,7 +69,8 @@ class Compiler:
 
 
 @pytest.fixture
-def compiler():
+def compiler(monkeypatch):
+    monkeypatch.setattr(module_code, "COMPILER_IDLE_TIMEOUT_SECONDS", 600)  # tests count the starts
     return Compiler()
 
 
