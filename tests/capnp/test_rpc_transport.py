@@ -662,3 +662,19 @@ async def test_trace_is_readable_and_off_by_default():
     assert "Echo.child" in text
     assert "got return" in text
     assert mine.link.peer.encoder.trace is None
+
+
+async def test_graceful_close_keeps_waiting_for_a_peer_that_is_still_sending(tmp_path):
+    """If the socket were closed, the peer's next write would fail before it has read the last answers."""
+    loop, path = asyncio.get_running_loop(), str(tmp_path / "socket")
+    async with Vat(options=Options(linger=60)) as vat:
+        await vat.listen_unix(path)
+        with socket.socket(socket.AF_UNIX) as peer:
+            peer.setblocking(False)
+            await loop.sock_connect(peer, path)
+            await until(lambda: any(each.extra("socket") for each in vat.connections))
+            closing = asyncio.ensure_future(next(iter(vat.connections)).close())
+            assert await loop.sock_recv(peer, 1) == b""
+            await loop.sock_sendall(peer, bytes(4 << 20))  # more than the socket's buffer holds
+            assert not closing.done()
+        await closing

@@ -20,6 +20,7 @@ async def running(node):
     begun = asyncio.Event()
     run = asyncio.create_task(node.run(WAITS, on_output=lambda _text: begun.set()))
     await begun.wait()
+    await node.ps()  # its answer shows that the node has also received the next read of the output
     return run
 
 
@@ -46,7 +47,9 @@ async def test_client_drops_a_frozen_node_when_the_cluster_declares_it_dead(tmp_
         with pytest.raises(NodeLostError) as lost:
             await run
         assert (lost.value.node, lost.value.result.stdout) == (nodes[0].peer, "begun\n")
-        assert nodes[0].peer not in {record.peer for record in await client.nodes()}
+        # The client's new node may learn of the death later than the node that reported it.
+        while nodes[0].peer in {record.peer for record in await client.nodes()}:  # noqa: ASYNC110 - no event
+            await asyncio.sleep(0.05)
         await asyncio.gather(*working)
 
         working = [asyncio.create_task(work(number)) for number in range(60, 90)]

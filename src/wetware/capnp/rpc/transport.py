@@ -303,6 +303,8 @@ class StreamLink(Link):
 
     def buffer_updated(self, nbytes: int) -> None:
         """Handle bytes that were read into the buffer."""
+        if self._closing:
+            return  # handling them would close the socket before the peer has read the last answers
         self._received_since_check = True
         self.runner.turns.begin_read()
         if self._reading_into_message:
