@@ -323,6 +323,11 @@ class Cluster:
         self._running_components.listener.stop_accepting()
         await self.node.drain()
 
+    def _stay_locked_until_exit(self) -> None:
+        """Make `ww stop` wait until this process exits, and not only until the node leaves the cluster."""
+        if self._registration is not None:
+            self._registration.keep_lock_until_exit()
+
     async def _refresh_periodically(self) -> None:
         """Periodically refresh the node's runtime directory entry, keys and metadata."""
         while True:

@@ -6,16 +6,20 @@ import re
 import shutil
 import signal
 import subprocess
+import time
 import tomllib
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from node_fleet import WAIT_SECONDS, until
 
 from wetware.cli import node_logs
+from wetware.cli.app import run_command_line
 from wetware.cli.command_error import CommandError
 from wetware.cli.node_logs import NodeLog, find_log
 from wetware.cli.start import start
+from wetware.cluster.net.runtime_directory import RuntimeDirectory
 
 DEPLOY = Path(__file__).parents[2] / "deploy"
 
@@ -65,6 +69,30 @@ def test_background_nodes_can_be_stopped_and_their_logs_can_be_read_afterwards(f
     assert (events[0]["event"], events[0]["pid"], events[-1]["event"]) == ("started", one["pid"], "stopped")
     assert fleet.ask("stop") == {"stopped": [other["peer"]]}
     assert b"no nodes running" in fleet.ww("stop", code=127).stderr
+
+
+def test_ww_stop_waits_until_the_node_has_exited(fleet, monkeypatch, tmp_path):
+    """The node leaves the cluster, and then closes its store only once `ww stop` has kept waiting."""
+    os.mkfifo(gate := tmp_path / "gate")
+    fleet.patch(f"""
+        from wetware import Node
+        close = Node.__aexit__
+        Node.__aexit__ = lambda *arguments: open({str(gate)!r}).close() or close(*arguments)
+    """)
+    node, directory, waits = fleet.start(), RuntimeDirectory(tmp_path / "run"), []
+
+    def sleep(seconds):
+        until(lambda: not directory.entries())
+        waits.append(seconds)
+        if len(waits) == 2:  # the first wait may have begun before the node left
+            gate.write_bytes(b"")
+        time.sleep(seconds)
+
+    monkeypatch.setenv("WW_RUNTIME", str(directory.path))
+    monkeypatch.setattr("wetware.cli.stop.time", SimpleNamespace(monotonic=time.monotonic, sleep=sleep))
+    assert run_command_line(["stop", "--timeout", "1m"]) == 0
+    assert len(waits) >= 2
+    assert node.process.wait(WAIT_SECONDS) == 0
 
 
 def test_log_is_found_by_node_name(logs):

@@ -4,12 +4,14 @@ import asyncio
 import os
 import signal
 import sys
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, nullcontext
+from types import SimpleNamespace
 
 import pytest
 from started_nodes import SOURCE, START, WAIT_SECONDS, StartedNode
 from web_server import WebServer
 
+from wetware.cli import cap_provide
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.cluster_client import connect
@@ -80,10 +82,10 @@ async def test_ww_cap_provide_keeps_a_capability_available_while_nodes_join_and_
         await becomes(first, "db", "live")
 
         _, second = await place.node()  # joins
-        version = await becomes(second, "web", "live")
+        versions = {name: await becomes(second, name, "live") for name in ("web", "db")}
         await one.end()  # it was the entry node of both commands
-        await becomes(second, "web", "live", since=version)
-        await becomes(second, "db", "live")
+        for name, version in versions.items():
+            await becomes(second, name, "live", since=version)
         web = await second.get("web", Requester)
         response = (await web.get(url="http://site.test/")).response
         assert (response.status, bytes(response.body)) == (200, b"hello")
@@ -102,3 +104,25 @@ async def test_provide_requires_exactly_one_capability_kind(place, given):
     _, errors = await command.communicate()
     assert command.returncode == 2
     assert b"exactly one of" in errors
+
+
+async def test_updates_stop_before_the_capability_is_withdrawn(monkeypatch):
+    """An update during the withdrawal would register the capability again."""
+    interrupts, events = SimpleNamespace(exit_timeout=0), []
+    client = SimpleNamespace(connection=SimpleNamespace(is_closed=False))
+
+    async def provide(*_):
+        interrupts.on_first()  # a signal arrives
+        try:
+            await asyncio.Event().wait()
+        finally:
+            events.append("updates stopped")
+
+    async def withdraw():
+        await asyncio.sleep(0)
+        events.append("withdrawn")
+
+    monkeypatch.setattr(cap_provide, "cluster_connection", lambda **_: nullcontext(client))
+    monkeypatch.setattr(cap_provide, "_provide_until_cancelled", provide)
+    await cap_provide._provide(SimpleNamespace(withdraw=withdraw), {"timeout": 1}, interrupts)
+    assert events == ["updates stopped", "withdrawn"]

@@ -1,18 +1,19 @@
 """`ww start` and `ww ls`, run as separate processes."""
 
 import json
+import os
 import queue
 import signal
 import socket
 import subprocess
 import sys
 import threading
-from pathlib import Path
 
 import pytest
 from node_fleet import HELLO
 from ww_process import START, environment
 
+from wetware.base.secret_files import write_private
 from wetware.cli.nodes import NodeRow, matches_conditions, parse_condition
 
 CAP = 60
@@ -140,15 +141,23 @@ def test_second_node_with_the_same_key_is_refused(start, tmp_path):
     assert start(*data).event("started")["peer"] == peer
 
 
-def test_running_node_picks_up_a_key_rotation(start, ww, env):
-    assert ww("cluster", "key", "create", env=env).returncode == 0
-    node = start("--listen", "127.0.0.1:0", "--no-multicast")
-    name = node.event("started")["cluster_key"]
-    assert ww("cluster", "key", "rotate", env=env).returncode == 0
+def test_running_node_picks_up_a_key_rotation(fleet, tmp_path):
+    """The first change to the key file happens before the node has finished starting."""
+    fleet.ww("cluster", "key", "create", code=0)
+    os.mkfifo(gate := tmp_path / "gate")
+    fleet.patch(f"""
+        import wetware.cli.start as module
+        module._KEY_POLL_INTERVAL_SECONDS = 0.05
+        module.notify_service_manager = lambda state, *_: state == "READY=1" and open({str(gate)!r}).close()
+    """)
+    node = fleet.start("--listen", "127.0.0.1:0", "--no-multicast")
+    name = node.ever("started")["cluster_key"]
+    fleet.ww("cluster", "key", "rotate", code=0)
+    gate.write_bytes(b"")
     assert node.event("key")["keys"][0] == name
-    assert ww("cluster", "key", "rotate", "--use", env=env).returncode == 0
+    fleet.ww("cluster", "key", "rotate", "--use", code=0)
     assert node.event("key")["keys"][1] == name
-    Path(env["WW_DATA"], "cluster.key").write_text("nonsense")
+    write_private(tmp_path / "data" / "cluster.key", b"nonsense", replace=True)  # never empty meanwhile
     assert "invalid cluster key" in node.event("warning")["message"]
     assert node.stop() == 0
 

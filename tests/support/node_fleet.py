@@ -11,6 +11,7 @@ import re
 import signal
 import subprocess
 import sys
+import textwrap
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -167,10 +168,15 @@ class Fleet:
         self.folder = folder
         self.env = environment(folder, **changes)
         self.nodes = []
+        self._program = START
+
+    def patch(self, source):
+        """Run Python source at the start of every node and command that is started from now on."""
+        self._program = f"{textwrap.dedent(source)}\n{self._program}"
 
     def start(self, *words, env=None, prefix=()):
         """Start a node. `prefix` is a wrapper command, such as `ip netns exec NAME`."""
-        command = [*prefix, sys.executable, "-c", START, "start", "--json", *words]
+        command = [*prefix, sys.executable, "-c", self._program, "start", "--json", *words]
         node = NodeProcess(command, {**self.env, **(env or {})})
         self.nodes.append(node)
         return node
@@ -192,7 +198,7 @@ class Fleet:
     def ww(self, *words, stdin=b"", code=None, prefix=(), **changes):
         """Run `ww` to completion."""
         done = subprocess.run(
-            [*prefix, sys.executable, "-c", START, *map(str, words)],
+            [*prefix, sys.executable, "-c", self._program, *map(str, words)],
             env={**self.env, **changes},
             input=stdin,
             capture_output=True,
@@ -211,7 +217,7 @@ class Fleet:
     def command(self, *words, prefix=(), **changes):
         """Start a long-running `ww` command, such as `ww cluster run`."""
         return subprocess.Popen(
-            [*prefix, sys.executable, "-c", START, *map(str, words)],
+            [*prefix, sys.executable, "-c", self._program, *map(str, words)],
             env={**self.env, **changes},
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,

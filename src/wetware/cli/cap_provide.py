@@ -81,6 +81,7 @@ async def _provide(provider: Provider, options: dict[str, Any], interrupts: Inte
         try:
             await asyncio.wait({serving, stopping}, return_when=asyncio.FIRST_COMPLETED)
             if stop.is_set():
+                serving.cancel()  # its next update would register the withdrawn capability again
                 await provider.withdraw()
             else:
                 await serving

@@ -285,6 +285,8 @@ async def _serve(
 
     asyncio.get_running_loop().set_exception_handler(LoopErrorHandler(warn, raise_open_file_limit()))
     key_path = find_cluster_key_file(cluster_key)
+    # Read before the key, or a change to the file while the node starts would never be noticed.
+    key_version = None if key_path is None else _file_version(key_path)
     ring = None if key_path is None else load_ring(key_path)
     policy_file = None if policy is None else PolicyFile(policy)
     rules = None if policy_file is None else policy_file.load()
@@ -328,7 +330,9 @@ async def _serve(
                 async with _serve_metrics(log, metrics, node, cluster, stop), asyncio.TaskGroup() as tasks:
                     watching = [tasks.create_task(log_membership_events(log.emit, cluster))]
                     if key_path is not None:
-                        watching.append(tasks.create_task(_watch_key_file(log, cluster, key_path)))
+                        watching.append(
+                            tasks.create_task(_watch_key_file(log, cluster, key_path, key_version))
+                        )
                     if policy_file is not None:
                         watching.append(tasks.create_task(policy_file.watch(cluster.use_policy, log.emit)))
                     received = await stop
@@ -337,6 +341,8 @@ async def _serve(
                         "stopping", f"{received.name}: ending processes and leaving", signal=received.name
                     )
                     await cluster.drain(grace)
+                    # The store and the data directory are released only after the node has left the cluster.
+                    cluster._stay_locked_until_exit()  # noqa: SLF001 - only this command exits with its node
                     for task in watching:
                         task.cancel()
             log.emit("stopped", "stopped", peer=str(cluster.me))
@@ -361,21 +367,22 @@ def _log_started(log: Log, cluster: Cluster, ring: KeyRing | None) -> None:
     )
 
 
-async def _watch_key_file(log: Log, cluster: Cluster, path: Path) -> None:
+def _file_version(path: Path) -> tuple[int, int] | None:
+    """Return a value that changes whenever the file is written or replaced, or None if it is missing."""
+    try:
+        found = path.stat()
+    except OSError:
+        return None
+    return found.st_ino, found.st_mtime_ns
+
+
+async def _watch_key_file(log: Log, cluster: Cluster, path: Path, seen: tuple[int, int] | None) -> None:
     """Reload the cluster key file when it changes, so that key rotation needs no restart."""
     from wetware.cluster.keys.key_paths import load_ring
 
-    def state() -> tuple[int, int] | None:
-        try:
-            found = path.stat()
-        except OSError:
-            return None
-        return found.st_ino, found.st_mtime_ns
-
-    seen = state()
     while True:
         await asyncio.sleep(_KEY_POLL_INTERVAL_SECONDS)
-        now = state()
+        now = _file_version(path)
         if now == seen:
             continue
         seen = now

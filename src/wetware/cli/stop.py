@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
 import signal
 import time
@@ -73,18 +74,24 @@ def stop(*, nodes: tuple[str, ...], everyone: bool, timeout: float, ns: str) -> 
     directory = RuntimeDirectory()
     here = {str(entry.peer): entry for entry in directory.entries(ns)}
     chosen = _select_nodes(here, nodes, everyone=everyone, ns=ns)
-    for entry in chosen:
-        os.kill(entry.pid, signal.SIGTERM)
-    left = {(entry.peer, entry.started) for entry in chosen}
-    end = time.monotonic() + timeout
-    while left := left & {(entry.peer, entry.started) for entry in directory.entries(ns)}:
-        if time.monotonic() > end:
-            raise CommandError(
-                f"these nodes are still running after {timeout:g} s: "
-                f"{', '.join((str(peer) for peer, _ in left))}",
-                hint="run `ww stop` again to stop a node immediately",
-            )
-        time.sleep(_POLL_INTERVAL_SECONDS)
+    with contextlib.ExitStack() as stack:
+        is_locked = {entry: stack.enter_context(directory.watch_lock(entry)) for entry in chosen}
+        for entry in chosen:
+            os.kill(entry.pid, signal.SIGTERM)
+        end = time.monotonic() + timeout
+        while True:
+            # A node removes its entry before it closes its store, but holds the entry's lock until it exits.
+            listed = directory.entries(ns)
+            left = [entry for entry in chosen if entry in listed or is_locked[entry]()]
+            if not left:
+                break
+            if time.monotonic() > end:
+                raise CommandError(
+                    f"these nodes are still running after {timeout:g} s: "
+                    f"{', '.join(str(entry.peer) for entry in left)}",
+                    hint="run `ww stop` again to stop a node immediately",
+                )
+            time.sleep(_POLL_INTERVAL_SECONDS)
     return StoppedNodes([str(entry.peer) for entry in chosen])
 
 

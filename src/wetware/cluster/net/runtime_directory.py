@@ -40,7 +40,7 @@ from wetware.cluster.net.addresses import Address, parse_address
 from wetware.errors import LocalError, WetwareError
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Iterator, Mapping
 
 __all__ = ["Entry", "Registration", "RuntimeDirectory", "runtime_path"]
 
@@ -129,6 +129,11 @@ class Registration:
             if not there:
                 self._write()
 
+    def keep_lock_until_exit(self) -> None:
+        """Hold the entry's lock until this process exits, even after `close` has removed the entry."""
+        if self._file is not None:
+            os.dup(self._file.fileno())  # shares the lock, and is never closed
+
     def close(self) -> None:
         """Remove the entry, because the node is stopping."""
         if self._file is None:
@@ -181,6 +186,17 @@ class RuntimeDirectory:
             "started": entry.started,
         }
         return Registration(self._nodes / f"{entry.peer}.json", json.dumps(content).encode() + b"\n")
+
+    @contextlib.contextmanager
+    def watch_lock(self, entry: Entry) -> Iterator[Callable[[], bool]]:
+        """Yield a function that returns whether a node's entry is still locked, even after its removal."""
+        try:
+            file = (self._nodes / f"{entry.peer}.json").open("rb")
+        except OSError:
+            yield lambda: False
+            return
+        with file:
+            yield lambda: bool(is_locked(file))
 
     def entries(self, ns: str | None = None) -> list[Entry]:
         """Return the entries of running nodes, newest first, optionally only those in namespace `ns`."""
