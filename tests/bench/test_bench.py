@@ -162,6 +162,9 @@ def test_gil_waits_are_distinguished_from_lock_waits():
         [sys.executable, "-c", BUSY], stdin=subprocess.PIPE, stdout=subprocess.PIPE
     ) as program:
         assert program.stdout.readline() == b"up\n"
+        starting = Threads(program.pid)  # the third thread may wait for the GIL on its way to the lock
+        while not any(times.asleep["locks and queues"] for times in starting.times.values()):
+            starting.sample()
         threads = Threads(program.pid)
         until_seen = 0
         while until_seen < 20:

@@ -4,7 +4,7 @@ import json
 
 import click
 import pytest
-from node_fleet import HELLO, SPIN
+from node_fleet import HELLO, SPIN, until
 
 from wetware.cli.nodes import NodeRow
 from wetware.cli.process_selection import PROCESS_KEYS, Filter, Template
@@ -120,7 +120,7 @@ def test_ww_ps_lists_running_or_ended_processes_according_to_its_options(fleet):
     ]
     assert (told["state"], told["reason"]["kind"], told["exit_code"]) == ("exited", "exited", 0)
     fleet.ww("kill", *lines("-q", "--filter", "name=spin*"), code=0)
-    assert lines("-q") == []
+    until(lambda: lines("-q") == [])  # `ww kill` does not wait for the process to end
 
 
 def test_quiet_option_cannot_be_combined_with_the_format_option(ww):

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 from compile_bombs import loops_over_many_variables
+from node_fleet import until
 from ww_process import NOTE, START, environment
 
 from wetware.cli.exit_codes import ExitCode
@@ -314,7 +315,7 @@ def test_ctrl_c_during_compilation_stops_the_compiler(tmp_path):
     )
     with process:
         assert process.stderr.readline().startswith(b"ww: compiling bomb.wasm")
-        compiler = below(process.pid)
+        compiler = until(lambda: below(process.pid))  # the note is printed by a timer
         assert len(compiler) == 1
         process.send_signal(signal.SIGINT)
         assert process.wait(CAP) == ExitCode.INTERRUPTED

@@ -1,6 +1,7 @@
 """Status messages for long waits, with a running clock on terminals."""
 
 import threading
+from types import SimpleNamespace
 
 import pytest
 
@@ -14,6 +15,7 @@ CAP = 60
 def shown(monkeypatch):
     lines = []
     monkeypatch.setattr(module, "note", lines.append)
+    monkeypatch.setattr(module, "time", SimpleNamespace(monotonic=lambda: 5.0))
     return lines
 
 
@@ -26,7 +28,7 @@ def test_short_wait_prints_nothing(shown):
 
 
 def test_long_wait_reports_its_start_and_end_once(shown, monkeypatch):
-    monkeypatch.setattr(module, "LONG_WAIT_SECONDS", 0.0)
+    monkeypatch.setattr(module, "LONG_WAIT_SECONDS", -1.0)
     told = threading.Event()
     monkeypatch.setattr(module, "note", lambda line: (shown.append(line), told.set()))
     with WaitIndicator() as waiting:
@@ -39,7 +41,7 @@ def test_long_wait_reports_its_start_and_end_once(shown, monkeypatch):
 
 
 def test_wait_indicator_does_not_report_completion_if_the_operation_fails(shown, monkeypatch):
-    monkeypatch.setattr(module, "LONG_WAIT_SECONDS", 0.0)
+    monkeypatch.setattr(module, "LONG_WAIT_SECONDS", -1.0)
     told = threading.Event()
     monkeypatch.setattr(module, "note", lambda line: (shown.append(line), told.set()))
 
@@ -75,7 +77,6 @@ def test_wait_indicator_shows_the_progress_next_to_the_elapsed_time(shown, monke
     monkeypatch.setattr(module, "supports_rich_output", lambda _stream: True)
     monkeypatch.setattr(module, "TICK_SECONDS", 0.001)
     monkeypatch.setattr(module, "show_transient_line", lambda line: (clock.append(line), ran.set()))
-    monkeypatch.setattr(module.time, "monotonic", lambda: 5.0)
     with WaitIndicator() as waiting:
         waiting.begin("compiling", progress=lambda: part)
         assert ran.wait(CAP)

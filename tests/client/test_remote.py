@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 from memory_cluster import EXIT_7, KILLED, LOST, SLEEP, WAIT_SECONDS, Cluster, key_of, until
+from virtual_time import skip_ahead
 
 from wetware import Limits
 from wetware.capnp.rpc.exceptions import CallError, UnimplementedError
@@ -347,6 +348,7 @@ async def test_spawn_waits_for_a_slow_compilation(there, here, monkeypatch, firs
     compile_core = loader._load_core_module
 
     async def compile_slowly(cid, source):
+        skip_ahead(monkeypatch, there.timeout)
         await asked.wait()
         return await compile_core(cid, source)
 
@@ -356,7 +358,6 @@ async def test_spawn_waits_for_a_slow_compilation(there, here, monkeypatch, firs
 
     monkeypatch.setattr(loader, "_load_core_module", compile_slowly)
     monkeypatch.setattr(ExecutorFacade, "find", find_then_compile)
-    there.timeout = 0.5
     if first == "prepare":
         await there.prepare(EXIT_7)
     assert await (await there.spawn(EXIT_7)).wait() == 7

@@ -47,7 +47,7 @@ def test_programs_run_on_three_nodes_through_one_entry_node(fleet):
         seen = processes(fleet, "--peer", node.address)
         assert {row["process"] for row in seen} == {row["process"] for row in rows}
     fleet.ww("kill", *started, code=0)
-    assert processes(fleet) == []
+    until(lambda: processes(fleet) == [])  # `ww kill` does not wait for the processes to end
     for node in nodes:
         assert node.stop() == 0
 
@@ -76,8 +76,7 @@ def test_commands_can_control_a_process_on_another_node(fleet):
     assert processes(fleet)[0]["state"] == "paused"
     fleet.ww("resume", pid, code=0)  # the pid alone is unambiguous
     until(lambda: processes(fleet)[0]["state"] == "running")
-    top = fleet.ask("top", "--interval", "500ms", pid)
-    assert top["processes"][0]["share"] > 0
+    until(lambda: fleet.ask("top", "--interval", "500ms", pid)["processes"][0]["share"] > 0)
     waiting = fleet.command("wait", "--json", name)
     fleet.ww("kill", name, code=0)
     code, out, _ = finish(waiting)
@@ -145,7 +144,7 @@ def test_policy_limits_are_enforced_for_an_account(fleet, tmp_path):
     done = fleet.ww("cluster", "run", HELLO, code=125)
     assert b"1 of 1 for the account" in done.stderr
     fleet.ww("kill", name, code=0)
-    fleet.ww("cluster", "run", HELLO, code=0)
+    until(lambda: fleet.ww("cluster", "run", HELLO).returncode == 0)  # once the killed process has ended
 
 
 def test_stdio_and_exit_codes_reach_the_remote_client(fleet, wat_program):
@@ -183,6 +182,8 @@ def test_killed_command_leaves_no_remote_process(fleet):
 
 def test_published_messages_reach_a_subscriber_on_another_node(fleet):
     """Covers lines from stdin, binary messages, and exiting after a given count."""
+    # Otherwise the subscription is confirmed after a second, even if the other node has not learned of it.
+    fleet.patch("import wetware.services.pubsub.capabilities as module; module.ANNOUNCE_WAIT_SECONDS = 60")
     one, other = fleet.start_many(2)
     hearing = fleet.command("cluster", "subscribe", "--json", "--count", "5", "--peer", one.address, "news")
     assert b"subscribed to news" in hearing.stderr.readline()
@@ -240,7 +241,7 @@ def test_frozen_node_is_reported_unreachable_and_later_rejoins(fleet):
     running = fleet.command("cluster", "run", "--on", other.short, "--peer", one.address, SPIN)
     until(lambda: processes(fleet))
     other.send(signal.SIGSTOP)
-    done = fleet.ww("ps", "--json", "--peer", one.address, "--timeout", "1s")
+    done = fleet.ww("ps", "--json", "--peer", one.address, "--timeout", "3s")  # also limits the login
     if done.returncode:  # otherwise it was declared dead before the command ran
         assert other.peer[8:14].encode() in done.stderr
         assert other.peer in [row["peer"] for row in json.loads(done.stdout)["unreachable"]]

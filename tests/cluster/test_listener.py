@@ -22,6 +22,7 @@ from stream_server import stream_server
 
 from wetware.cluster.core.handshake import CHALLENGE_BYTES, HELLO_BYTES, PeerIdentity, seal_hello
 from wetware.cluster.keys.cluster_key import KeyRing
+from wetware.cluster.net import dialer
 from wetware.cluster.net.addresses import Address
 from wetware.cluster.net.dialer import UnreachableError, WrongPeerError, _HandshakeReader, dial
 from wetware.cluster.net.tls import Tls
@@ -164,12 +165,19 @@ async def test_dialing_a_non_node_raises_unreachable(monkeypatch):
         writer.write(bytes(1000))
         await reader.read()
 
-    for answer, story, patience in (
+    handshake = dialer._handshake
+
+    async def handshake_with_timeout(*arguments):
+        with monkeypatch.context() as patch:  # connecting keeps its long timeout
+            patch.setattr(dialer, "STEP_TIMEOUT_SECONDS", patience)
+            return await handshake(*arguments)
+
+    monkeypatch.setattr(dialer, "_handshake", handshake_with_timeout)
+    for answer, story, patience in (  # noqa: B007 - used by handshake_with_timeout
         (silent, "sent no handshake", 0.05),
         (rude, "closed the connection immediately", WAIT_SECONDS),
         (lying, "not a node of this cluster", WAIT_SECONDS),
     ):
-        monkeypatch.setattr("wetware.cluster.net.dialer.STEP_TIMEOUT_SECONDS", patience)
         async with stream_server(answer) as port:
             with pytest.raises(UnreachableError, match=story):
                 await dial(Address("127.0.0.1", port), Tls(BERT), RING, "ww")

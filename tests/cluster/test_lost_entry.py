@@ -20,6 +20,8 @@ def speaks_and_stays(tmp_path):
 def test_commands_fail_over_to_another_node(fleet, speaks_and_stays):
     """Covers `ww logs --follow` and `ww wait` on a detached process, and `ww cluster run`."""
     entry, home = fleet.start_many(2)
+    # After this timeout, a run is relayed through the entry node, and is lost with it.
+    fleet.patch("import wetware.cluster_client as module; module.DIRECT_CONNECT_TIMEOUT_SECONDS = 60")
     on_home = ("cluster", "run", "--on", home.short)
     name = fleet.ww(*on_home, "--detach", speaks_and_stays, code=0).stdout.decode().strip()
     through = ("--peer", entry.address)

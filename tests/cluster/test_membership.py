@@ -7,7 +7,7 @@ import socket
 from types import SimpleNamespace
 
 import pytest
-from cluster_of_nodes import NO_FAILURE_DETECTION, TIMEOUT_SECONDS, NodeFactory, all_see_all, until
+from cluster_of_nodes import FAST_FAILURE_DETECTION, TIMEOUT_SECONDS, NodeFactory, all_see_all, until
 
 from wetware.cluster.core.datagrams import HEADER_BYTES, Datagrams
 from wetware.cluster.core.gossip import Gossip
@@ -112,7 +112,7 @@ async def test_node_that_returns_at_a_new_address_is_reachable(tmp_path, place):
 async def test_quick_restart_is_reported_without_a_removal(tmp_path, place):
     """The node dies and returns before its death is detected."""
     key = ephemeral_key()
-    first = await place.start(**alone(settings=NO_FAILURE_DETECTION))
+    first = await place.start(**alone())
     events = []
     first.membership.subscribe(events.append)
     async with NodeFactory(tmp_path) as there:
@@ -133,8 +133,9 @@ async def test_duplicate_node_key_is_logged(place, caplog):
 
 
 async def test_membership_converges_after_a_partition_heals(place):
-    clusters = [await place.start(**alone())]
-    clusters += [await place.start(**alone(peers=[clusters[0].address])) for _ in range(4)]
+    options = alone(settings=FAST_FAILURE_DETECTION)
+    clusters = [await place.start(**options)]
+    clusters += [await place.start(**options, peers=[clusters[0].address]) for _ in range(4)]
     await all_see_all(clusters)
     one, other = clusters[:2], clusters[2:]
     heal = cut(one, other)
@@ -146,9 +147,9 @@ async def test_membership_converges_after_a_partition_heals(place):
 async def test_nodes_converge_despite_packet_loss(place):
     """A third of all datagrams is lost, and no member is removed permanently."""
     chance = random.Random(4)
-    first = await place.start(**alone())
-    clusters = [first]
-    clusters += [await place.start(**alone(peers=[first.address])) for _ in range(3)]
+    options = alone(settings=FAST_FAILURE_DETECTION)
+    clusters = [await place.start(**options)]
+    clusters += [await place.start(**options, peers=[clusters[0].address]) for _ in range(3)]
     for cluster in clusters:
         udp = cluster.membership._udp
 
@@ -161,7 +162,7 @@ async def test_nodes_converge_despite_packet_loss(place):
 
 
 async def test_suspected_node_recovers_when_heard_again(place):
-    first, second = await place.start_nodes(2)
+    first, second = await place.start_nodes(2, settings=FAST_FAILURE_DETECTION)
     events = []
     first.membership.subscribe(events.append)
     heal = cut([first], [second])
@@ -221,7 +222,7 @@ async def test_foreign_and_replayed_datagrams_change_nothing(place):
 
 async def test_malformed_messages_from_a_member_remove_no_member(place):
     """A key holder can seal arbitrary content, which must not crash a node either."""
-    clusters = [await place.start(**alone(settings=NO_FAILURE_DETECTION))]
+    clusters = [await place.start(**alone())]
     clusters.append(await place.start(**alone(peers=[clusters[0].address])))
     await all_see_all(clusters)
     target, events = clusters[0], []
@@ -336,7 +337,7 @@ def test_gossip_is_split_to_fit_packets_without_loss():
 
 async def test_idle_node_does_not_wake_up_for_each_incoming_datagram(place):
     """While idle, the node does not wake for datagrams. Once active, it reads them immediately."""
-    one = await place.start(**alone(settings=NO_FAILURE_DETECTION))
+    one = await place.start(**alone())
     other = await place.start(**alone(peers=[one.address]))
     await all_see_all([one, other])
     membership = one.membership

@@ -4,7 +4,7 @@ import asyncio
 import socket
 
 import pytest
-from cluster_of_nodes import NO_FAILURE_DETECTION, TIMEOUT_SECONDS, NodeFactory, all_see_all, until
+from cluster_of_nodes import FAST_FAILURE_DETECTION, TIMEOUT_SECONDS, NodeFactory, all_see_all, until
 from listeners import RecordingProtocol
 
 from wetware.cluster.core.messages import Left, Updated
@@ -146,7 +146,7 @@ async def test_failing_callback_is_logged(place, caplog):
 
 async def test_connection_to_a_dead_node_is_closed(place):
     """Pending calls fail as soon as it is declared dead, even though the connection is still open."""
-    one, other = await place.start_nodes(2)
+    one, other = await place.start_nodes(2, settings=FAST_FAILURE_DETECTION)
     found = await session(one, other)
     told = []
     one.peers.on_lost(lambda peer, why: told.append(why))
@@ -164,7 +164,7 @@ async def test_old_connections_to_a_node_are_closed_when_it_restarts(tmp_path, p
         "wetware.cluster.net.dialer.connect_locally", lambda address: None
     )  # which would reveal the restart
     key = ephemeral_key()
-    one = await place.start(settings=NO_FAILURE_DETECTION)
+    one = await place.start()
     events = []
     one.membership.subscribe(events.append)
     async with NodeFactory(tmp_path) as first:

@@ -78,7 +78,9 @@ async def test_prestarted_interpreter_is_not_used_for_a_run_with_a_different_mem
     for _ in range(4):
         assert (await node.run(greedy, limits=Limits(memory="64MiB"))).reason.which == "memory"
     assert (await node.run(greedy)).value == 100 << 20
-    assert all(fiber.state == "ended" for fiber in waiting)
+    async with asyncio.timeout(CAP):
+        while any(fiber.state != "ended" for fiber in waiting):  # noqa: ASYNC110 - threads
+            await asyncio.sleep(0.001)
 
 
 async def test_run_with_default_limits_is_not_restricted_by_the_limits_of_earlier_runs(node):

@@ -3,9 +3,11 @@
 import asyncio
 import socket
 import time
+from types import SimpleNamespace
 
 import pytest
 from cluster_of_nodes import TIMEOUT_SECONDS, NodeFactory, all_see_all, until
+from virtual_time import skip_ahead
 
 from wetware import Node
 from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
@@ -79,9 +81,16 @@ async def test_node_accepts_its_runtime_key_and_the_cluster_key(place, monkeypat
     elsewhere = RuntimeDirectory(tmp_path / "elsewhere")
     async with client(place, runtime=elsewhere, peers=[node.address], ring=ring) as found:
         assert found.node == node.me
+
+    def time_out():  # after the first round of attempts
+        skip_ahead(monkeypatch, TIMEOUT_SECONDS)
+        return 1.0
+
+    backoff = SimpleNamespace(wait=time_out)
+    monkeypatch.setattr("wetware.client.node_search.ExponentialBackoff", lambda *_: backoff)
     for options in ({}, {"ring": other}):
         with pytest.raises(UnreachableError, match="uses a different cluster key"):
-            async with client(place, runtime=elsewhere, peers=[node.address], timeout=1.5, **options):
+            async with client(place, runtime=elsewhere, peers=[node.address], **options):
                 pass
 
 

@@ -33,7 +33,9 @@ async def opened(url, folder):
     try:
         async with await _page(folder / "DevToolsActivePort") as socket:
             await socket.next()
-            yield Browser(socket)
+            browser = Browser(socket)
+            await browser.wait_for_navigation()
+            yield browser
     finally:
         process.kill()
         await process.wait()
@@ -57,6 +59,14 @@ class Browser:
     async def run(self, script):
         """Evaluate an expression in the page, and return its value."""
         return (await self._ask("Runtime.evaluate", expression=script))["result"].get("value")
+
+    async def wait_for_navigation(self):
+        """Wait until the page has replaced the empty document with which a tab starts."""
+        while True:
+            with contextlib.suppress(KeyError):  # a script has no result if its document is replaced
+                if await self.run("location.href !== 'about:blank'"):
+                    return
+            await asyncio.sleep(0.05)
 
     async def _ask(self, method, **params):
         self._socket.send(TextMessage(json.dumps({"id": 1, "method": method, "params": params})))

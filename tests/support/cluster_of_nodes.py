@@ -82,7 +82,7 @@ class NodeFactory:
     async def start(self, node=None, **options):
         """Start a node, which is stopped when the place closes."""
         options.setdefault("runtime", self.runtime)
-        options.setdefault("settings", FAST_FAILURE_DETECTION)
+        options.setdefault("settings", NO_FAILURE_DETECTION)
         return await self.stack.enter_async_context(Cluster(node or IdleNode(), **options))
 
     async def start_nodes(self, count, **options):

@@ -43,6 +43,14 @@ class StartedNode:
         node.peer, node.address = line["peer"], line["address"]
         return node
 
+    async def wait_for_joins(self, peers):
+        """Read the node's log until each of these peers has joined."""
+        missing = set(peers) - {self.peer}
+        while missing:
+            line = json.loads(await self.process.stdout.readline())
+            if line["event"] == "joined":
+                missing.discard(line["peer"])
+
     async def end(self):
         if self.process.returncode is None:
             with contextlib.suppress(ProcessLookupError):
@@ -62,6 +70,8 @@ async def started(path, *metas, words=(), cap=4 * WAIT_SECONDS):
             node = await StartedNode.start(path, "--meta", meta, *words)
             stack.push_async_callback(node.end)
             nodes.append(node)
+        for node in nodes:
+            await node.wait_for_joins(other.peer for other in nodes)
         client = await stack.enter_async_context(
             connect(
                 [nodes[0].address],
@@ -70,6 +80,5 @@ async def started(path, *metas, words=(), cap=4 * WAIT_SECONDS):
                 timeout=WAIT_SECONDS,
             )
         )
-        while len(await client.nodes()) < len(nodes):  # noqa: ASYNC110 - nobody tells a client
-            await asyncio.sleep(0.05)
+        await client.nodes()  # the client learns the addresses to which it can fail over
         yield nodes, client

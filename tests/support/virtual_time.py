@@ -72,3 +72,10 @@ def run(main):
     finally:
         if was_enabled:
             gc.enable()
+
+
+def skip_ahead(monkeypatch, seconds):
+    """Advance the clock of the running, ordinary event loop, so that a long timeout expires at once."""
+    loop = asyncio.get_running_loop()
+    before = loop.time
+    monkeypatch.setattr(loop, "time", lambda: before() + seconds)
