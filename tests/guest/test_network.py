@@ -3,12 +3,12 @@
 import asyncio
 import contextlib
 import shutil
-import socket
 from pathlib import Path
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from isolated_node import BOTH_WAYS, NODES
+from ports import reserve_port
 from stream_server import stream_server
 from web_server import WebServer, certificate
 
@@ -52,15 +52,6 @@ async def echo():
 
     async with stream_server(serve) as port:
         yield f"127.0.0.1:{port}"
-
-
-@pytest.fixture
-def unused_port():
-    """Provide a port on which nothing listens. It stays bound, so that no other test is assigned it."""
-    with socket.socket() as reserved:
-        reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)  # lets a server ask for it by number
-        reserved.bind(("127.0.0.1", 0))
-        yield reserved.getsockname()[1]
 
 
 async def run(node, program, *args, **options):
@@ -114,8 +105,8 @@ async def test_wrapping_a_socket_in_tls_is_supported_only_for_https_requests(nod
 
 
 @python_guest
-async def test_sockets_reach_only_granted_addresses(node, echo, unused_port):
-    granted = [f"echo.test:7={echo}", f"closed.test:9=127.0.0.1:{unused_port}"]
+async def test_sockets_reach_only_granted_addresses(node, echo):
+    granted = [f"echo.test:7={echo}", f"closed.test:9=127.0.0.1:{reserve_port()}"]
     lines = await run(node, PROGRAMS / "network.py", "sockets", tcp=granted)
     assert lines == ["True 7", "PermissionError", "PermissionError", "ConnectionRefusedError"]
 
@@ -129,17 +120,18 @@ async def test_guest_can_exchange_data_with_a_granted_host_through_asyncio_strea
 
 
 @pytest.fixture
-async def redis_server(tmp_path, unused_port):
+async def redis_server(tmp_path):
     command = shutil.which("redis-server")
     if command is None:
         pytest.skip("redis-server is not installed (Debian's package redis-server has it)")
-    options = ("--port", str(unused_port), "--bind", "127.0.0.1", "--save", "", "--dir", str(tmp_path))
+    port = reserve_port()
+    options = ("--port", str(port), "--bind", "127.0.0.1", "--save", "", "--dir", str(tmp_path))
     process = await asyncio.create_subprocess_exec(command, *options, stdout=asyncio.subprocess.PIPE)
     try:
         async with asyncio.timeout(CAP):
             while b"eady to accept connections" not in (line := await process.stdout.readline()):
                 assert line, "it has ended"
-        yield unused_port
+        yield port
     finally:
         with contextlib.suppress(ProcessLookupError):
             process.kill()

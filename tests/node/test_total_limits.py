@@ -59,11 +59,20 @@ async def test_growth_beyond_total_memory_ends_the_process(node):
     assert node.info().memory == 0
 
 
+async def spawn_idle(node, **options):
+    """Spawn a process that is never charged CPU time again.
+
+    Any process that is charged after the budget is spent ends at the limit, and workers are charged
+    periodically. An idle parent in a worker could therefore exit first, and kill its busy child.
+    """
+    process = await node.spawn(SLEEPING, isolation="shared", **options)
+    await settled(process, "waiting")
+    return process
+
+
 async def test_total_cpu_limit_ends_the_subtree(node):
-    root = await node.spawn(SLEEPING, limits=Limits(total_cpu=0.05))
-    # A process that is charged once the budget is spent ends at the limit too, and workers are charged often.
-    idle = await node.spawn(SLEEPING, parent=root, isolation="shared")
-    await settled(idle, "waiting")
+    root = await spawn_idle(node, limits=Limits(total_cpu=0.05))
+    idle = await spawn_idle(node, parent=root)
     busy = await node.spawn(SPIN, parent=root)
     for process in (busy, root):
         reason = await process.monitor()
@@ -73,7 +82,7 @@ async def test_total_cpu_limit_ends_the_subtree(node):
 
 
 async def test_cpu_time_of_ended_children_counts_toward_the_total_cpu_limit(node):
-    root = await node.spawn(SLEEPING, limits=Limits(total_cpu=0.05))
+    root = await spawn_idle(node, limits=Limits(total_cpu=0.05))
     for _ in range(1000):
         if root.reason is not None or not root.entry.live:
             break
