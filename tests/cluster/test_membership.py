@@ -8,6 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 from cluster_of_nodes import FAST_FAILURE_DETECTION, TIMEOUT_SECONDS, NodeFactory, all_see_all, until
+from ports import reserve_port
 
 from wetware.cluster.core.datagrams import HEADER_BYTES, Datagrams
 from wetware.cluster.core.gossip import Gossip
@@ -33,12 +34,6 @@ async def place(tmp_path):
 def alone(**options):
     """Return options for a node that discovers only the peers that the test names."""
     return {"ring": RING, "listen": "127.0.0.1:0", "runtime": False, "multicast": False, **options}
-
-
-def free_port():
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return probe.getsockname()[1]
 
 
 def cut(*groups):
@@ -71,7 +66,7 @@ async def test_one_static_peer_is_enough_to_discover_all(place):
 
 
 async def test_static_peer_that_starts_later_is_discovered(place):
-    address = Address("127.0.0.1", free_port())
+    address = Address("127.0.0.1", reserve_port())
     first = await place.start(**alone(peers=["localhost:1", address, "no-such-name.invalid:1"]))
     await until(lambda: len(first.discovery.resolved) == 3)
     assert first.discovery.resolved[address] == "does not answer"
@@ -83,7 +78,7 @@ async def test_static_peer_that_starts_later_is_discovered(place):
 
 async def test_dns_name_with_several_addresses_joins_all_nodes(place, monkeypatch):
     """The nodes behind the name know no peers. A node that resolves the name connects them."""
-    port = free_port()
+    port = reserve_port()
     hosts = [f"127.0.0.{number}" for number in range(2, 14)]
 
     async def resolve(host, port, *, type):  # noqa: A002 - as it is called
