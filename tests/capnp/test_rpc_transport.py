@@ -106,15 +106,18 @@ async def test_calls_work_over_every_transport(kind, tmp_path, certificate):
 @pytest.mark.parametrize("kind", ["tcp", "unix", "tls", "memory"])
 async def test_answers_that_are_ready_are_delivered_before_the_connection_closes(kind, tmp_path, certificate):
     big = bytes(3 << 20)
-    async with connected(kind, Lab(), tmp_path, certificate) as (mine, theirs):
+    lab = Lab()
+    async with connected(kind, lab, tmp_path, certificate) as (mine, theirs):
         echo = mine.bootstrap(Echo)
         calls = [echo.blob(data=big) for _ in range(3)] + [echo.ping(n=n) for n in range(100)]
-        await until(lambda: theirs.link.peer.messages_in >= 104, "the calls arrived")
+        last = echo.log(n=1)
+        await until(lambda: lab.seen, "the calls arrived")
         await theirs.close()
         for call in calls[:3]:
             assert len((await call).data) == len(big)
         for n, call in enumerate(calls[3:]):
             assert (await call).n == n + 1
+        assert list((await last).seen) == [1]
 
 
 @pytest.mark.parametrize("kind", ["tcp", "tls"])
@@ -454,7 +457,10 @@ async def test_half_open_connections_are_closed(tmp_path):
         raws = [Raw(str(tmp_path / "s")) for _ in range(50)]
         for raw in raws:
             await raw.__aenter__()
-        await until(lambda: len(server.connections) == 50)
+        # The first connections may be closed before the last ones are open, so they cannot be counted.
+        async with asyncio.timeout(60):
+            for raw in raws:
+                assert await raw.reader.read(), "a ping comes before the end"
         await until(lambda: not server.connections, "all cut off")
         for raw in raws:
             await raw.__aexit__()

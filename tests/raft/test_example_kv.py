@@ -13,6 +13,8 @@ from wetware.capnp.generate.__main__ import generate
 
 ROOT = Path(__file__).parent.parent.parent
 README = ROOT / "examples" / "raft_kv" / "README.md"
+SLOW_DISK_WARNING = re.compile(rb"^member \d: the disk is slow: .*\n", re.MULTILINE)
+"""Any member may print this on a busy machine."""
 
 
 def commands():
@@ -33,7 +35,8 @@ async def run(*arguments, cap=100, **more):
     )
     try:
         async with asyncio.timeout(cap):
-            return process, *await process.communicate(b"")
+            told, wrong = await process.communicate(b"")
+        return process, told, SLOW_DISK_WARNING.sub(b"", wrong)
     finally:
         if process.returncode is None:
             process.kill()

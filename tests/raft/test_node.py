@@ -6,6 +6,7 @@ import threading
 
 import pytest
 from node_group import Group, group_of, until
+from virtual_time import in_virtual_time
 
 from wetware.errors import LocalError
 from wetware.raft.core.errors import ConfChangeError, NoLeaderError, OverloadedError
@@ -89,6 +90,7 @@ async def test_last_voter_cannot_be_removed():
             await group.nodes[1].remove(1)
 
 
+@in_virtual_time
 async def test_new_member_is_removed_if_it_cannot_be_reached_in_time():
     async with group_of(1) as group:
         with pytest.raises(MembershipTimeoutError, match="being removed again"):
@@ -487,10 +489,10 @@ async def test_members_recover_from_disk_after_restart(tmp_path):
 
 async def test_disk_is_written_on_the_event_loop_if_threads_are_unavailable(tmp_path, monkeypatch):
     monkeypatch.setattr("wetware.raft.node.writer._HAS_THREADS", False)
-    threads = threading.active_count()
+    threads = set(threading.enumerate())
     async with group_of(1, 2, 3, stores=lambda one: DurableLog.open(tmp_path / str(one))) as group:
         await group.nodes[2].put(b"a", b"1")
-        assert threading.active_count() == threads
+        assert set(threading.enumerate()) <= threads  # a thread of an earlier test may end meanwhile
     with DurableLog.open(tmp_path / "2") as log:
         assert log.last_index() >= 3
 

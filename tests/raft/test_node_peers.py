@@ -5,6 +5,7 @@ import asyncio
 import pytest
 from node_group import group_of, until
 from test_node_rpc import KEEP, site_of
+from virtual_time import in_virtual_time
 
 from wetware.capnp.rpc.exceptions import CallError, DisconnectedError, FailedError, UnimplementedError
 from wetware.capnp.rpc.vat import Vat
@@ -200,6 +201,7 @@ def test_batch_sender_must_match_the_caller():
 
 
 @pytest.mark.interpreted
+@in_virtual_time  # in real time, a heartbeat could announce the commit before the leader steps down
 async def test_last_remaining_voter_learns_that_the_other_was_removed():
     """The leader of a pair removes itself. When it refuses a vote, it must report its commit index."""
     async with group_of(1, 2) as group:

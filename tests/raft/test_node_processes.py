@@ -65,6 +65,7 @@ async def test_concurrent_joiners_and_a_late_joiner_catch_up(tmp_path):
         await group.start(2, 3, 4, 5, 6)
         first = await group.member(1)
         await asyncio.gather(*[first.add(node=await group.member(one)) for one in range(2, 7)])
+        await first.items()  # if another member leads by now, this one may not have applied the changes yet
         assert list((await first.members()).ids) == [1, 2, 3, 4, 5, 6]
         for number in range(60):
             await client.put(b"%d" % (number % 10), b"x" * 1000)

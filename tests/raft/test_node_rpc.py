@@ -147,7 +147,9 @@ def test_the_generated_module_is_up_to_date():
         assert path.read_text() == text, "run python -m wetware.capnp.generate src/wetware/schema/raft.capnp"
 
 
-async def test_five_members_join_concurrently_through_different_members(tmp_path):
+async def test_five_members_join_concurrently_through_different_members(tmp_path, monkeypatch):
+    # An answer omits the members whose lookup was slow, and eight members share this event loop.
+    monkeypatch.setattr("wetware.raft.node.capability._MEMBER_LOOKUP_TIMEOUT_SECONDS", 60.0)
     async with site_of(tmp_path, 1, 2, 3) as site:
         await site.nodes[1].put(b"a", b"1")
         for one in range(4, 9):

@@ -71,9 +71,9 @@ async def test_slow_disk_does_not_block_the_loop(monkeypatch):
 
 
 async def test_in_memory_log_needs_no_thread(monkeypatch):
-    threads = threading.active_count()
+    threads = set(threading.enumerate())
     desk = Desk(monkeypatch, quick=False, in_memory=True)
     assert desk.write()
     assert desk.happened == ["written by the loop"]
-    assert threading.active_count() == threads
+    assert set(threading.enumerate()) <= threads  # a thread of an earlier test may end meanwhile
     desk.writer.close()

@@ -5,6 +5,7 @@ garbage collector affect the order of its tasks.
 """
 
 import asyncio
+import functools
 import gc
 import itertools
 import selectors
@@ -79,3 +80,8 @@ def skip_ahead(monkeypatch, seconds):
     loop = asyncio.get_running_loop()
     before = loop.time
     monkeypatch.setattr(loop, "time", lambda: before() + seconds)
+
+
+def in_virtual_time(test):
+    """Decorate an async test, so that it runs in a virtual-time loop."""
+    return functools.wraps(test)(lambda **fixtures: run(test(**fixtures)))
