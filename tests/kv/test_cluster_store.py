@@ -16,6 +16,7 @@ from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import BrokenError, WetwareError
 from wetware.kv import Store, cluster_store, store_neighbours, store_of
 from wetware.kv.core.transaction import VERSIONS_SKIPPED_ON_RESTORE, CompactedError
+from wetware.kv.embedded import EmbeddedEngine
 from wetware.raft.core import Role
 
 
@@ -38,6 +39,42 @@ async def test_standalone_node_persists_its_data(tmp_path):
         version = await node.store.put("a", "1")
     async with Node(data=tmp_path) as node:
         assert (await node.store.get("a")).version == version
+
+
+@pytest.mark.parametrize("in_cluster", [False, True])
+async def test_request_to_a_stopping_node_does_not_reopen_its_replica(tmp_path, monkeypatch, in_cluster):
+    stop, errors = EmbeddedEngine.stop, []
+
+    async def late_write():
+        try:
+            await store.put("a", "late")
+        except WetwareError as error:
+            errors.append((isinstance(error, BrokenError), str(error).partition(":")[0]))
+
+    async def write_and_stop(engine):
+        await late_write()  # the log is still locked
+        await stop(engine)
+
+    async with Node(data=tmp_path / "data") as node:
+        store = node.store
+        await store.put("a", "1")
+        monkeypatch.setattr(EmbeddedEngine, "stop", write_and_stop)
+        if in_cluster:
+            async with Cluster(node, runtime=RuntimeDirectory(tmp_path / "run")) as cluster:
+                await cluster.drain()
+            await late_write()
+    await late_write()
+    monkeypatch.undo()
+    assert errors == [(True, "this node is stopping")] * (3 if in_cluster else 2)
+    async with Node(data=tmp_path / "data") as node:
+        assert (await node.store.get("a")).value == b"1"
+
+
+async def test_node_that_has_left_its_cluster_can_still_use_its_own_store(tmp_path):
+    async with Node(data=tmp_path / "data") as node:
+        async with Cluster(node, runtime=RuntimeDirectory(tmp_path / "run")):
+            version = await node.store.put("a", "1")
+        assert await node.store.put("a", "2") > version
 
 
 async def test_using_the_store_of_a_standalone_node_without_a_data_directory_suggests_setting_one():

@@ -189,11 +189,12 @@ class ClusterStore:
 
     async def close(self) -> None:
         """Stop this node's replica, and disconnect from etcd."""
+        self._closing.set()
         self.service.close()
+        await self.own.stop()
         if self._etcd_engine is not None:
             await self._etcd_engine.close()
             self._etcd_engine = None
-        await self.own.close()
 
     # --- this node's replica
     @property
@@ -294,6 +295,7 @@ class ClusterStore:
         return own if own is not None and self._cached_engine() is own and own.has_leader else None
 
     async def _find_engine(self) -> Engine:
+        self.own.check_not_stopped()  # also without a replica, or this would connect to etcd again
         neighbours = self._neighbours
         if self._etcd is not None:
             if self._etcd_engine is None:

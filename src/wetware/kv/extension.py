@@ -46,6 +46,7 @@ class KvExtension(Extension):
         self._data = data
         self._etcd = etcd
         self._sessions = sessions
+        self._is_node_stopping = False
         guests.cap_store.set_shared_names_provider(self._cluster_names)
 
     @cached_property
@@ -99,6 +100,7 @@ class KvExtension(Extension):
             yield
         finally:
             await self.store.leave()  # while the connections are still open: a leader hands over
+            self.store.own.is_stopped = self._is_node_stopping  # a node can go on alone with its replica
 
     def _has_peering_grant(self, peer: PeerId) -> bool:
         """Return whether the policy grants `peering` to a peer, and so treats it as a node of the cluster."""
@@ -117,6 +119,9 @@ class KvExtension(Extension):
         from wetware.kv.metrics import store_metrics
 
         return store_metrics(self.store, self._cluster.members())
+
+    async def drain(self) -> None:
+        self._is_node_stopping = True
 
     async def close(self) -> None:
         if self._has_created_store:

@@ -33,7 +33,7 @@ from wetware.kv.replica_directory import Identity, ReplicaDirectory, new_member_
 from wetware.kv.replica_guard import ReplicaGuard, RetirementDecision
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import AsyncIterator, Mapping
     from pathlib import Path
 
     from wetware.kv.store_neighbours import StoreNeighbours
@@ -61,6 +61,7 @@ class LocalReplica:
             have diverged from the store's history.
         abandoned_revision: the highest revision that such a replica may have issued; see `fencing.py`.
         known_store_id: the id of the last store with data that this node has used; empty if there is none.
+        is_stopped: whether the replica must stay closed; see `stop`.
     """
 
     def __init__(self, data: Path | None) -> None:
@@ -68,6 +69,7 @@ class LocalReplica:
         self.guard: ReplicaGuard | None = None
         self.divergences = 0
         self.abandoned_revision = 0
+        self.is_stopped = False
         self._upgraded = False
         self._ever_granted_members: set[int] = set()
         self._pre_upgrade_voters: dict[int, str] = {}
@@ -92,8 +94,30 @@ class LocalReplica:
         self._neighbours = neighbours
         self._start_cluster_tasks()
 
+    async def stop(self) -> None:
+        """Close the replica, and refuse to open it again until `is_stopped` is reset.
+
+        Otherwise a late request would find the log still locked, or reopen it with nobody left to close it.
+        """
+        self.is_stopped = True
+        async with self._open_lock:
+            await self.close()
+            self._neighbours = None
+
+    def check_not_stopped(self) -> None:
+        """Raise `BrokenError` if `stop` was called."""
+        if self.is_stopped:
+            raise BrokenError("this node is stopping: use another node, or start this one again")
+
+    @contextlib.asynccontextmanager
+    async def _opening(self) -> AsyncIterator[None]:
+        """Hold the right to open, replace or reopen the replica."""
+        async with self._open_lock:
+            self.check_not_stopped()
+            yield
+
     async def close(self) -> None:
-        """Stop the replica."""
+        """Close the replica. The next request opens it again."""
         # While it is reopened, the node still claims its replica: else the leader would replace it.
         self._closed_state = self.state or ReplicaState()
         engine, self.engine, self.guard = self.engine, None, None
@@ -181,7 +205,7 @@ class LocalReplica:
         """
         assert self._directory is not None, "only nodes with a data directory open a replica"
         had_replica = self._identity is not None
-        async with self._open_lock:
+        async with self._opening():
             if self.failure and asyncio.get_running_loop().time() - self._opened_at >= REOPEN_AFTER_SECONDS:
                 log.warning("%s", self.failure)
                 await self.close()
@@ -265,7 +289,7 @@ class LocalReplica:
         Raises:
             LocalError: this node has no replica, and other nodes may have one.
         """
-        async with self._open_lock:
+        async with self._opening():
             engine, old = self.engine, self._identity
             if self._directory is None or (old is None and not self.known_store_id):
                 raise LocalError("no reachable node has a replica of the store: start a node with a replica")
@@ -299,7 +323,7 @@ class LocalReplica:
         """
         if self._directory is None:
             raise RemoteError("this node has no data directory, so it cannot hold a replica")
-        async with self._open_lock:
+        async with self._opening():
             copy = self.state
             # Also for the same store: the caller may be an old copy. `check` decides what is set aside.
             if copy is not None and not copy.empty:
@@ -337,7 +361,7 @@ class LocalReplica:
 
         If there is no such decision, or the rival store has lost its quorum, the replica is reopened instead.
         """
-        async with self._open_lock:
+        async with self._opening():
             engine, identity = self.engine, self._identity
             if self.guard is not guard or engine is None or identity is None:
                 return
