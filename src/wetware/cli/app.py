@@ -19,6 +19,7 @@ import click
 from wetware import __version__
 from wetware.cli.command_error import CommandError
 from wetware.cli.exit_codes import ExitCode
+from wetware.cli.termination import acknowledge_interrupt
 from wetware.errors import InternalError, WetwareError
 
 if TYPE_CHECKING:
@@ -235,6 +236,10 @@ def report_error(problem: Exception, *, as_json: bool) -> int:
         problem.show()
         return ExitCode.USAGE
     if isinstance(problem, click.Abort):
+        acknowledge_interrupt(problem)
+        return ExitCode.INTERRUPTED
+    if _is_unexpected(problem) and acknowledge_interrupt(problem):
+        _print_debug_traceback(problem)
         return ExitCode.INTERRUPTED
     if isinstance(problem, BrokenPipeError):
         # The reader closed the pipe, as `head` does. Without this, Python would report a second error when it
@@ -261,7 +266,7 @@ def as_command_error(problem: Exception) -> CommandError:
     if isinstance(problem, OSError):
         name = f"{problem.filename}: " if problem.filename else ""
         return CommandError(f"{name}{problem.strerror or problem}")
-    if isinstance(problem, WetwareError) and not isinstance(problem, InternalError):
+    if not _is_unexpected(problem):
         from wetware.capnp.rpc.exceptions import UnimplementedError
         from wetware.spawn.old_nodes import UPGRADE_HINT
 
@@ -269,11 +274,22 @@ def as_command_error(problem: Exception) -> CommandError:
         if isinstance(problem, UnimplementedError) and "the interface has no method" in str(problem):
             return CommandError(f"the node is too old for this request: {problem}", hint=UPGRADE_HINT)
         return CommandError(str(problem))
-    if os.environ.get("WW_DEBUG"):
-        import traceback
-
-        traceback.print_exception(problem)
+    _print_debug_traceback(problem)
     return CommandError(
         f"internal error: {type(problem).__name__}: {problem}",
         hint="this is a bug in wetware; please report it with the output of WW_DEBUG=1",
     )
+
+
+def _is_unexpected(problem: Exception) -> bool:
+    """Return whether an exception lacks a message that is meant for the user."""
+    return isinstance(problem, InternalError) or not isinstance(
+        problem, WetwareError | OSError | click.ClickException
+    )
+
+
+def _print_debug_traceback(problem: Exception) -> None:
+    if os.environ.get("WW_DEBUG"):
+        import traceback
+
+        traceback.print_exception(problem)

@@ -18,7 +18,7 @@ import io
 import os
 import sys
 
-from wetware.cli.termination import exit_code, install
+from wetware.cli.termination import acknowledge_interrupt, exit_code, install
 
 __all__ = ["main"]
 
@@ -36,9 +36,9 @@ def main(arguments: list[str] | None = None) -> None:
         arguments: the arguments after `ww`; by default `sys.argv[1:]`.
     """
     gc.set_threshold(GC_THRESHOLD)
-    install()
     os.environ["WW_HINTS_FOR"] = "shell"
     try:
+        install()
         prepare_streams()
         fix_umask()
         from wetware.cli.plain_run import run_fast_path
@@ -49,11 +49,13 @@ def main(arguments: list[str] | None = None) -> None:
             from wetware.cli.app import run_command_line
 
             code = run_command_line(given)
-    except KeyboardInterrupt:
+    except BaseException as problem:
+        if not acknowledge_interrupt(problem):
+            raise
         code = 130
-    if code == 130:
-        code = exit_code(code)
     try:
+        if code == 130:
+            code = exit_code(code)
         sys.stdout.flush()
         sys.stderr.flush()
     except (OSError, KeyboardInterrupt):
