@@ -108,7 +108,7 @@ async def test_provide_requires_exactly_one_capability_kind(place, given):
 
 async def test_updates_stop_before_the_capability_is_withdrawn(monkeypatch):
     """An update during the withdrawal would register the capability again."""
-    interrupts, events = SimpleNamespace(exit_timeout=0), []
+    interrupts, events = SimpleNamespace(exit_timeout=0, received=None), []
     client = SimpleNamespace(connection=SimpleNamespace(is_closed=False))
 
     async def provide(*_):
@@ -126,3 +126,29 @@ async def test_updates_stop_before_the_capability_is_withdrawn(monkeypatch):
     monkeypatch.setattr(cap_provide, "_provide_until_cancelled", provide)
     await cap_provide._provide(SimpleNamespace(withdraw=withdraw), {"timeout": 1}, interrupts)
     assert events == ["updates stopped", "withdrawn"]
+
+
+@pytest.mark.parametrize("is_connection_lost", [False, True])
+async def test_nodes_that_keep_the_entry_are_reported_with_the_remedy(
+    monkeypatch, capsys, is_connection_lost
+):
+    client = SimpleNamespace(connection=SimpleNamespace(is_closed=is_connection_lost))
+    provider = SimpleNamespace(name="my web", holders={"a", "b"})
+    interrupts = SimpleNamespace(exit_timeout=0, received=signal.SIGTERM)
+
+    async def provide(*_):
+        interrupts.on_first()
+        await asyncio.Event().wait()
+
+    async def withdraw():
+        provider.holders.remove("a")
+
+    provider.withdraw = withdraw
+    monkeypatch.setattr(cap_provide, "cluster_connection", lambda **_: nullcontext(client))
+    monkeypatch.setattr(cap_provide, "_provide_until_cancelled", provide)
+    task = asyncio.create_task(cap_provide._provide(provider, {"timeout": 1}, interrupts))
+    interrupts.cancel = task.cancel
+    await asyncio.wait([task])
+    assert task.cancelled() == is_connection_lost
+    remedies = [line.partition("run: ")[2] for line in capsys.readouterr().err.splitlines()]
+    assert remedies == [f"ww cap rm 'my web' --on {peer}" for peer in ("ab" if is_connection_lost else "b")]

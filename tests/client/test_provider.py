@@ -1,6 +1,7 @@
 """A provider registers its capability in every node's store, and never replaces another provider's entry."""
 
 import asyncio
+from types import SimpleNamespace
 
 import pytest
 
@@ -91,6 +92,22 @@ async def test_every_node_has_the_capability_while_it_is_provided(nodes):
 
     await one.withdraw()
     assert nodes.held() == {"a": {}, "b": {}, "c": {}}
+    assert one.holders == set()
+
+
+async def test_node_that_does_not_confirm_the_withdrawal_remains_a_holder(nodes, monkeypatch):
+    monkeypatch.setattr(provider, "UPDATE_TIMEOUT_SECONDS", None)
+    nodes.start("c")
+    one = Provider("http", Thing())
+    await one.update(nodes, nodes.servers)
+    await one.update(nodes, {"a": 1, "b": 1})  # c has left
+
+    async def delete(*_):
+        raise BrokenError("b cannot be reached")
+
+    one._stores["b"] = SimpleNamespace(delete=delete)
+    await one.withdraw()
+    assert one.holders == {"b"}
 
 
 async def test_capability_is_registered_again_when_a_node_returns(nodes):
@@ -147,6 +164,7 @@ async def test_second_provider_of_a_name_waits_for_the_first_to_leave(nodes):
     await one.update(nodes, nodes.servers)
     await other.update(nodes, nodes.servers)
     assert (one.nodes, other.nodes) == (set(), {"a", "b"})
+    assert one.holders == set()
     await one.withdraw()
     assert nodes.held()["b"] == {"http": (2, "live")}
     await other.withdraw()

@@ -5,11 +5,13 @@ Invariants:
 1. SIGTERM, Ctrl-C and SIGHUP withdraw the capability from every node, and the exit code is 0. While the
    command is still looking for a node, they interrupt it like any other command.
 2. If the entry node is lost, the command fails over to another node, and fails if there is none.
+3. After a signal, the command names each node that did not confirm the withdrawal.
 """
 
 from __future__ import annotations
 
 import asyncio
+import shlex
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, Literal
 
@@ -88,7 +90,19 @@ async def _provide(provider: Provider, options: dict[str, Any], interrupts: Inte
         finally:
             serving.cancel()
             stopping.cancel()
+            if interrupts.received is not None:
+                _report_remaining_entries(provider)
             await asyncio.gather(serving, stopping, return_exceptions=True)
+
+
+def _report_remaining_entries(provider: Provider) -> None:
+    from wetware.cli.render import note
+
+    for peer in sorted(provider.holders):
+        note(
+            f"{peer}: could not withdraw {provider.name!r}, so the node may list it as lost; "
+            f"to delete it, run: ww cap rm {shlex.quote(provider.name)} --on {peer}"
+        )
 
 
 async def _provide_until_cancelled(provider: Provider, client: ClusterClient, timeout_seconds: float) -> None:

@@ -45,12 +45,14 @@ class Provider:
     Attributes:
         nodes: the peer ids of the nodes that have the capability.
         failed: for each node that does not have the capability, the reason, keyed by the node's peer id.
+        holders: the peer ids of the nodes that may still have an entry of this provider, live or lost.
     """
 
     def __init__(self, name: str, capability: Client | Server, *, replace: bool = False) -> None:
         self.name = name
         self.nodes: set[str] = set()
         self.failed: dict[str, str] = {}
+        self.holders: set[str] = set()
         self._capability = capability
         self._replace = replace
         self._entry_node: RemoteNode | None = None
@@ -80,6 +82,7 @@ class Provider:
             if gone in self._registration_tasks:
                 self._registration_tasks.pop(gone).cancel()
         self._versions = {at: version for at, version in self._versions.items() if at[0] in servers}
+        self.holders &= servers.keys()
         self.failed = {peer: why for peer, why in self.failed.items() if peer in servers}
         for peer, server in servers.items():
             if peer not in self._registration_tasks:
@@ -92,7 +95,8 @@ class Provider:
     async def withdraw(self) -> None:
         """Delete the capability from every store, waiting at most one request timeout.
 
-        If a node does not respond in time, it will eventually detect on its own that the provider is gone.
+        A node that does not respond in time stays in `holders`. It marks the entry as lost once it detects
+        that the provider is gone.
         """
 
         async def delete(peer: str) -> None:
@@ -102,6 +106,7 @@ class Provider:
             versions = [version for (at, _), version in self._versions.items() if at == peer]
             if store is not None and versions:
                 await store.delete(self.name, max(versions))
+                self.holders.discard(peer)
 
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(0 if self._entry_node is None else self._entry_node.timeout):
@@ -141,6 +146,7 @@ class Provider:
                 if connected:
                     return
             elif not self._replace or own is not None:
+                self.holders.discard(peer)
                 raise LocalError(f"another provider has already registered {self.name!r}")
         live = there.version if there is not None and there.state == "live" else 0
         version = await store.compare_and_set(self.name, self._capability, live)
@@ -148,3 +154,4 @@ class Provider:
             raise BrokenError(f"cannot register {self.name!r}: the name was modified concurrently")
         self._versions[peer, server] = version
         self._stores[peer] = store
+        self.holders.add(peer)
