@@ -277,8 +277,9 @@ class Cluster:
                 explain=self._diagnose_peer,
             )
             if directory is not None:
+                names = tuple(item.removeprefix("name=") for item in self.meta if item.startswith("name="))
                 entry = Entry(
-                    self.me, self._endpoint.local_client_address(), os.getpid(), self.ns, time.time()
+                    self.me, self._endpoint.local_client_address(), os.getpid(), self.ns, time.time(), names
                 )
                 self._registration = directory.register(entry)
                 stack.callback(self._registration.close)

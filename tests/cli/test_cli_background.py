@@ -8,6 +8,8 @@ import signal
 import subprocess
 import time
 import tomllib
+from contextlib import closing
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -19,6 +21,7 @@ from wetware.cli.app import run_command_line
 from wetware.cli.command_error import CommandError
 from wetware.cli.node_logs import NodeLog, find_log
 from wetware.cli.start import start
+from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 
 DEPLOY = Path(__file__).parents[2] / "deploy"
@@ -93,6 +96,30 @@ def test_ww_stop_waits_until_the_node_has_exited(fleet, monkeypatch, tmp_path):
     assert run_command_line(["stop", "--timeout", "1m"]) == 0
     assert len(waits) >= 2
     assert node.process.wait(WAIT_SECONDS) == 0
+
+
+def test_ww_stop_explains_a_frozen_node_and_another_namespace(fleet, monkeypatch, capsys, tmp_path):
+    anna = fleet.start("--meta", "name=anna")
+    anna.send(signal.SIGSTOP)
+    os.waitpid(anna.process.pid, os.WUNTRACED)
+    directory = RuntimeDirectory(tmp_path / "run")
+    monkeypatch.setenv("WW_RUNTIME", str(directory.path))
+    monkeypatch.setattr("wetware.cli.stop._list_cluster_nodes", lambda _: [])  # as after its timeout
+
+    def stop(*words, code):
+        assert run_command_line(["stop", "--timeout", "1ms", *words]) == code
+        return capsys.readouterr().err
+
+    assert f"kill -KILL {anna.process.pid}\n" in stop("anna", code=1)
+    unknown = stop("bert", code=2)
+    assert "the cluster did not answer" in unknown
+    assert anna.short[:6] in unknown
+    for words in ([anna.peer], ["--all"], []):
+        assert "add --ns ww\n" in stop("--ns", "other", *words, code=127)
+    entry = replace(directory.entries()[0], peer=ephemeral_key().peer, ns="other", names=("x" * 5000,))
+    with closing(directory.register(entry)):  # the entry must stay readable, although its name does not fit
+        for name in (anna.peer, "anna"):
+            assert "add --ns ww\n" in stop("--ns", "other", name, code=2)
 
 
 def test_log_is_found_by_node_name(logs):

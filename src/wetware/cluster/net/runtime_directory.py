@@ -3,7 +3,7 @@
     $WW_RUNTIME, or else the first that can be used of $XDG_RUNTIME_DIR/wetware, /run/user/$UID/wetware (where
     the system made one, and a shell does not say so) and /tmp/wetware-$UID, whatever $TMPDIR is
         runtime.key          the key of this user's nodes, made by the first process that needs it
-        nodes/12D3KooW….json an entry for each node: address, pid, namespace
+        nodes/12D3KooW….json an entry for each node: address, pid, namespace, names
         programs/….sock      a control socket for each program that reports to its user
 
 Invariants:
@@ -79,6 +79,7 @@ class Entry:
         pid: the id of its operating-system process.
         ns: its namespace.
         started: the time of its start, in seconds since 1970.
+        names: the values of its `name` metadata. Earlier versions do not record them.
     """
 
     peer: PeerId
@@ -86,6 +87,7 @@ class Entry:
     pid: int
     ns: str
     started: float
+    names: tuple[str, ...] = ()
 
 
 class Registration:
@@ -185,6 +187,9 @@ class RuntimeDirectory:
             "ns": entry.ns,
             "started": entry.started,
         }
+        named = content | {"names": entry.names}
+        if len(json.dumps(named)) < _MAX_ENTRY_BYTES:  # readers ignore a longer entry
+            content = named
         return Registration(self._nodes / f"{entry.peer}.json", json.dumps(content).encode() + b"\n")
 
     @contextlib.contextmanager
@@ -253,6 +258,7 @@ def _read_entry(path: Path) -> Entry | None:
             int(entry["pid"]),
             str(entry["ns"]),
             float(entry["started"]),
+            tuple(map(str, entry.get("names", ()))),
         )
     except (ValueError, TypeError, KeyError, OverflowError, RecursionError, WetwareError):
         return None
