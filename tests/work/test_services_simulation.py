@@ -15,8 +15,8 @@ from wetware.client.core.placement import Candidate
 from wetware.errors import BrokenError
 from wetware.kv.internal_records import InternalRecords
 from wetware.kv.server import StoreService
-from wetware.process.reasons import Exited, Killed
-from wetware.work.access import NodeAccess
+from wetware.process.reasons import Exited, Killed, Shutdown
+from wetware.work.access import NodeAccess, list_queues_and_services
 from wetware.work.node import replica_runner, worker
 from wetware.work.node.replica_runner import ReplicaRunner
 from wetware.work.node.worker import LEASE_SECONDS, Worker
@@ -74,7 +74,7 @@ class Node:
     def start(self):
         service = StoreService(lambda: self.store)
         kinds = [partial(ReplicaRunner, session=lambda _account: self, me=lambda: Candidate("node"))]
-        worker = Worker(InternalRecords(service), "node", kinds)
+        worker = self.worker = Worker(InternalRecords(service), "node", kinds)
         worker._random = self._chance
         self._working = asyncio.create_task(worker.run())
 
@@ -109,18 +109,24 @@ async def disturb(nodes, chance):
     await asyncio.sleep(RECOVERY_SECONDS)
 
 
-async def history(seed, monkeypatch):
-    chance, loop, log = random.Random(seed), asyncio.get_running_loop(), []
+def start_cluster(chance, log, monkeypatch, count=NODES, trouble=0.01):
+    """Start simulated nodes, and return them with a handle for a service."""
+    loop = asyncio.get_running_loop()
     for module in (replica_runner, worker):
         monkeypatch.setattr(module, "time", SimpleNamespace(time=lambda: 1e9 + loop.time()))
     monkeypatch.setattr(replica_runner, "ProgramSource", lambda content: content)
-    store = SimulatedStore(chance, trouble=0.01)
-    nodes = [Node(store.node_view(), chance, log) for _ in range(NODES)]
+    store = SimulatedStore(chance, trouble)
+    nodes = [Node(store.node_view(), chance, log) for _ in range(count)]
     for node in nodes:
         node.start()
     account = StoreService(lambda: store)
     account.home = "ada/1"
-    service = Service(NodeAccess(account, None), "web")
+    return nodes, Service(NodeAccess(account, None), "web")
+
+
+async def history(seed, monkeypatch):
+    chance, loop, log = random.Random(seed), asyncio.get_running_loop(), []
+    nodes, service = start_cluster(chance, log, monkeypatch)
     await _until_done(service.run, b"first", replicas=REPLICAS)
     await _until_done(service.ready)
     began = loop.time()
@@ -187,3 +193,107 @@ def test_replica_count_recovers_after_node_failures(seed, monkeypatch):
 @pytest.mark.parametrize("seed", range(100, 400))
 def test_replica_count_recovers_after_node_failures_in_300_simulations(seed, monkeypatch):
     virtual_time.run(history(seed, monkeypatch))
+
+
+REQUEST_SECONDS = 8.0
+
+
+class BusySite:
+    """A fake site that always has a slow request in progress."""
+
+    async def ready(self):
+        pass
+
+    async def address(self):
+        return "http://site"
+
+    async def drain(self):
+        await asyncio.sleep(REQUEST_SECONDS)
+
+
+@contextlib.asynccontextmanager
+async def busy_singleton(monkeypatch, count, seed=0):
+    """Yield a ready service with one busy replica, the nodes, and the log of starts and exits."""
+    monkeypatch.setattr(Process, "site", BusySite())
+    log = []
+    nodes, service = start_cluster(random.Random(seed), log, monkeypatch, count, trouble=0.0)
+    try:
+        async with asyncio.timeout(120):
+            await service.run(b"first")
+            await service.ready()
+            yield service, nodes, log
+    finally:
+        for node in nodes:
+            await node.die()
+
+
+@pytest.mark.parametrize("count", [1, NODES])
+@pytest.mark.parametrize("surged", [False, True], ids=["first slot", "second slot"])
+@pytest.mark.parametrize("command", ["scale", "remove"])
+def test_singleton_does_not_overlap_with_a_removed_replica(monkeypatch, command, surged, count):
+    async def scenario(seed):
+        async with busy_singleton(monkeypatch, count, seed) as (service, _, log):
+            if surged:
+                await service.update(b"second", max_surge=1)
+                await service.ready()
+                await asyncio.sleep(REQUEST_SECONDS + 1)
+            log.clear()
+            await (service.scale(0) if command == "scale" else service.remove())
+            await (service.scale(1) if command == "scale" else service.run(b"again"))
+            await asyncio.sleep(REQUEST_SECONDS / 2)
+            summary = str(await service.state())
+            await service.ready()
+            assert [change for _, change, _, _ in log] == [-1, 1]
+            assert summary == "replica 0 is starting: waiting for its previous process to exit"
+
+    for seed in range(3):
+        virtual_time.run(scenario(seed))
+
+
+def test_replica_does_not_wait_for_a_removed_replica_whose_node_has_died(monkeypatch):
+    async def scenario():
+        async with busy_singleton(monkeypatch, NODES) as (service, nodes, _):
+            await service.scale(0)
+            await asyncio.sleep(1)
+            await next(node for node in nodes if node.processes).die()
+            await service.scale(1)
+            async with asyncio.timeout(REQUEST_SECONDS / 2):
+                assert (await service.ready()).ready == 1
+
+    virtual_time.run(scenario())
+
+
+def test_removed_service_is_not_listed_while_it_stops_and_leaves_no_records(monkeypatch):
+    async def scenario():
+        async with busy_singleton(monkeypatch, 1) as (service, _, _):
+            await service.remove()
+            assert await service._access.call_with_record_store(list_queues_and_services) == ([], [])
+            await asyncio.sleep(REQUEST_SECONDS + 1)
+            assert await service._records() == {}
+
+    virtual_time.run(scenario())
+
+
+def test_replica_is_not_ready_while_it_stops_for_an_update(monkeypatch):
+    async def scenario():
+        async with busy_singleton(monkeypatch, 1) as (service, _, _):
+            await service.update(b"second")
+            await asyncio.sleep(REQUEST_SECONDS / 2)
+            (copy,) = (await service.state()).copies
+            assert (copy.state, copy.detail, copy.address) == ("stopping", "it is being replaced", "")
+
+    virtual_time.run(scenario())
+
+
+def test_replica_is_not_ready_once_its_node_shuts_down(monkeypatch):
+    async def scenario():
+        async with busy_singleton(monkeypatch, 1) as (service, (node,), _):
+            await node.worker.drain(0.0)
+            await asyncio.sleep(1)
+            state = await service.state()
+            assert (state.ready, str(state)) == (0, "replica 0 is stopping: its node is shutting down")
+            node.processes[0].ended(Shutdown())
+            await asyncio.sleep(1)
+            assert [copy.state for copy in (await service.state()).copies] == ["waiting"]
+
+    virtual_time.run(scenario())

@@ -12,7 +12,7 @@ from wetware.errors import LocalError
 from wetware.process.reasons import Exited, Killed, Limit
 from wetware.work.core.functions import Function, FunctionOutcome
 from wetware.work.core.records import AttemptHistory, Job, QueueConfig
-from wetware.work.core.replicas import Replica, Service, Version
+from wetware.work.core.replicas import Replica, Run, Service, Version
 from wetware.work.core.timetable import Timetable
 from wetware.work.core.waiting import WaitingReason
 from wetware.work.monitor.index import Counters, WorkIndex
@@ -130,6 +130,16 @@ def test_replica_on_a_lost_node_is_not_ready(records):
     records.index.apply("holder/7", None, 9, NOW)
     assert (records.metric("replicas_ready"), records.metric("replicas_desired")) == (0, 1)
     assert "gpu=yes" in records.problems()["unavailable"].detail
+
+
+def test_stopping_replica_is_not_ready(records):
+    records.put("api/service", Service())
+    records.put("api/copy/0", Replica(holder=7, ready=True, fence=5))
+    records.put("api/worker/0/4", Run(stopping="an earlier run"))
+    records.put("api/worker/0/5", Run())
+    assert records.metric("replicas_ready") == 1
+    records.put("api/worker/0/5", Run(stopping="its node is shutting down"))
+    assert records.metric("replicas_ready") == 0
 
 
 def test_approval_request_for_an_unknown_account_is_reported_with_a_warning(records):

@@ -125,8 +125,10 @@ def _service_state_json(state: ServiceState) -> dict[str, object]:
 def _replica_row(copy: CopyState) -> tuple[str, ...]:
     pid, at, peer = copy.process.partition("@")
     short = f"{pid}{at}{peer.removeprefix(PEER_ID_PREFIX)[:MIN_SHORT_NAME_LENGTH]}"
-    end = f"{copy.why} ({copy.ends} in a row)" if copy.why and copy.state != "ready" else copy.why
-    return str(copy.number), copy.state, AbbreviatedCell(copy.process, short), copy.address, end
+    has_recovered = copy.state in ("ready", "stopping")
+    end = f"{copy.why} ({copy.ends} in a row)" if copy.why and not has_recovered else copy.why
+    state = f"{copy.state}: {copy.detail}" if copy.detail else copy.state
+    return str(copy.number), state, AbbreviatedCell(copy.process, short), copy.address, end
 
 
 @dataclass(frozen=True, slots=True)

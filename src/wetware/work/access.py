@@ -14,7 +14,7 @@ from wetware.kv.client import Store
 from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
 from wetware.services.blobs.client import Blobs, blobs_of
 from wetware.work.core.records import WORK_PREFIX
-from wetware.work.core.replicas import SERVICE_KEY
+from wetware.work.core.replicas import RUN_PREFIX, SERVICE_KEY
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
@@ -112,8 +112,10 @@ async def list_queues_and_services(work: Store) -> tuple[list[str], list[str]]:
     found: list[str] = []
     after = ""
     while page := (await work.capability.list(prefix="", after=after, limit=1)).items:
-        found.append(page[0].key.partition("/")[0])
-        after = f"{found[-1]}/\U0010ffff"  # skips the remaining records of this name
+        name, _, first_key = page[0].key.partition("/")
+        if not first_key.startswith(RUN_PREFIX):  # all that is left of a removed service until it has stopped
+            found.append(name)
+        after = f"{name}/\U0010ffff"  # skips the remaining records of this name
     services = set[str]()
     for first in range(0, len(found), MAX_TRANSACTION_KEYS):
         keys = [f"{name}/{SERVICE_KEY}" for name in found[first : first + MAX_TRANSACTION_KEYS]]

@@ -18,7 +18,7 @@ import asyncio
 import contextlib
 import logging
 from collections.abc import Collection, Mapping
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, replace
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeVar, Unpack
@@ -45,6 +45,15 @@ from wetware.work.core.replicas import (
 from wetware.work.core.replicas import Service as DesiredState
 from wetware.work.core.waiting import WAITING_REASON_PREFIX, WaitingReason
 from wetware.work.guest_objects import ServiceObject
+from wetware.work.service_states import (
+    CopyState,
+    Records,
+    ServiceState,
+    failing_replicas,
+    is_replica_blocked,
+    replica_states,
+    replicas_by_slot,
+)
 from wetware.work.stored_spec import CommonWorkSpec, referenced_blobs, stored_spec
 
 if TYPE_CHECKING:
@@ -57,7 +66,6 @@ if TYPE_CHECKING:
 __all__ = ["CopyState", "Service", "ServiceSpec", "ServiceState", "services"]
 
 T = TypeVar("T")
-_Records = dict[str, tuple[bytes, int]]
 _Change = tuple[DesiredState, dict[str, bytes], list[str]]
 """The desired state, further records to write, and keys to delete."""
 
@@ -94,86 +102,6 @@ class ServiceSpec(CommonWorkSpec, total=False):
     limits: Limits | Mapping[str, Any]
     serve: str | Serve
     isolation: Literal["shared", "process"]
-
-
-@dataclass(frozen=True, slots=True)
-class CopyState:
-    """The state of a replica.
-
-    Attributes:
-        number: its number, from 0.
-        state: `ready`, `starting`, `waiting` (for a node), or `failing` (it has exited, and will be
-            restarted).
-        version: the version of the service that it runs.
-        process: its process, as `PID@PEER`; empty until it is ready.
-        address: the URL at which it serves requests, if any.
-        fence: the fencing token of its current run. Each later run has a higher one.
-        ends: the number of consecutive exits.
-        why: the reason for the last exit; empty if it has never exited.
-        said: its last output before that exit.
-    """
-
-    number: int
-    state: Literal["ready", "starting", "waiting", "failing"]
-    version: int
-    process: str
-    address: str
-    fence: int
-    ends: int
-    why: str
-    said: str
-
-
-@dataclass(frozen=True, slots=True)
-class ServiceState:
-    """The state of a service.
-
-    Attributes:
-        name: the name of the service.
-        wished: the desired number of replicas.
-        version: the desired version.
-        trouble: why the last update was rolled back; empty if it was not.
-        where: the placement conditions.
-        copies: the replicas, by number.
-        waiting: the nodes that decline to start the service's replicas. Each entry gives the node's reason
-            and the time at which the problem began.
-    """
-
-    name: str
-    wished: int
-    version: int
-    trouble: str
-    where: tuple[str, ...]
-    copies: tuple[CopyState, ...]
-    waiting: tuple[str, ...] = ()
-
-    @property
-    def ready(self) -> int:
-        """The number of replicas that are ready."""
-        return sum(copy.state == "ready" for copy in self.copies)
-
-    @property
-    def settled(self) -> bool:
-        """Whether all replicas are ready and run the desired version."""
-        current = all(copy.state == "ready" and copy.version == self.version for copy in self.copies)
-        return current and len(self.copies) == self.wished
-
-    def __str__(self) -> str:
-        """Return a one-line summary."""
-        if _is_replica_blocked(self):
-            return f"waiting: {self.waiting[0]}"
-        failing = [c for c in self.copies if c.state != "ready" and c.ends and c.version == self.version]
-        if failing:
-            worst = max(failing, key=lambda copy: copy.ends)
-            times = f"{worst.ends} times in a row" if worst.ends > 1 else "once"
-            return f"replica {worst.number} has exited {times}: {worst.why}"
-        if self.where and all(copy.state == "waiting" for copy in self.copies):
-            return f"waiting for a node where {' and '.join(self.where)}"
-        if any(copy.version != self.version for copy in self.copies):
-            done = sum(copy.version == self.version for copy in self.copies)
-            return f"updating: {done} of {self.wished}"
-        state = "ready" if self.settled else "starting"
-        return f"{state}; {self.trouble}" if self.trouble else state
 
 
 class Service:
@@ -280,7 +208,7 @@ class Service:
     async def _update_to_version(
         self, version: Version, blobs: list[str], *, keep_surge: bool, restart: bool
     ) -> None:
-        def change(wished: DesiredState, found: _Records) -> _Change | None:
+        def change(wished: DesiredState, found: Records) -> _Change | None:
             current = None
             with contextlib.suppress(LocalError, KeyError):  # an update must be able to replace a damaged one
                 current = Version.read(found[f"{VERSION_PREFIX}{wished.version}"][0])
@@ -301,7 +229,7 @@ class Service:
         """Change the number of replicas. Raises `LocalError` if there is no such service."""
         _check_replicas(replicas)
 
-        def change(wished: DesiredState, found: _Records) -> _Change | None:
+        def change(wished: DesiredState, found: Records) -> _Change | None:
             if wished.copies == replicas:
                 return None
             new = {
@@ -309,7 +237,7 @@ class Service:
                 for number in range(wished.copies, replicas)
             }
             gone = [
-                f"{REPLICA_PREFIX}{slot}" for slot in _replicas_by_slot(found) if replica_of(slot) >= replicas
+                f"{REPLICA_PREFIX}{slot}" for slot in replicas_by_slot(found) if replica_of(slot) >= replicas
             ]
             return replace(wished, copies=replicas), new, gone
 
@@ -333,11 +261,7 @@ class Service:
         if SERVICE_KEY not in found:
             raise self._not_found_error()
         wished = DesiredState.read(found[SERVICE_KEY][0])
-        copies = [
-            _replica_state(replica_of(slot), Replica.read(value), version)
-            for slot, (value, version) in _replicas_by_slot(found).items()
-        ]
-        copies.sort(key=lambda copy: (copy.number, copy.version))
+        copies = sorted(replica_states(found), key=lambda copy: (copy.number, copy.version))
         version = found.get(f"{VERSION_PREFIX}{wished.version}")
         where = () if version is None else tuple(Version.read(version[0]).where)
         waiting = []
@@ -368,13 +292,12 @@ class Service:
                     if state.trouble and state.version < wished:
                         self._updated_to = 0
                         raise RemoteError(f"{self.name}: {state.trouble}{_last_output_suffix(state)}")
-                    current = [copy for copy in state.copies if copy.version == state.version]
-                    if any(copy.ends >= MAX_CONSECUTIVE_EXITS for copy in current if copy.state != "ready"):
+                    if any(copy.ends >= MAX_CONSECUTIVE_EXITS for copy in failing_replicas(state)):
                         raise RemoteError(f"{self.name}: {state}{_last_output_suffix(state)}")
                     if state.settled:
                         return state
                     deadline = held.when() or asyncio.get_running_loop().time() + WAIT_AFTER_REFUSAL_SECONDS
-                    held.reschedule(deadline if _is_replica_blocked(state) else None)
+                    held.reschedule(deadline if is_replica_blocked(state) else None)
         except TimeoutError:
             if not held.expired():
                 raise
@@ -404,7 +327,7 @@ class Service:
         return await self._with_service_records(listed)
 
     async def _commit_change(
-        self, change: Callable[[DesiredState, _Records], _Change | None], blobs: Sequence[str] = ()
+        self, change: Callable[[DesiredState, Records], _Change | None], blobs: Sequence[str] = ()
     ) -> None:
         """Update the service's records with the result of `change`, retrying on concurrent updates.
 
@@ -488,31 +411,6 @@ async def _bundle_script_packages(program: str | Path | bytes) -> str | Path | b
 def _check_replicas(replicas: int) -> None:
     if type(replicas) is not int or not 0 <= replicas <= MAX_REPLICAS:
         raise LocalError(f"invalid number of replicas {replicas!r}: use an integer from 0 to {MAX_REPLICAS}")
-
-
-def _replicas_by_slot(found: _Records) -> dict[int, tuple[bytes, int]]:
-    """Return the service's replica records, keyed by slot number."""
-    slots = {
-        key.removeprefix(REPLICA_PREFIX): record
-        for key, record in found.items()
-        if key.startswith(REPLICA_PREFIX)
-    }
-    return {int(slot): record for slot, record in slots.items() if slot.isdecimal()}
-
-
-def _replica_state(number: int, copy: Replica, version: int) -> CopyState:
-    state: Literal["ready", "starting", "waiting", "failing"] = "failing" if copy.ends else "waiting"
-    if copy.holder:
-        state = "ready" if copy.ready else "starting"
-    fence = copy.fence or version if copy.holder else 0
-    return CopyState(
-        number, state, copy.version, copy.process, copy.address, fence, copy.ends, copy.why, copy.said
-    )
-
-
-def _is_replica_blocked(state: ServiceState) -> bool:
-    """Return whether a replica is unassigned and a node has reported a reason for not starting it."""
-    return bool(state.waiting) and any(copy.state in ("waiting", "failing") for copy in state.copies)
 
 
 def _last_output_suffix(state: ServiceState) -> str:

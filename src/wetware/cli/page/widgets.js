@@ -8,7 +8,7 @@ export const PAGE_SIZE = 25; // as in work/monitor/reports.py
 const TONES = {
   good: ["done", "ready", "running", "runnable", "leader", "voter"],
   bad: ["failed", "failing", "unreachable", "not admitted"],
-  warn: ["waiting", "starting", "paused", "learner"],
+  warn: ["waiting", "starting", "stopping", "paused", "learner"],
 };
 
 export const number = (value) => value.toLocaleString("en");

@@ -4,6 +4,7 @@
     work/ACCOUNT/NAME/version/N     a version: its program and arguments
     work/ACCOUNT/NAME/copy/N        a replica, which one node at a time holds
     work/ACCOUNT/NAME/placement     the replica whose successor a node has accepted
+    work/ACCOUNT/NAME/worker/N/F    the run of replica N with fencing token F, until its process has exited
 
 Replicas are tasks: any node claims one that has no holder. Updates have no controller either: the holder of
 each replica reads from the records when its turn has come. Stored keys and fields call a replica a "copy".
@@ -18,6 +19,8 @@ Invariants:
 4. A replica stops for an update only after a node has accepted its successor. With `max_surge`, the successor
    gets the replica's second slot (`alternate_replica_slot`), and the replica stops only when the successor
    is ready.
+5. A replica starts only after the earlier runs with its number have exited, unless it is such a successor.
+   Scaling down or removing a service deletes replicas, but not the records of their runs.
 
 Tests: `tests/work/test_replicas.py`.
 """
@@ -29,10 +32,11 @@ from enum import Enum, auto
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.backoff import exponential_delay
+from wetware.errors import LocalError
 from wetware.work.core.records import Record, Task
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterable, Mapping
 
 __all__ = [
     "REPLICA_PREFIX",
@@ -54,11 +58,14 @@ __all__ += [
     "with_previous_version",
 ]
 __all__ += ["alternate_replica_slot", "find_leftover_replica_slot"]
+__all__ += ["RUN_PREFIX", "Run", "has_predecessor", "parse_run_key", "run_key"]
 
 SERVICE_KEY: Final = "service"
 VERSION_PREFIX: Final = "version/"
 REPLICA_PREFIX: Final = "copy/"
 PLACEMENT_KEY: Final = "placement"
+RUN_PREFIX: Final = "worker/"
+"""Sorts after all other records of a name, which `list_queues_and_services` relies on."""
 SURGE_SLOT_OFFSET: Final = 1000
 """Replica N is stored in slot N or, after an update with `max_surge`, in slot N + `SURGE_SLOT_OFFSET`."""
 STABLE_AFTER_SECONDS: Final = 60.0
@@ -151,6 +158,45 @@ class Replica(Task):
         if version == self.version:
             return self
         return replace(self, version=version, ends=0, why="", said="", due=0.0)
+
+
+@dataclass(frozen=True, slots=True)
+class Run(Record):
+    """One run of a replica. Its node writes the record under its lease; older nodes write none.
+
+    Attributes:
+        stopping: why the replica is stopping; empty if it is not.
+    """
+
+    stopping: str = ""
+
+
+def run_key(slot: int, fence: int) -> str:
+    """Return the key of a `Run`, relative to its service."""
+    return f"{RUN_PREFIX}{slot}/{fence}"
+
+
+def parse_run_key(key: str) -> tuple[int, int]:
+    """Return the slot and the fencing token in the key of a `Run`. Raises `LocalError`."""
+    slot, _, fence = key.removeprefix(RUN_PREFIX).partition("/")
+    try:
+        return int(slot), int(fence)
+    except ValueError:
+        raise LocalError(f"invalid key for the run of a replica: {key!r}") from None
+
+
+def has_predecessor(
+    slot: int, runs: Iterable[tuple[int, int]], copies: Mapping[int, tuple[Replica, int]]
+) -> bool:
+    """Return whether a replica has to wait for a run with the same number that has lost its claim.
+
+    Args:
+        slot: the slot of the replica.
+        runs: the slot and the fencing token of each `Run` of the service.
+        copies: the replicas by slot, each with the version of its record.
+    """
+    claimed = {(each, copy.fence or version) for each, (copy, version) in copies.items()}
+    return any(replica_of(run[0]) == replica_of(slot) and run not in claimed for run in runs)
 
 
 class Step(Enum):

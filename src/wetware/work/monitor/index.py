@@ -38,12 +38,15 @@ from wetware.work.core.records import (
 )
 from wetware.work.core.replicas import (
     REPLICA_PREFIX,
+    RUN_PREFIX,
     SERVICE_KEY,
     SURGE_SLOT_OFFSET,
     VERSION_PREFIX,
     Replica,
+    Run,
     Service,
     Version,
+    parse_run_key,
 )
 from wetware.work.core.timetable import SCHEDULE_PREFIX, Timetable
 from wetware.work.core.waiting import WAITING_REASON_PREFIX, WaitingReason
@@ -163,6 +166,7 @@ class WorkGroup:
         self.service_changed = 0.0
         self.placement: dict[int, list[str]] = {}  # the `where` of each version
         self.replicas: dict[int, Replica] = {}
+        self.stopping: dict[tuple[int, int], str] = {}  # the reasons, by slot and fencing token
         self.exit_times: dict[int, float] = {}
 
     @property
@@ -232,7 +236,10 @@ class WorkIndex:
 
     def count_ready_replicas(self, group: WorkGroup) -> int:
         """Return the number of a service's replicas that are ready on a live node."""
-        return sum(replica.ready and replica.holder in self.holders for replica in group.replicas.values())
+        return sum(
+            replica.ready and replica.holder in self.holders and (slot, replica.fence) not in group.stopping
+            for slot, replica in group.replicas.items()
+        )
 
     def apply(self, key: str, value: bytes | None, version: int, now: float) -> None:
         """Apply a change of a record. A `value` of None is a deletion."""
@@ -259,6 +266,7 @@ class WorkIndex:
             SERVICE_KEY,
             VERSION_PREFIX,
             REPLICA_PREFIX,
+            RUN_PREFIX,
             SCHEDULE_PREFIX,
             WAITING_REASON_PREFIX,
         ):
@@ -327,6 +335,9 @@ class WorkIndex:
             _set_or_remove(group.placement, place.key_as_int, where)
         elif place.kind == WAITING_REASON_PREFIX:
             _set_or_remove(group.reasons, place.key, None if value is None else WaitingReason.read(value))
+        elif place.kind == RUN_PREFIX:
+            reason = None if value is None else Run.read(value).stopping or None
+            _set_or_remove(group.stopping, parse_run_key(place.key), reason)
         elif place.kind == REPLICA_PREFIX:
             old, new = group.replicas.get(place.key_as_int), None if value is None else Replica.read(value)
             _set_or_remove(group.replicas, place.key_as_int, new)

@@ -30,6 +30,7 @@ from wetware.serving.settings import DRAIN_GRACE_SECONDS, Serve
 from wetware.work.core.replicas import (
     PLACEMENT_KEY,
     REPLICA_PREFIX,
+    RUN_PREFIX,
     SERVICE_KEY,
     VERSION_PREFIX,
     Placement,
@@ -38,7 +39,9 @@ from wetware.work.core.replicas import (
     Step,
     Version,
     alternate_replica_slot,
+    has_predecessor,
     next_step,
+    parse_run_key,
     records_after_exit,
     replica_of,
 )
@@ -47,6 +50,7 @@ from wetware.work.core.waiting import RefusedError, StartError, classify_start_e
 from wetware.work.node.last_output import last_output
 from wetware.work.node.names import probe_capacity, read_single_file_blob, resolve_spec
 from wetware.work.node.rollout import KnownService, Rollout
+from wetware.work.node.run_record import RunRecord
 from wetware.work.node.task_runner import TaskRunner
 
 if TYPE_CHECKING:
@@ -85,7 +89,7 @@ class ReplicaRunner(TaskRunner[Replica]):
     """
 
     kind: ClassVar[str] = REPLICA_PREFIX
-    follows: ClassVar[tuple[str, ...]] = (SERVICE_KEY, VERSION_PREFIX, PLACEMENT_KEY)
+    follows: ClassVar[tuple[str, ...]] = (SERVICE_KEY, VERSION_PREFIX, PLACEMENT_KEY, RUN_PREFIX)
     record: ClassVar[type[Replica]] = Replica
 
     def __init__(
@@ -99,6 +103,8 @@ class ReplicaRunner(TaskRunner[Replica]):
         self._synced = False
         self._changed = asyncio.Event()
         self._programs: dict[tuple[str, int], ProgramSource] = {}
+        self._run_records: dict[tuple[RecordKey, int], RunRecord] = {}
+        self._node_is_stopping = False
 
     # --- changes in the store
     def clear_cached_records(self) -> None:
@@ -132,6 +138,11 @@ class ReplicaRunner(TaskRunner[Replica]):
             rollout.cancel()
         await asyncio.gather(super().stop(), *rollouts, return_exceptions=True)
 
+    def on_node_stopping(self) -> None:
+        self._node_is_stopping = True
+        for record in self._run_records.values():
+            record.report_stopping("its node is shutting down")
+
     def _unmet_conditions(self, version: Version) -> list[str]:
         """Return the placement conditions of a service version that this node does not meet."""
         return [each for each in version.where if not Condition.parse(str(each)).holds(self._me())]
@@ -162,6 +173,8 @@ class ReplicaRunner(TaskRunner[Replica]):
                 self._skip_backoff(place._replace(kind=REPLICA_PREFIX, key=str(slot)))
         elif place.kind == PLACEMENT_KEY:
             known.placement = None if value is None else Placement.read(value)
+        elif place.kind == RUN_PREFIX:
+            (known.runs.discard if value is None else known.runs.add)(parse_run_key(place.key))
         elif value is None:
             known.versions.pop(place.key_as_int, None)
             self._programs.pop((place.queue, place.key_as_int), None)
@@ -216,6 +229,24 @@ class ReplicaRunner(TaskRunner[Replica]):
         """Do nothing: a replica has no limit on its attempts."""
 
     async def run_task(self, place: RecordKey, task: Replica, version: int) -> None:
+        await self._wait_for_predecessor(place, version)
+        record = self._run_records[place, version] = RunRecord(self.worker, place, version)
+        try:
+            await record.hold_during(partial(self._run_replica, place, task, version))
+        finally:
+            del self._run_records[place, version]
+
+    async def _wait_for_predecessor(self, place: RecordKey, version: int) -> None:
+        """Wait until the earlier runs of a replica have exited on all nodes, or this claim is outdated."""
+        slot = place.key_as_int
+        while True:
+            known = self._services[place.queue]
+            outdated = known.copies.get(slot, (None, 0))[1] != version
+            if self._synced and (outdated or not has_predecessor(slot, known.runs, known.copies)):
+                return
+            await self._changed.wait()
+
+    async def _run_replica(self, place: RecordKey, task: Replica, version: int) -> None:
         started_at = asyncio.get_running_loop().time()
         try:
             process = await self._start(place, task, version)
@@ -253,6 +284,8 @@ class ReplicaRunner(TaskRunner[Replica]):
             await self._record_exit(
                 place, version, why, await last_output(process, MAX_OUTPUT_BYTES // 2), lasted
             )
+        elif self._node_is_stopping:  # or the replica would count as ready until another node claims it
+            await self._update_record(place, version, Replica.without_node)
 
     async def _start(self, place: RecordKey, task: Replica, run: int) -> RemoteProcess:
         """Start the process of a replica. Raises the errors of `RemoteNode.spawn`."""
@@ -357,6 +390,7 @@ class ReplicaRunner(TaskRunner[Replica]):
         wanted = known.service.version
         if step is Step.REPLACE and known.placement == Placement(wanted, place.key_as_int):
             if wanted not in known.versions or not known.versions[wanted].max_surge:
+                self._run_records[place, run].report_stopping("it is being replaced")
                 await _drain(process)
                 await _kill_and_wait(process)
                 await self._release_for_replacement(place, run, wanted)

@@ -53,6 +53,7 @@ class KnownService:
         versions: its versions, by number.
         copies: the service's replica records by slot number, each with its version in the key-value store.
         placement: the replacement that a node has accepted, if any.
+        runs: the slot and the fencing token of each run whose process may still exist.
     """
 
     service: Service | None = None
@@ -60,6 +61,7 @@ class KnownService:
     versions: dict[int, Version] = field(default_factory=dict)
     copies: dict[int, tuple[Replica, int]] = field(default_factory=dict)
     placement: Placement | None = None
+    runs: set[tuple[int, int]] = field(default_factory=set)
 
     @property
     def replicas(self) -> dict[int, Replica]:

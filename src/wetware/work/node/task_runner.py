@@ -133,6 +133,9 @@ class TaskRunner(ABC, Generic[T]):
         """The running tasks that must finish before a graceful shutdown completes."""
         return []
 
+    def on_node_stopping(self) -> None:
+        """Called when a graceful shutdown has stopped waiting for tasks, and is about to end processes."""
+
     # --- held work
     def check_queue(self, queue: str) -> None:
         """Raise `RefusedError` if this node refuses all tasks of a queue."""

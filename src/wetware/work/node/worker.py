@@ -146,7 +146,9 @@ class Worker:
                     elif self.mine and any(runner.claiming for runner in self._runners):
                         await asyncio.sleep(RETRY_DELAY_SECONDS / 10)
                     else:
-                        return
+                        break
+        for runner in self._runners:
+            runner.on_node_stopping()
 
     def set_waiting_reason(self, target: RecordKey, waiting: WaitingReason | None) -> None:
         """Record why this node is not starting a task or a whole queue. None clears the reason."""
@@ -432,15 +434,23 @@ class Worker:
         put: Mapping[str, bytes],
         delete: Collection[str] = (),
         blobs: Collection[str] = (),
+        *,
+        leased: bool = False,
     ) -> Committed:
         """Write the outcome of a task, retrying until the store responds.
 
         The calling task is cancelled if this node loses its lease. A successful write may be reported as
-        failed: if its response is lost, the retry fails the version check.
+        failed: if its response is lost, the retry fails the version check. With `leased`, the records
+        expire with this node's lease, and the write fails if that has ended.
         """
+        lease = self._lease if leased else None
+        if leased:
+            expect = {**expect, f"{LEASE_HOLDER_PREFIX}{self.mine}": self._holder_version}
         while True:
             try:
-                return await self._store.commit(expect=expect, put=put, delete=delete, blobs=blobs)
+                return await self._store.commit(
+                    expect=expect, put=put, delete=delete, lease=lease, blobs=blobs
+                )
             except (BrokenError, ClosedError):
                 await asyncio.sleep(RETRY_DELAY_SECONDS)
 
@@ -450,11 +460,13 @@ class Worker:
         put: Mapping[str, bytes],
         delete: Collection[str] = (),
         blobs: Collection[str] = (),
+        *,
+        leased: bool = False,
     ) -> Committed:
         """Like `write_records`, but also retry while the store is full, or the task would run again."""
         for attempt in itertools.count():
             try:
-                return await self.write_records(expect, put, delete, blobs)
+                return await self.write_records(expect, put, delete, blobs, leased=leased)
             except LimitError as error:
                 if not attempt:
                     _log.warning("cannot store the outcome of %s yet: %s", next(iter(expect)), error)

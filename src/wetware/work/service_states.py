@@ -1,0 +1,166 @@
+"""The state of a service and its replicas, as read from its records. No I/O."""
+
+from __future__ import annotations
+
+import contextlib
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Literal
+
+from wetware.errors import LocalError
+from wetware.work.core.replicas import (
+    REPLICA_PREFIX,
+    RUN_PREFIX,
+    Replica,
+    Run,
+    has_predecessor,
+    parse_run_key,
+    replica_of,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+
+__all__ = ["CopyState", "Records", "ServiceState"]
+__all__ += ["failing_replicas", "is_replica_blocked", "replica_states", "replicas_by_slot"]
+
+Records = dict[str, tuple[bytes, int]]
+"""The records of a service by key, each with its version."""
+_ReplicaPhase = Literal["ready", "starting", "stopping", "waiting", "failing"]
+
+
+@dataclass(frozen=True, slots=True)
+class CopyState:
+    """The state of a replica.
+
+    Attributes:
+        number: its number, from 0.
+        state: `ready`, `starting`, `stopping`, `waiting` (for a node), or `failing` (it has exited, and will
+            be restarted).
+        version: the version of the service that it runs.
+        process: its process, as `PID@PEER`; empty until it is ready.
+        address: the URL at which it serves requests, if any.
+        fence: the fencing token of its current run. Each later run has a higher one.
+        ends: the number of consecutive exits.
+        why: the reason for the last exit; empty if it has never exited.
+        said: its last output before that exit.
+        detail: why it is stopping, or what its start is waiting for; otherwise empty.
+    """
+
+    number: int
+    state: _ReplicaPhase
+    version: int
+    process: str
+    address: str
+    fence: int
+    ends: int
+    why: str
+    said: str
+    detail: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class ServiceState:
+    """The state of a service.
+
+    Attributes:
+        name: the name of the service.
+        wished: the desired number of replicas.
+        version: the desired version.
+        trouble: why the last update was rolled back; empty if it was not.
+        where: the placement conditions.
+        copies: the replicas, by number.
+        waiting: the nodes that decline to start the service's replicas. Each entry gives the node's reason
+            and the time at which the problem began.
+    """
+
+    name: str
+    wished: int
+    version: int
+    trouble: str
+    where: tuple[str, ...]
+    copies: tuple[CopyState, ...]
+    waiting: tuple[str, ...] = ()
+
+    @property
+    def ready(self) -> int:
+        """The number of replicas that are ready."""
+        return sum(copy.state == "ready" for copy in self.copies)
+
+    @property
+    def settled(self) -> bool:
+        """Whether all replicas are ready and run the desired version."""
+        current = all(copy.state == "ready" and copy.version == self.version for copy in self.copies)
+        return current and len(self.copies) == self.wished
+
+    def __str__(self) -> str:
+        """Return a one-line summary."""
+        if is_replica_blocked(self):
+            return f"waiting: {self.waiting[0]}"
+        failing = failing_replicas(self)
+        if failing:
+            worst = max(failing, key=lambda copy: copy.ends)
+            times = f"{worst.ends} times in a row" if worst.ends > 1 else "once"
+            return f"replica {worst.number} has exited {times}: {worst.why}"
+        if self.where and all(copy.state == "waiting" for copy in self.copies):
+            return f"waiting for a node where {' and '.join(self.where)}"
+        if any(copy.version != self.version for copy in self.copies):
+            done = sum(copy.version == self.version for copy in self.copies)
+            return f"updating: {done} of {self.wished}"
+        if copy := next((each for each in self.copies if each.detail), None):
+            return f"replica {copy.number} is {copy.state}: {copy.detail}"
+        state = "ready" if self.settled else "starting"
+        return f"{state}; {self.trouble}" if self.trouble else state
+
+
+def replicas_by_slot(found: Records) -> dict[int, tuple[bytes, int]]:
+    """Return the service's replica records, keyed by slot number."""
+    slots = {
+        key.removeprefix(REPLICA_PREFIX): record
+        for key, record in found.items()
+        if key.startswith(REPLICA_PREFIX)
+    }
+    return {int(slot): record for slot, record in slots.items() if slot.isdecimal()}
+
+
+def replica_states(found: Records) -> Iterator[CopyState]:
+    """Yield the state of each replica. Raises `LocalError` if the record of one is unreadable."""
+    copies = {slot: (Replica.read(value), at) for slot, (value, at) in replicas_by_slot(found).items()}
+    runs: dict[tuple[int, int], Run] = {}
+    for key, (value, _) in found.items():
+        if key.startswith(RUN_PREFIX):
+            with contextlib.suppress(LocalError):
+                runs[parse_run_key(key)] = Run.read(value)
+    for slot, (copy, version) in copies.items():
+        state: _ReplicaPhase = "failing" if copy.ends else "waiting"
+        fence, detail = 0, ""
+        if copy.holder:
+            fence = copy.fence or version
+            detail = runs.get((slot, fence), Run()).stopping
+            state = "stopping" if detail else "ready" if copy.ready else "starting"
+        if state == "starting" and has_predecessor(slot, runs, copies):
+            detail = "waiting for its previous process to exit"
+        process, address = copy.process, copy.address if state == "ready" else ""
+        yield CopyState(
+            replica_of(slot),
+            state,
+            copy.version,
+            process,
+            address,
+            fence,
+            copy.ends,
+            copy.why,
+            copy.said,
+            detail,
+        )
+
+
+def failing_replicas(state: ServiceState) -> list[CopyState]:
+    """Return the replicas of the desired version that have exited, and have not been ready since."""
+    current = [copy for copy in state.copies if copy.version == state.version]
+    return [copy for copy in current if copy.ends and copy.state not in ("ready", "stopping")]
+
+
+def is_replica_blocked(state: ServiceState) -> bool:
+    """Return whether a replica is unassigned and a node has reported a reason for not starting it."""
+    return bool(state.waiting) and any(copy.state in ("waiting", "failing") for copy in state.copies)
