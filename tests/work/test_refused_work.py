@@ -12,6 +12,7 @@ from wetware.cluster.core.policy import Policy
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import RemoteError
+from wetware.work.core.replicas import RUN_PREFIX
 from wetware.work.node import task_runner
 
 ADA, BOB = ephemeral_key(), ephemeral_key()
@@ -95,6 +96,10 @@ async def test_replica_without_capacity_causes_no_writes_until_it_can_start(clus
     await first.ready()
     await second.run(SLEEP)
     await state_of(second, lambda state: state.waiting and state.copies[0].state == "waiting")
+    async with contextlib.aclosing(second.states()) as changes:
+        async for _ in changes:  # the failed start deletes the record of its run last
+            if not any(key.startswith(RUN_PREFIX) for key in await second._records()):
+                break
     revision = await node.store.revision()
     for _ in range(probes.qsize() + 3):
         await probes.get()
