@@ -100,15 +100,18 @@ class Replica:
 
     def __init__(self, running, entry):
         self.running, self.entry = running, entry
+        self.killed = asyncio.Event()
         running.append(entry)
 
     async def monitor(self):
-        await asyncio.Future()
+        await self.killed.wait()
+        return Killed()
 
     async def kill(self):
         if self.entry is not None:
             self.running.remove(self.entry)
         self.entry = None
+        self.killed.set()
 
 
 class MemoryBlobs(dict):
