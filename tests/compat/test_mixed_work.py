@@ -8,6 +8,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
+from memory_cluster import SLEEP
 from versions import (
     LOOPBACK,
     ROOT,
@@ -17,6 +18,7 @@ from versions import (
     client_of,
     environment,
     run_program,
+    ww,
 )
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900), NEEDS_PYTHON_GUESTS]
@@ -86,3 +88,30 @@ async def test_old_and_new_nodes_share_jobs_and_suspended_functions(version, ent
                 results += [await functions.wait(name) for name in skipped]
         assert all(result.ok for result in results), results
         assert {tuple(result.value) for result in results} == {("old", "go", keeper), ("new", "go", "new")}
+
+
+@pytest.mark.parametrize("version", WORK_FORMATS)
+@pytest.mark.parametrize("client", ["old", "new"])
+def test_service_moves_between_old_and_new_nodes(version, client, tmp_path):
+    """Only current nodes record the runs of replicas. Old nodes and clients must ignore those records."""
+    envs = {"old": environment(checkout_or_skip(version), tmp_path), "new": environment(ROOT, tmp_path)}
+    program = tmp_path / "sleep.wat"
+    program.write_bytes(SLEEP)
+
+    def service(*words):
+        return ww(envs[client], "service", *words)
+
+    with (
+        NodeProcess(envs["old"], *LOOPBACK, "--data", tmp_path / "data", "--meta", "age=old") as old,
+        NodeProcess(envs["new"], *LOOPBACK, "--blobs", tmp_path / "blobs", "--meta", "age=new") as new,
+    ):
+        new.event("joined", peer=old.peer)
+        old.event("joined", peer=new.peer)
+        for age, node in (("new", new), ("old", old), ("new", new)):
+            service("run", "sleeper", "--where", f"age={age}", program)
+            assert node.peer in service("ls", "sleeper", "--json")
+            service("scale", "sleeper", "0")
+            service("rm", "sleeper")
+        assert (new.stop(), old.stop()) == (0, 0)
+        events = [old.event("stopped"), new.event("stopped"), *old.events, *new.events]
+        assert "worker/" not in f"{events}{old.errors()}{new.errors()}"
