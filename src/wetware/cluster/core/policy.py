@@ -49,7 +49,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Mapping
 
 __all__ = ["CORE_GRANTS", "AccountLimits", "Grant", "LoginDeniedError", "Policy"]
-__all__ += ["TENANT_GRANT", "TENANT_PREFIX_ROOT", "tenant_prefix"]
+__all__ += ["TENANT_GRANT", "TENANT_PREFIX_ROOT", "describe_unknown_grants", "tenant_prefix"]
 
 CORE_GRANTS: Final = frozenset(
     {
@@ -297,10 +297,13 @@ def _limits(where: str, value: Any, base: AccountLimits) -> AccountLimits:
 
 def _parse_leashes(where: str, value: Any) -> Mapping[str, Mapping[str, Any]]:
     _check_keys(f"leash of {where}", _require_table(f"leash of {where}", value), LEASHABLE_GRANTS)
+    leashes = {}
     for name, rules in value.items():
         leash = f"leash.{name} of {where}"
-        _check_keys(leash, rename_former_keys(_require_table(leash, rules), FORMER_LEASH_RULES), _LEASH_RULES)
-    return dict(value)
+        # A reload compares these tables, and would revoke the account if only a rule's spelling differed.
+        leashes[name] = rename_former_keys(_require_table(leash, rules), FORMER_LEASH_RULES)
+        _check_keys(leash, leashes[name], _LEASH_RULES)
+    return leashes
 
 
 def _parse_limit(where: str, name: str, limit: Any) -> int | float:
@@ -328,11 +331,8 @@ def _parse_grant(where: str, value: Any, grants: Collection[str] | None) -> Gran
         raise LocalError(f'{where}: a grant must be "all", "tenant" or a list of names')
     if "all" in value:
         raise LocalError(f'{where}: "all" cannot be an item of a list: use grant = "all"')
-    if grants is not None:
-        grants = {*grants, TENANT_GRANT}
-        unknown = [name for name in value if not _is_granted(name, grants)]
-        if unknown:
-            raise LocalError(f"{where} has an unknown grant: {_describe_unknown_grants(unknown, grants)}")
+    if grants is not None and (unknown := describe_unknown_grants(value, grants)):
+        raise LocalError(f"{where} has an unknown grant: {unknown}")
     return Grant(frozenset(value))
 
 
@@ -341,8 +341,12 @@ def _is_granted(name: str, grants: Collection[str]) -> bool:
     return bool(rest and kind + colon in grants) or (name in grants and not name.endswith(":"))
 
 
-def _describe_unknown_grants(unknown: list[str], grants: Collection[str]) -> str:
-    """Describe unknown grants for an error message, with suggestions and the list of valid names."""
+def describe_unknown_grants(names: Iterable[str], grants: Collection[str]) -> str:
+    """Describe the names that are not among `grants`, with suggestions. Return "" if all are valid."""
+    grants = {*grants, TENANT_GRANT}
+    unknown = [name for name in names if not _is_granted(name, grants)]
+    if not unknown:
+        return ""
     known = sorted(f"{each}NAME" if each.endswith(":") else each for each in grants)
     parsed = []
     for name in unknown[:8]:
