@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 if TYPE_CHECKING:
     from collections.abc import Awaitable
 
+    from wetware.client.reconnecting import ReconnectingProcess
     from wetware.client.remote import RemoteNode, RemoteProcess
     from wetware.cluster_client import ClusterClient
     from wetware.host.process import Process
@@ -63,7 +64,7 @@ class WorkAccess(DataAccess, Protocol):
 
 
 class ProcessHandle(Protocol):
-    """The methods that a local `Process` and a `RemoteProcess` have in common."""
+    """The methods that `Process`, `RemoteProcess` and the result of `ClusterClient.process` share."""
 
     def kill(self) -> Awaitable[None]:
         """Kill the process and its descendants."""
@@ -90,9 +91,14 @@ class ProcessHandle(Protocol):
 if TYPE_CHECKING:
 
     def _check(
-        node: Node, client: ClusterClient, remote: RemoteNode, near: Process, far: RemoteProcess
+        node: Node,
+        client: ClusterClient,
+        remote: RemoteNode,
+        near: Process,
+        far: RemoteProcess,
+        found: ReconnectingProcess,
     ) -> None:
         """Make the type checker fail if a class stops satisfying its protocol."""
         _data: list[DataAccess] = [node, client, remote]
         _work: list[WorkAccess] = [node, client, remote]
-        _processes: list[ProcessHandle] = [near, far]
+        _processes: list[ProcessHandle] = [near, far, found]

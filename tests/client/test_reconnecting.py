@@ -165,6 +165,30 @@ async def test_process_is_reported_as_lost_when_the_node_that_runs_it_dies(tmp_p
             await process.kill()
 
 
+async def test_process_found_by_address_can_be_paused_and_linked_after_a_failover(tmp_path):
+    async with several(tmp_path, 2) as cluster:
+        client = cluster.client
+        far = await client.at(cluster.nodes[1].peer)
+        direct = [await far.spawn(SLEEP, detached=True) for _ in range(4)]
+        first, linked, unlinked, _ = [await client.process(process.address) for process in direct]
+        await lose(cluster.nodes[0])
+        await client.nodes()
+        direct = [await (await client.reached()).find(process.pid) for process in direct]
+        await first.pause(force=True)
+        while (await direct[0].info()).state != "paused":  # noqa: ASYNC110 - the state is on another node
+            await asyncio.sleep(0.01)
+        await first.resume()
+        assert (await direct[0].info()).state != "paused"
+        await first.link(linked)
+        await first.link(unlinked)
+        await unlinked.unlink(first)
+        await direct[3].link(first)
+        await first.kill()
+        assert [type(await each.monitor()).__name__ for each in (linked, direct[3])] == ["Linked", "Linked"]
+        await unlinked.kill()
+        assert isinstance(await unlinked.monitor(), Killed)
+
+
 async def test_reused_pid_is_not_mistaken_for_the_old_process(tmp_path):
     async with several(tmp_path, 2) as cluster:
         client = cluster.client

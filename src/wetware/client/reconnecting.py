@@ -6,8 +6,8 @@
 
 Invariants:
 
-1. A client reaches all nodes through one. If that node is lost, the process is looked up through another one
-   and the request is retried. Only idempotent requests are offered here.
+1. If the client's connected node is lost, the process is looked up through another one and the request is
+   retried. Only idempotent requests are offered here.
 2. Pids are reused after a node restarts, so a process counts as the same only if its spawn time matches
    (test_reused_pid_is_not_mistaken_for_the_old_process).
 3. A process is lost only when its own node cannot be reached from another one either.
@@ -17,7 +17,8 @@ The named tests are in `tests/client/test_reconnecting.py`.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, TypeVar
+import contextlib
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import BrokenError, LocalError, RemoteError
@@ -111,10 +112,34 @@ class ReconnectingProcess:
             ProcessNodeLostError: the process's node is lost.
             UnreachableError: no other node was found.
         """
-        try:
+        with contextlib.suppress(GoneError):
             await self._call_with_retry(lambda process: process.kill())
-        except GoneError:
-            return
+
+    async def pause(self, *, force: bool = False) -> None:
+        """Pause the process, like `RemoteProcess.pause`. Raises the same errors as `kill`."""
+        with contextlib.suppress(GoneError):
+            await self._call_with_retry(lambda process: process.pause(force=force))
+
+    async def resume(self) -> None:
+        """Resume the process. Raises the same errors as `kill`."""
+        with contextlib.suppress(GoneError):
+            await self._call_with_retry(lambda process: process.resume())
+
+    async def link(self, other: Any) -> None:
+        """Link to another process, like `RemoteProcess.link`. Raises the same errors as `log`."""
+        await self._call_with_retry(lambda process: process.link(other))
+
+    async def unlink(self, other: Any) -> None:
+        """Undo `link`. Raises the same errors as `kill`."""
+        with contextlib.suppress(GoneError):
+            await self._call_with_retry(lambda process: process.unlink(other))
+
+    async def resolve(self) -> RemoteProcess:
+        """Return a handle that is bound to the current connection. Raises the same errors as `log`."""
+        # Without a request, a connection that was just lost could go unnoticed. A link would then treat this
+        # process as ended, and kill the other one.
+        await self._call_with_retry(lambda process: process.info())
+        return self._process
 
     async def _call_with_retry(self, question: Callable[[RemoteProcess], Awaitable[T]]) -> T:
         async def query(_node: RemoteNode) -> T:
@@ -123,6 +148,8 @@ class ReconnectingProcess:
             through = self._connection
             try:
                 return await question(self._process)
+            except ProcessNodeLostError:
+                raise  # it already names the other process of a link
             except BrokenError as error:
                 if through.is_closed:
                     raise

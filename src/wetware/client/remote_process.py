@@ -17,6 +17,7 @@ import asyncio
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from wetware.capnp.rpc.exceptions import DisconnectedError
+from wetware.client.reconnecting import ReconnectingProcess
 from wetware.errors import ClosedError
 from wetware.process.reasons import NodeLost
 from wetware.spawn.process import ProcessHandle
@@ -118,11 +119,11 @@ class RemoteProcess(ProcessHandle):
 
     async def link(self, other: Any) -> None:
         """Link to a remote or local process: if either process exits, the other is killed. Idempotent."""
-        await super().link(_as_capability(other))
+        await super().link(await _as_capability(other))
 
     async def unlink(self, other: Any) -> None:
         """Undo `link`. Does nothing if the processes are not linked."""
-        await super().unlink(_as_capability(other))
+        await super().unlink(await _as_capability(other))
 
     async def _watch(self) -> ExitReason:
         try:
@@ -148,7 +149,9 @@ class RemoteProcess(ProcessHandle):
         return f"<process {self.address}>"
 
 
-def _as_capability(process: Any) -> Any:
-    """Convert a local `Process` to its capability. Return any other value unchanged."""
+async def _as_capability(process: Any) -> Any:
+    """Convert a local or reconnecting process to its capability. Return any other value unchanged."""
+    if isinstance(process, ReconnectingProcess):
+        return (await process.resolve()).client
     # Not `isinstance`: importing `Process` would load the engine into every client.
     return process.client if hasattr(process, "fiber") else process

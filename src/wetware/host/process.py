@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Self, TypeVar, cast, overload
+from typing import TYPE_CHECKING, Self, TypeVar, overload
 
 from wetware.base.completed import COMPLETED, CompletedAwaitable
+from wetware.errors import LocalError
 from wetware.host.bootstrap import Offer
 from wetware.process.entry import Entry
 from wetware.process.reasons import ExitReason
@@ -35,9 +36,8 @@ if TYPE_CHECKING:
     from wetware.host.executor import Executor
     from wetware.host.guest_connection import GuestConnection
     from wetware.host.spawn_plan import SpawnPlan
-    from wetware.schema.process_capnp import Process_Server
+    from wetware.protocols import ProcessHandle
     from wetware.serving.site import Site
-    from wetware.spawn.process import ProcessHandle
     from wetware.spawn.process_info import ProcessInfo
     from wetware.wasm.isolation.guest import IsolatedGuest
     from wetware.wasm.streams.channel import Channel
@@ -268,7 +268,7 @@ class Process:
             LimitError: there are too many links.
         """
         if not isinstance(other, Process):
-            return other.link(cast("Process_Server", self.client))
+            return _require_handle(other).link(self.client)
         self.executor.check_is_local(other)
         self.executor.apply(Link(self.entry, other.entry))
         return COMPLETED
@@ -276,7 +276,7 @@ class Process:
     def unlink(self, other: Process | ProcessHandle) -> Awaitable[None]:
         """Undo `link`. Does nothing if the processes are not linked."""
         if not isinstance(other, Process):
-            return other.unlink(cast("Process_Server", self.client))
+            return _require_handle(other).unlink(self.client)
         self.executor.check_is_local(other)
         self.executor.apply(Unlink(self.entry, other.entry))
         return COMPLETED
@@ -301,3 +301,9 @@ class Process:
 
     def __repr__(self) -> str:
         return f"<process {self.pid} {self.name!r} {self.info().state}>"
+
+
+def _require_handle(other: ProcessHandle) -> ProcessHandle:
+    if not hasattr(other, "link"):
+        raise LocalError(f"{other!r} is not a process: pass the result of `spawn` or `find`")
+    return other
