@@ -111,3 +111,31 @@ async def test_waiting_runs_are_notified_of_their_queue_position():
     with pytest.raises(asyncio.CancelledError):
         await runs[2]
     assert await asyncio.gather(*runs[:2], *runs[3:]) == ["0", "1", "3", "4"]
+
+
+@pytest.mark.parametrize(("concurrency", "expected"), [(1.5, 2), (3.0, 3), (float("inf"), 8)])
+async def test_concurrency_that_is_not_an_integer_is_rounded_up(concurrency, expected, monkeypatch):
+    pool, started = Pool(Some(a=7)), []
+
+    async def run_forever(source, **spec):
+        started.append(source)
+        await asyncio.Event().wait()
+
+    monkeypatch.setattr(pool, "run", run_forever)
+    first = asyncio.ensure_future(anext(pool.map("item", range(8), concurrency=concurrency)))
+    for _ in range(100):
+        await asyncio.sleep(0)
+    first.cancel()
+    await asyncio.wait([first])
+    assert len(started) == expected
+
+
+@pytest.mark.parametrize("value", ["2", None, float("nan"), 0.5])
+async def test_invalid_counts_are_rejected_by_name(value):
+    pool = Pool(Some(a=7))
+    with pytest.raises(LocalError, match="concurrency must be"):
+        pool.map("item", [1], concurrency=value)
+    with pytest.raises(LocalError, match="max_attempts must be"):
+        await pool.run("1", max_attempts=value)
+    with pytest.raises(LocalError, match="replicas must be"):
+        await pool.serve(b"", replicas=value)

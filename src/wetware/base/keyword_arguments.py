@@ -1,13 +1,17 @@
-"""Keyword arguments that are declared by a `TypedDict`."""
+"""Checks of the names and values of keyword arguments."""
 
 from __future__ import annotations
 
+import math
+import sys
 from typing import TYPE_CHECKING
+
+from wetware.errors import LocalError
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-__all__ = ["check_names"]
+__all__ = ["check_names", "positive_count"]
 
 
 def check_names(given: Mapping[str, object], declared: type, function: str = "spawn") -> None:
@@ -17,3 +21,16 @@ def check_names(given: Mapping[str, object], declared: type, function: str = "sp
             f"{function}() got an unexpected keyword argument {min(unknown)!r}; it takes "
             + ", ".join(declared.__annotations__)
         )
+
+
+def positive_count(name: str, value: float) -> int:
+    """Return an argument as an integer. Raises `LocalError` unless it is a number and at least 1.
+
+    A fraction, such as `cpus / 2`, is rounded up: a semaphore that starts at 1.5 would never reach zero.
+    """
+    try:
+        if value >= 1:
+            return math.ceil(min(value, sys.maxsize))
+    except TypeError:
+        raise LocalError(f"{name} must be a number, not {value!r}") from None
+    raise LocalError(f"{name} must be at least 1, not {value}")

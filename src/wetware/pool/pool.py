@@ -25,6 +25,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol, Unpack
 
+from wetware.base.keyword_arguments import positive_count
 from wetware.base.renamed import renamed_keywords
 from wetware.capnp.rpc.exceptions import OverloadedError
 from wetware.client.core.placement import PROCESSORS_KEY, Candidate, matching
@@ -129,8 +130,8 @@ class Pool:
         where: Sequence[Condition | str] = (),
         per_node_concurrency: int | None = None,
     ) -> None:
-        if per_node_concurrency is not None and per_node_concurrency < 1:
-            raise LocalError(f"per_node_concurrency must be at least 1, not {per_node_concurrency}")
+        if per_node_concurrency is not None:
+            per_node_concurrency = positive_count("per_node_concurrency", per_node_concurrency)
         self._nodes = nodes
         self._where = where
         self._queue = RunDispatcher(per_node_concurrency)
@@ -164,8 +165,7 @@ class Pool:
             BrokenError: no node can be reached.
             WetwareError: as `Node.run`.
         """
-        if max_attempts < 1:
-            raise LocalError(f"max_attempts must be at least 1, not {max_attempts}")
+        max_attempts = positive_count("max_attempts", max_attempts)
         run, loop = Run(max_attempts), asyncio.get_running_loop()
         asked = self._waiters[run] = _RunWaiter(on_wait)
         problem: WetwareError | None = None
@@ -228,8 +228,7 @@ class Pool:
             LocalError: the function depends on something outside its own source.
             WetwareError: as for `run`, raised instead of a result; the other runs are then cancelled.
         """
-        if concurrency < 1:
-            raise LocalError(f"concurrency must be at least 1, not {concurrency}")
+        concurrency = positive_count("concurrency", concurrency)
         if isinstance(source, str):
             reject_file_name(source)
         options: dict[str, Any] = {**spec}
@@ -278,8 +277,7 @@ class Pool:
         from wetware.serving.settings import Serve
 
         serve = at if isinstance(at, Serve) else Serve(at)
-        if replicas < 1:
-            raise LocalError(f"replicas must be at least 1, not {replicas}")
+        replicas = positive_count("replicas", replicas)
         piped: dict[str, Any] = {**spec, "serve": serve, "stdout": "pipe", "stderr": "pipe"}
         start = await self._nodes.create_spawner(program, self._where, piped)
         return await PoolSite(start, replicas, serve.scheme, on_output).open(parse_address(address))

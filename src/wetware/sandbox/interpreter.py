@@ -23,7 +23,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, Self
 
 from wetware.base import snippet_request
-from wetware.base.keyword_arguments import check_names
+from wetware.base.keyword_arguments import check_names, positive_count
 from wetware.base.renamed import renamed_keywords
 from wetware.base.uninterrupted import uninterrupted
 from wetware.base.units import parse_duration
@@ -317,8 +317,7 @@ class Interpreter:
             LimitError: The node's blob store is full.
             BrokenError: Too few nodes could store the session. The replicas that were made remain.
         """
-        if replicas < 1:
-            raise LocalError(f"replicas must be at least 1, not {replicas}")
+        replicas = positive_count("replicas", replicas)
         until, sessions = expiry_time(expires), saved_sessions_of(self._node)
         return await sessions.keep(await self._capture_state(), copies=replicas, expires=until)
 
