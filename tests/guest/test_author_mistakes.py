@@ -119,6 +119,11 @@ def test_network_use_without_a_grant_gets_a_hint(python, source):
     assert python(source) == NETWORK
 
 
+def test_unrelated_os_error_in_a_coroutine_gets_no_network_hint(python):
+    source = "import asyncio\nasync def main(): raise PermissionError('no calls left')\nasyncio.run(main())"
+    assert python(source) == "PermissionError: no calls left"
+
+
 def test_loading_a_tls_certificate_explains_the_limitation(python):
     assert python("import ssl; ssl.create_default_context().load_cert_chain('x')") == (
         "ssl.SSLError: a guest has no TLS of its own: the host provides it only for https:"

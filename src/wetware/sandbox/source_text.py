@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import keyword
 import os
 import re
 from typing import Final
@@ -15,21 +16,29 @@ _MAX_PATH_LENGTH: Final = 4096
 _PATH_PATTERN: Final = r"[\w.~/\\@+-]+"
 
 
-def reject_file_name(source: str) -> None:
+def reject_file_name(source: str, *, accepts_path: bool = True) -> None:
     """Raise `LocalError` if `source` is just the file name of a program.
 
     Run as Python, `hello.wat` is an attribute lookup, and would fail with a `NameError` that hides the
-    mistake.
+    mistake. `accepts_path` says whether the caller can take a `Path` instead.
     """
     if len(source) > _MAX_PATH_LENGTH or not (name := source.strip()).lower().endswith(
         _PROGRAM_FILE_SUFFIXES
     ):
         return
     exists = os.path.isfile(name)  # noqa: PTH113 - unlike `Path.is_file`, it never raises
-    # Text with spaces or operators may be real source, such as `import pkg.py`, unless there is such a file.
-    if exists or re.fullmatch(_PATH_PATTERN, name):
+    if exists or _looks_like_path(name):
+        read = "" if accepts_path else ".read_text()"
         missing = "" if exists else "; note that there is no such file"
         raise LocalError(
             f"{name!r} looks like a file name, but a string is run as Python source: "
-            f"pass pathlib.Path({name!r}) to run the file{missing}"
+            f"pass pathlib.Path({name!r}){read} to run the file{missing}"
         )
+
+
+def _looks_like_path(text: str) -> bool:
+    # Text with spaces may be real source, such as `import pkg.py` or `a + b.py`. But Python allows two
+    # adjacent words only if one of them is a keyword.
+    if re.search(r"\w \w", text) and not any(map(keyword.iskeyword, re.findall(r"\w+", text))):
+        text = text.replace(" ", "")
+    return re.fullmatch(_PATH_PATTERN, text) is not None

@@ -414,7 +414,7 @@ def _build_definition(
     variables = [*(spec.get("capabilities") or ()), *(stored.get("values") or ()), *BUILT_IN_NAMES]
     if isinstance(function, str):
         source = function.removeprefix("\ufeff")
-        reject_file_name(source)
+        reject_file_name(source, accepts_path=False)
         called = last_function_name(source)
     else:
         source, called = source_of(function, variables), function.__name__

@@ -281,7 +281,9 @@ def _traceback_includes(error: BaseException, pattern: re.Pattern[str]) -> bool:
     """Return whether the traceback includes a file whose name matches."""
     trace: TracebackType | None = error.__traceback__
     while trace is not None:
-        if pattern.search(trace.tb_frame.f_code.co_filename):
+        code = trace.tb_frame.f_code
+        # Every error of a coroutine passes through `run_until_complete`, whatever its cause.
+        if pattern.search(code.co_filename) and code.co_name != "run_until_complete":
             return True
         trace = trace.tb_next
     return False
