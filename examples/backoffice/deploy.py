@@ -64,7 +64,7 @@ async def main() -> None:
                 "state": prefix.narrowed(read_only=True),
             },
         )
-        for replica in (await api.ready()).copies:
+        for replica in (await api.ready()).replicas:
             print(replica.address)
 
 

@@ -102,7 +102,7 @@ async def main(pages: int, out: Path) -> bool:
         nodes = await asyncio.gather(*(node(name, folder, server.grant) for name in NAMES))
         for process in nodes:
             stack.push_async_callback(stop_node, process)
-        job = Job([site.root], DOMAIN, delay=0.0, tries=2, depth=DEPTH, seconds=5.0)
+        job = Job([site.root], DOMAIN, delay=0.0, max_attempts=2, depth=DEPTH, seconds=5.0)
         await begin(job, len(NAMES), out, nodes=len(NAMES))
         killer = Killer(nodes[NAMES.index(KILLED)], len(truth.statuses))
         database = await attach(out, killer.see)

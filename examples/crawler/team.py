@@ -46,7 +46,7 @@ class Job:
     starts: list[str]
     domain: str
     delay: float = 1.0
-    tries: int = 3
+    max_attempts: int = 3
     depth: int = 16
     pages: int = 100_000
     seconds: float = 10.0

@@ -45,7 +45,7 @@ class Worker:
             self.colleagues.entrust if world.workers > 2 else None,
             lambda: world.leader is self,
             self,
-            PolitenessPolicy("test", delay=0.0, tries=3),
+            PolitenessPolicy("test", delay=0.0, max_attempts=3),
         )
         self.colleagues.on_disconnected = self.crawling.report_backups
         self.colleagues.on_lost = self.crawling.report_death

@@ -48,7 +48,7 @@ async def crawl(web, start="http://a.test/", agree=None):
         frontier.report(Report.unpack(packed))
         crawling.wake()
 
-    manners = PolitenessPolicy("test", delay=0.0, tries=3)
+    manners = PolitenessPolicy("test", delay=0.0, max_attempts=3)
     crawling = Crawling(1, "here", frontier, agree or committed, None, lambda: True, web, manners)
     await crawling.run()
     return {page.url: page.status for page in frontier.pages}

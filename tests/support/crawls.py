@@ -167,7 +167,7 @@ class Crawls:
         out = self.path / "out"
         out.mkdir(exist_ok=True)
         began = time.monotonic()
-        given = {"delay": 0.0, "tries": 2, "depth": DEPTH, "seconds": 20.0, **job}
+        given = {"delay": 0.0, "max_attempts": 2, "depth": DEPTH, "seconds": 20.0, **job}
         peers = [node.address for node in self.nodes.values()]
         asked = await begin(
             Job([site.root], DOMAIN, **given), workers or len(self.nodes), out, peers, len(self.nodes)

@@ -39,7 +39,7 @@ class Job:
         workers: the number of workers.
         place: the name of its node.
         starts: the start URLs.
-        domain, delay, tries: see `PolitenessPolicy`.
+        domain, delay, max_attempts: see `PolitenessPolicy`.
         depth, pages: see `Limits`.
         seconds, size: see `Fetcher`.
     """
@@ -50,7 +50,7 @@ class Job:
     starts: list[str]
     domain: str
     delay: float = 1.0
-    tries: int = 3
+    max_attempts: int = 3
     depth: int = 16
     pages: int = 100_000
     seconds: float = 10.0
@@ -136,7 +136,7 @@ async def main(job: Job) -> None:
             colleagues.entrust if job.workers > 2 else None,  # with two workers, the survivor has no quorum
             lambda: node.status().leader == job.number,
             Fetcher(host.capability("http", Requester), job.seconds, job.size),
-            PolitenessPolicy(job.domain, job.delay, job.tries),
+            PolitenessPolicy(job.domain, job.delay, job.max_attempts),
         )
         agreement.changed = crawling.wake
         colleagues.on_disconnected = crawling.report_backups

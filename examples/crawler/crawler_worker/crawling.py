@@ -57,12 +57,12 @@ class PolitenessPolicy:
     Attributes:
         domain: only pages of this domain and its subdomains are fetched.
         delay: the minimum seconds between requests to a host; its robots.txt can increase this.
-        tries: the maximum attempts for a page that does not respond or returns a server error.
+        max_attempts: the maximum attempts for a page that does not respond or returns a server error.
     """
 
     domain: str
     delay: float
-    tries: int
+    max_attempts: int
 
     def inside(self, host: str) -> bool:
         """Return whether a host is within the crawled domain."""
@@ -279,7 +279,7 @@ class Crawling:
 
     async def _rules_of(self, name: str, url: str) -> Rules:
         """Return a host's robots.txt rules. The file is fetched once, and retried only if that fails."""
-        for _ in range(self._manners.tries):
+        for _ in range(self._manners.max_attempts):
             if name in self._rules:
                 break
             answer = await self._fetcher.robots(urljoin(url, "/robots.txt"))
@@ -293,7 +293,7 @@ class Crawling:
             return Result(number, FORBIDDEN, self._now())
         answer = await self._fetcher.get(url)
         self._tried[number] += 1
-        if answer.is_retryable and self._tried[number] < self._manners.tries:
+        if answer.is_retryable and self._tried[number] < self._manners.max_attempts:
             wait = answer.wait if answer.wait >= 0 else _PAGE_RETRY_SECONDS * self._tried[number]
             self._later[number] = self._clock() + wait
             return None

@@ -69,7 +69,7 @@ class ServiceState:
         version: the desired version.
         trouble: why the last update was rolled back; empty if it was not.
         where: the placement conditions.
-        copies: the replicas, by number.
+        copies: the former name of `replicas`.
         waiting: the nodes that decline to start the service's replicas. Each entry gives the node's reason
             and the time at which the problem began.
     """
@@ -81,6 +81,11 @@ class ServiceState:
     where: tuple[str, ...]
     copies: tuple[CopyState, ...]
     waiting: tuple[str, ...] = ()
+
+    @property
+    def replicas(self) -> tuple[CopyState, ...]:
+        """The replicas, by number."""
+        return self.copies
 
     @property
     def ready(self) -> int:
