@@ -25,10 +25,8 @@ import socket
 import time
 from typing import TYPE_CHECKING, Any, Final, Protocol, Self
 
-from wetware import __version__
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.vat import Vat
-from wetware.cluster.core.load import LOAD_KEY, PROCESSORS_KEY, coarse_load
 from wetware.cluster.core.messages import Joined, Left, Superseded
 from wetware.cluster.core.policy import Policy
 from wetware.cluster.environment import DEFAULT_NAMESPACE, default_namespace
@@ -40,7 +38,7 @@ from wetware.cluster.net.discovery import Discovery
 from wetware.cluster.net.endpoint import Endpoint
 from wetware.cluster.net.gossip_codec import KeyGossipSigner
 from wetware.cluster.net.listener import Listener
-from wetware.cluster.net.membership import ADDRESS_META_KEY, Membership, events_of, wait_for_node_count
+from wetware.cluster.net.membership import Membership, events_of, wait_for_node_count
 from wetware.cluster.net.multicast import MULTICAST_GROUP_V4, MULTICAST_GROUP_V6, Group
 from wetware.cluster.net.peers import Peers
 from wetware.cluster.net.runtime_directory import Entry, Registration
@@ -53,6 +51,7 @@ from wetware.host.cluster_peers import PEERING_GRANT, ClusterPeers
 from wetware.host.cluster_services import ClusterServices
 from wetware.host.extension import ClusterContext, log_extension_errors
 from wetware.host.handoffs import NodeHandoffs
+from wetware.host.node_metadata import NodeMetadata, check_user_metadata
 from wetware.host.terminal import Terminal
 from wetware.schema.pubsub_capnp import Router
 from wetware.services.channels.server import CHANNELS_GRANT
@@ -84,7 +83,6 @@ if TYPE_CHECKING:
 
 __all__ = ["DEFAULT_NAMESPACE", "Cluster"]
 
-RESERVED_META_PREFIX: Final = "ww."
 _REFRESH_INTERVAL_SECONDS: Final = 5.0
 """The interval at which the node refreshes its entry in the runtime directory, its keys and its addresses."""
 
@@ -165,11 +163,7 @@ class Cluster:
         if not isinstance(policy, Policy | None):
             raise LocalError(f"policy must be a wetware.Policy, not {policy!r}: use Policy.parse(text)")
         self.meta = tuple(meta)
-        for entry in self.meta:
-            if entry.startswith(RESERVED_META_PREFIX):
-                raise LocalError(f"invalid metadata {entry!r}: the prefix {RESERVED_META_PREFIX} is reserved")
-            if entry.find("=") < 1:
-                raise LocalError(f"invalid metadata {entry!r}: use key=value")
+        check_user_metadata(self.meta)
         ns = default_namespace() if ns is None else ns
         if not ns or len(ns) > 64 or not ns.isprintable():
             raise LocalError(f"invalid namespace {ns[:80]!r}: use 1 to 64 printable characters")
@@ -200,7 +194,7 @@ class Cluster:
         )
         self._endpoint = Endpoint(wanted, None if advertise is None else _parse_listen_address(advertise))
         self.times_superseded = 0
-        self._load: float | None = None
+        self._node_metadata = NodeMetadata(self.key, self.host)
         self._keys = ClusterKeys(ring, runtime)
         self._static = addresses_of(peers)
         self._runtime = runtime
@@ -240,8 +234,9 @@ class Cluster:
             context = self._extension_context()
             for extension in extensions:
                 await extension.open(context)
+            self._sessions.warn_about_unknown_grants()
             self._gossip_signer = signer = KeyGossipSigner(
-                self.key, server=self.server, host=self.host, meta=self._metadata()
+                self.key, server=self.server, host=self.host, meta=self._metadata(starting=True)
             )
             membership = Membership(self.me, signer, ring, self.ns, *datagrams, settings=self._settings)
             tls = Tls(self.key)
@@ -392,22 +387,12 @@ class Cluster:
             return ""
         return f"{address} responds over TCP but not over UDP: allow both in the firewall"
 
-    def _metadata(self) -> tuple[str, ...]:
+    def _metadata(self, *, starting: bool = False) -> tuple[str, ...]:
         """Return the metadata that this node publishes."""
-        try:
-            running = os.getloadavg()[0] / (os.cpu_count() or 1)
-        except (AttributeError, OSError):  # not available on this system
-            return (*self.meta, *self._builtin_metadata())
-        self._load = coarse_load(running, self._load)
-        return (*self.meta, *self._builtin_metadata(), f"{LOAD_KEY}={self._load:g}")
-
-    def _builtin_metadata(self) -> list[str]:
-        """Return the built-in heartbeat fields: addresses, CPU count, and the fields of extensions."""
-        stated = [
-            f"{ADDRESS_META_KEY}={address}" for address in self._endpoint.advertised_addresses(self._static)
-        ]
-        stated += [f"{PROCESSORS_KEY}={os.cpu_count() or 1}", f"ww.version={__version__}"]
-        return [*stated, *(entry for each in self.node.guests.extensions for entry in each.metadata())]
+        addresses = self._endpoint.advertised_addresses(self._static)
+        return self._node_metadata.collect(
+            self.meta, addresses, self.node.guests.extensions, starting=starting
+        )
 
     def _latest_heartbeat(self) -> Heartbeat:
         """Return this node's latest heartbeat."""

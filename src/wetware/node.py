@@ -233,18 +233,25 @@ class Node(WorkMethods):
     ) -> None:
         if self._parts is None:
             return
-        engine, linkage, executor, loader = self._parts
-        if self._guests is not None:
-            await self._guests.stop()
-        await executor.close()
-        if self._guests is not None:
-            await self._guests.close()
+        try:
+            if self._guests is not None:
+                await self._guests.stop()
+        finally:  # if the caller gives up on an extension that hangs, the processes must still end
+            await self._close()
+
+    async def _close(self) -> None:
+        engine, linkage, executor, loader = self._running_components
+        await executor.close()  # if this is interrupted, guests may still run, so the engine must stay open
+        try:
+            if self._guests is not None:
+                await self._guests.close()
+        finally:
             self._guests = None
-        await loader.close()
-        await self._module_compilers.close()
-        linkage.close()
-        engine.close()
-        self._parts = self._features = None
+            await loader.close()
+            await self._module_compilers.close()
+            linkage.close()
+            engine.close()
+            self._parts = self._features = None
 
     async def drain(self) -> None:
         """End all processes and refuse new ones. Callers that are waiting for a process get its exit reason.
@@ -440,7 +447,7 @@ class Node(WorkMethods):
                 self._features = full.features = Features(guests, self._data, self._etcd)
                 guests.extensions += self._features.ordered
             else:
-                guests = Guests(*parts)
+                guests = Guests(*parts, core_only=True)
             guests.extensions += [create_extension(make, guests) for make in self._extensions]
             self._guests = guests
         return self._guests

@@ -9,6 +9,8 @@ import pytest
 from cluster_of_nodes import FAST_FAILURE_DETECTION
 
 from wetware import Cluster, Node, connect
+from wetware.cli.account import require_accounts_capability
+from wetware.client import node_search
 from wetware.cluster.core.policy import Grant, Policy
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
@@ -205,3 +207,138 @@ async def test_local_and_remote_processes_can_be_linked(tmp_path, from_local):
         await (local.link(remote) if from_local else remote.link(local))
         await asyncio.create_task(local.kill())
         assert type(await remote.monitor()).__name__ == "Linked"
+
+
+@pytest.mark.parametrize("method", ["link", "unlink"])
+async def test_link_to_a_value_that_is_not_a_process_is_rejected(method):
+    async with Node() as node:
+        process = await node.spawn(SPIN)
+        with pytest.raises(LocalError, match="3 is not a process"):
+            getattr(process, method)(3)
+
+
+@pytest.mark.parametrize("method", ["stop", "close"])
+async def test_shutdown_continues_if_an_extension_awaits_a_task_that_it_cancelled(tmp_path, caplog, method):
+    async def cancel_own_task(self):
+        task = asyncio.create_task(asyncio.Event().wait())
+        task.cancel()
+        await task
+
+    first, careless = Greeting("first"), type("Careless", (Extension,), {method: cancel_own_task})
+    async with started(tmp_path, extensions=[lambda _: first, careless]) as (node, _, _):
+        process = await node.spawn(SPIN)
+    assert process.reason is not None
+    assert first.events[-1] == "first closes"
+    assert f"Careless.{method} failed" in caplog.messages
+
+
+@pytest.mark.parametrize("method", ["stop", "close"])
+async def test_cancelling_a_shutdown_skips_only_the_extension_that_hangs(tmp_path, method):
+    hanging, first, seen = asyncio.Event(), Greeting("first"), []
+
+    async def hang(self):
+        hanging.set()
+        await asyncio.Event().wait()
+
+    async def run():
+        extensions = [lambda _: first, type("Hanging", (Extension,), {method: hang})]
+        async with started(tmp_path, extensions=extensions) as (node, _, _):
+            seen.extend([node, await node.spawn(SPIN)])
+
+    task = asyncio.create_task(run())
+    await hanging.wait()
+    task.cancel()
+    with pytest.raises(asyncio.CancelledError):
+        await task
+    node, process = seen
+    assert process.reason is not None
+    assert first.events[-1] == "first closes"
+    with pytest.raises(WetwareError, match="not running"):
+        node.ps()
+
+
+class Labels(Extension):
+    def __init__(self, entries):
+        self.entries = entries
+
+    def metadata(self):
+        return self.entries
+
+
+INVALID_METADATA = [["gpu"], "gpu=yes", ["gpu=" + "x" * 300], [f"k{n}=" + "x" * 200 for n in range(40)]]
+
+
+@pytest.mark.parametrize("entries", INVALID_METADATA)
+async def test_invalid_metadata_is_rejected_when_the_node_joins(tmp_path, entries):
+    with pytest.raises(LocalError, match="invalid metadata of Labels"):
+        async with started(tmp_path, extensions=[lambda _: Labels(entries)]):
+            pass
+    async with Node(blob_dir=tmp_path / "blobs") as node:
+        with pytest.raises(LocalError, match="invalid metadata"):
+            async with Cluster(node, runtime=RuntimeDirectory(tmp_path / "run"), meta=entries):
+                pass
+
+
+@pytest.mark.parametrize("entries", [*INVALID_METADATA, None])
+async def test_running_node_omits_metadata_that_becomes_invalid(tmp_path, caplog, entries):
+    broken, sound = Labels(["gpu=yes"]), Labels(["zone=a"])
+    async with started(tmp_path, extensions=[lambda _: broken, lambda _: sound]) as (_, cluster, _):
+        broken.entries, sound.entries = entries, ["zone=b"]
+        cluster._extension_context().announce()
+        heartbeat = cluster._gossip_signer.sign_heartbeat(1, 1, 1000)
+    assert (heartbeat.value("gpu"), heartbeat.value("zone")) == ("", "b")
+    assert "Labels.metadata failed" in caplog.messages
+
+
+async def test_login_error_names_an_extension_that_returns_no_mapping(tmp_path):
+    forgetful = type("Forgetful", (Extension,), {"capabilities": lambda *_, **__: None})
+    async with started(tmp_path, extensions=[forgetful]) as (_, cluster, _):
+        with pytest.raises(LocalError, match=r"Forgetful\.capabilities must return a dict"):
+            cluster._sessions.make(cluster.me, Grant())
+
+
+async def test_unknown_grants_are_logged_at_the_start_and_at_a_reload(tmp_path, caplog):
+    def policy(*names):
+        return Policy("allow", Grant(frozenset({"exec", "tenant", "store:a/", "greeting", *names})))
+
+    async with started(tmp_path, policy("exce"), extensions=[lambda _: Greeting()]) as (_, cluster, _):
+        cluster.use_policy(policy("greting"))
+        cluster.extras["own"] = lambda account: Greeter({}, account)
+        cluster.use_policy(policy("own"))
+    first, second = [message for message in caplog.messages if "does not know" in message]
+    assert ": 'exce' (did you mean 'exec'?);" in first
+    assert ": 'greting' (did you mean 'greeting'?);" in second
+
+
+async def test_errors_name_disabled_features_as_the_cause(tmp_path):
+    async with (
+        started(tmp_path, features=False) as (_, _, runtime),
+        connect(runtime=runtime, key=ephemeral_key(), timeout=120) as client,
+    ):
+        remote = await client.reached()
+        process = await remote.spawn(SPIN)
+        for request in (
+            lambda: client.store.get("key"),
+            client.queues,
+            lambda: client.secrets.set("name", "long enough"),
+            lambda: remote.spawn(SPIN, serve="127.0.0.1:0"),
+            lambda: remote.executor.rest(process=process.capability),
+            lambda: require_accounts_capability(client.session),
+        ):
+            with pytest.raises(WetwareError, match="features=False"):
+                await request()
+
+
+async def test_client_prefers_a_node_that_has_the_features(tmp_path, monkeypatch):
+    monkeypatch.setattr(node_search, "FEATURE_SEARCH_TIMEOUT_SECONDS", 120)
+    async with (
+        started(tmp_path, features=False) as (_, first, runtime),
+        started(tmp_path, features=False) as (_, second, _),
+        started(tmp_path) as (_, full, _),
+    ):
+        options = {"runtime": runtime, "key": ephemeral_key(), "timeout": 120}
+        async with connect([first.address, second.address, full.address], **options) as client:
+            assert client.node == full.me
+        async with connect([first.address, second.address], reconnect=False, **options) as client:
+            assert client.node in {first.me, second.me}
+            assert await (await client.reached()).ps() == []

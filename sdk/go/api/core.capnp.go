@@ -779,6 +779,14 @@ func (s Session_local) SetRevision(v uint16) {
 	capnp.Struct(s).SetUint16(8, v)
 }
 
+func (s Session_local) CoreOnly() bool {
+	return capnp.Struct(s).Bit(80)
+}
+
+func (s Session_local) SetCoreOnly(v bool) {
+	capnp.Struct(s).SetBit(80, v)
+}
+
 func (s Session) View() View {
 	p, _ := capnp.Struct(s).Ptr(2)
 	return View(p.Interface().Client())

@@ -30,10 +30,12 @@ _BYTE_RESOURCES = {"blobs", "store", "jobs"}
 
 
 def require_accounts_capability(session: Session) -> Accounts:
-    """Return a session's accounts capability. Raises `LocalError` if the node is too old to have one."""
+    """Return a session's accounts capability. Raises `LocalError` if the node does not provide one."""
     from wetware.schema.accounts_capnp import Accounts
+    from wetware.spawn.node_support import check_node_provides
 
     if not session.accounts:
+        check_node_provides(session, "accounts")
         raise LocalError(f"the node {session.local.peer} runs an earlier version of wetware: upgrade it")
     return session.accounts._as(Accounts)  # noqa: SLF001 - the way to cast a capability
 

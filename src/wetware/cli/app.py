@@ -268,7 +268,7 @@ def as_command_error(problem: Exception) -> CommandError:
         return CommandError(f"{name}{problem.strerror or problem}")
     if not _is_unexpected(problem):
         from wetware.capnp.rpc.exceptions import UnimplementedError
-        from wetware.spawn.old_nodes import UPGRADE_HINT
+        from wetware.spawn.node_support import UPGRADE_HINT
 
         # A known interface that lacks a method is an older version; a wrong interface is not.
         if isinstance(problem, UnimplementedError) and "the interface has no method" in str(problem):

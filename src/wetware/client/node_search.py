@@ -9,11 +9,13 @@ Invariants:
    if it is known to belong to this machine.
 3. At most `MAX_MEMBERS` members are remembered. They are sampled at random, so that the clients of a lost
    node do not all fail over to the same one.
+4. A node without the built-in features is chosen only if no candidate that has them responds in time.
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
 import random
 from functools import partial
@@ -46,6 +48,8 @@ MAX_MEMBERS: Final = 64
 """The maximum number of members to remember."""
 MAX_ADDRESSES: Final = 4
 """The maximum number of addresses to try per member."""
+FEATURE_SEARCH_TIMEOUT_SECONDS: Final = 3.0
+"""How long to look for a node with the built-in features after logging in to a node without them."""
 
 
 class NodeLogin(NamedTuple):
@@ -117,12 +121,33 @@ class NodeSearch:
             RemoteError: a node was reached, but rejected this account.
         """
         self._attempt_errors.clear()
+        loop = asyncio.get_running_loop()
+        deadline = loop.time() + timeout
         try:
-            async with asyncio.timeout(timeout):
-                return await self._find(lost)
+            async with asyncio.timeout_at(deadline):
+                found = await self._find(lost)
         except TimeoutError:
             story = "; ".join(self._attempt_errors.values()) or "nothing was tried"
             raise UnreachableError(f"could not reach any node within {timeout:g} s: {story}") from None
+        if found.session.local.core_only:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout_at(min(deadline, loop.time() + FEATURE_SEARCH_TIMEOUT_SECONDS)):
+                    return await self._prefer_node_with_features(found, lost)
+        return found
+
+    async def _prefer_node_with_features(self, fallback: NodeLogin, lost: PeerId | None) -> NodeLogin:
+        """Try each other candidate once. Return the first that has the built-in features, or `fallback`."""
+        candidates, last = self._candidate_addresses(lost), fallback
+        while True:
+            candidates = [each for each in candidates if each[0] != last.address and each[1] != last.node]
+            found, _ = await self._first_successful_login(candidates)
+            if found is None:
+                return fallback
+            if not found.session.local.core_only:
+                fallback.connection.kill()
+                return found
+            found.connection.kill()
+            last = found
 
     async def _find(self, lost: PeerId | None) -> NodeLogin:
         backoff = ExponentialBackoff(0.05, 1.0)

@@ -47,7 +47,7 @@ from wetware.services.capstore.store import Store, store_of
 from wetware.services.outbound.grants import NETWORK_GRANT_NAMES, with_network_capabilities
 from wetware.spawn.approval_waits import approval_notifier_for
 from wetware.spawn.arguments import check_arguments
-from wetware.spawn.old_nodes import reject_old_node
+from wetware.spawn.node_support import check_node_provides
 from wetware.spawn.process import client_of
 from wetware.spawn.process_info import process_info_from_wire
 from wetware.spawn.spec import SERVE_GRANT, VOLUME_PREFIX, SpawnSpec
@@ -210,9 +210,9 @@ class RemoteNode(RemoteWorkMethods):
         for extra in self.session.extra:
             if extra.name == name:
                 return extra.client if kind is None else extra.client._as(kind)  # noqa: SLF001 - casts the capability
-        reject_old_node(self.session, name)
-        granted = ", ".join(sorted(extra.name for extra in self.session.extra)) or "nothing"
-        raise LocalError(f"{self.name} has granted no {name!r} to this account; it has granted {granted}")
+        check_node_provides(self.session, name)
+        granted = ", ".join(sorted(extra.name for extra in self.session.extra)) or "none"
+        raise LocalError(f"{self.name} has granted no {name!r} to this account; available names: {granted}")
 
     def volume(self, name: str) -> Volume:
         """Return a directory that the node's operator has published, to pass it to a program on that node.
@@ -348,6 +348,7 @@ class RemoteNode(RemoteWorkMethods):
         settings = serve if isinstance(serve, Serve) else Serve(str(serve))
         granted = [extra.client for extra in self.session.extra if extra.name == SERVE_GRANT]
         if not granted:
+            check_node_provides(self.session, SERVE_GRANT)
             raise LocalError(
                 f"{self.name} does not allow this account to serve on any address; "
                 f"its operator can allow one with `{command_that_grants(settings.address)}`"

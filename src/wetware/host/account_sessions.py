@@ -6,9 +6,12 @@ A session holds the capabilities that the policy grants. All others are null.
 from __future__ import annotations
 
 import copy
+import logging
+from collections.abc import Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.cluster.core.policy import CORE_GRANTS, describe_unknown_grants
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError, RemoteError, WetwareError
 from wetware.host.cluster_services import ClusterServices
@@ -20,7 +23,7 @@ from wetware.services.blobs.rights import BlobRights
 from wetware.spawn.wire import PROTOCOL_REVISION
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable
 
     from wetware.capnp.client import Client
     from wetware.capnp.runtime import Server
@@ -30,6 +33,8 @@ if TYPE_CHECKING:
     from wetware.schema.core_capnp import Session_Builder
 
 __all__ = ["AccountSessions"]
+
+log: Final = logging.getLogger("wetware.cluster")
 
 MAX_TRACKED_ACCOUNTS: Final = 100_000
 """The maximum number of recently active accounts that are tracked so that a policy change can revoke them.
@@ -71,6 +76,7 @@ class AccountSessions:
         peer, builder.local.server, builder.local.host = self._local
         builder.local.peer = str(peer)
         builder.local.revision = PROTOCOL_REVISION
+        builder.local.core_only = guests.core_only
         self._active.pop(account, None)
         self._active[account] = None
         if len(self._active) > MAX_TRACKED_ACCOUNTS:
@@ -86,7 +92,10 @@ class AccountSessions:
         providers: dict[str, str] = {}
         for extension in guests.extensions:
             provider = type(extension).__name__
-            for name, capability in extension.capabilities(account, grant, introduced=introduced).items():
+            provided: object = extension.capabilities(account, grant, introduced=introduced)
+            if not isinstance(provided, Mapping):
+                raise LocalError(f"{provider}.capabilities must return a dict, not {type(provided).__name__}")
+            for name, capability in provided.items():
                 # Only `Cluster.extras` may replace a capability.
                 if name in named and not isinstance(extension, ClusterServices):
                     raise LocalError(f"{providers[name]} and {provider} both provide {name!r}: rename one")
@@ -121,9 +130,22 @@ class AccountSessions:
                 disconnect(account, why)
         previous = copy.copy(self._policy)
         self._policy.update(policy)
+        self.warn_about_unknown_grants()
         for extension in self._guests().extensions:
             with log_extension_errors(extension, "policy_changed"):
                 extension.policy_changed(previous)
+
+    def warn_about_unknown_grants(self) -> None:
+        """Log the names in the policy that neither the core nor an extension provides.
+
+        They are not errors: nodes with different extensions can share a policy, and `Cluster.extras` can get
+        more entries later.
+        """
+        known = CORE_GRANTS.union(self._extras, *(each.grants for each in self._guests().extensions))
+        grants = self._policy.default, *self._policy.accounts.values()
+        names = {name for grant in grants if grant is not None for name in grant.names}
+        if unknown := describe_unknown_grants(sorted(names), known):
+            log.warning("the policy has a grant that this node does not know: %s", unknown)
 
     def blob_rights(self, account: str) -> BlobRights:
         """Return the blob permissions that the current policy gives an account.

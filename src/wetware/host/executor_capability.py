@@ -405,8 +405,10 @@ class ExecutorFacade(Executor_Server):
         """
         self.check()
         held = self.client_session
-        if held is None or held.account is None or self._guests.states is None:
+        if held is None or held.account is None:
             raise FailedError("programs cannot save or resume sessions: only a logged-in account can")
+        if self._guests.states is None:
+            raise FailedError("a node with features=False cannot save or resume sessions: use another node")
         return self._guests.states(str(held.account), held.blobs)
 
     async def rest(self, *, process: ProcessClient, context: Any) -> Any:

@@ -15,11 +15,12 @@ Tests: `tests/host/test_extension.py`.
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import inspect
 import logging
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, ClassVar, Final
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal
 
 from wetware.errors import LocalError
 
@@ -40,7 +41,7 @@ if TYPE_CHECKING:
     from wetware.host.process import Process
     from wetware.host.spawn_plan import SpawnPlan
 
-__all__ = ["ClusterContext", "Extension", "create_extension", "log_extension_errors"]
+__all__ = ["ClusterContext", "Extension", "create_extension", "log_extension_errors", "shut_down_extensions"]
 
 log: Final = logging.getLogger("wetware.extensions")
 
@@ -183,7 +184,34 @@ def create_extension(factory: Callable[[Guests], Extension], guests: Guests) -> 
 @contextlib.contextmanager
 def log_extension_errors(extension: Extension, method: str) -> Iterator[None]:
     """Log an error of an extension's method instead of raising it, so that the remaining steps still run."""
+    cancellations = _count_cancellation_requests()
     try:
         yield
-    except Exception:
+    except (Exception, asyncio.CancelledError) as error:
+        # `task.cancel(); await task` raises `CancelledError` too, although the caller was not cancelled.
+        if isinstance(error, asyncio.CancelledError) and _count_cancellation_requests() > cancellations:
+            raise
         log.exception("%s.%s failed", type(extension).__name__, method)
+
+
+def _count_cancellation_requests() -> int:
+    try:
+        task = asyncio.current_task()
+    except RuntimeError:  # no event loop is running
+        return 0
+    return 0 if task is None else task.cancelling()
+
+
+async def shut_down_extensions(extensions: Iterable[Extension], method: Literal["stop", "close"]) -> None:
+    """Call a method of all extensions, in reverse order.
+
+    A cancellation interrupts only the current extension, and is raised after the others have been called.
+    """
+
+    async def call(extension: Extension) -> None:
+        with log_extension_errors(extension, method):
+            await getattr(extension, method)()
+
+    async with contextlib.AsyncExitStack() as stack:
+        for extension in extensions:
+            stack.push_async_callback(call, extension)

@@ -23,7 +23,7 @@ from wetware.cluster.net.view import DeniedViewServer
 from wetware.errors import WetwareError
 from wetware.host.client_session import ClientSession
 from wetware.host.executor_capability import ExecutorFacade, ProcessFacade
-from wetware.host.extension import log_extension_errors
+from wetware.host.extension import log_extension_errors, shut_down_extensions
 from wetware.host.guest_connection import GUEST_CONNECTION_OPTIONS, GuestConnection
 from wetware.host.process import Process
 from wetware.host.remote_nodes import RemoteNodes
@@ -91,6 +91,7 @@ class Guests:
         states: returns an account's saved sessions (`sandbox/snapshots/session_states.py`), given the account
             and its quota in bytes.
         extensions: the node's features, in startup order.
+        core_only: whether the node runs without the built-in features.
     """
 
     def __init__(
@@ -100,7 +101,10 @@ class Guests:
         bytecode: BytecodeCache,
         host: str,
         blobs: NodeBlobs[PeerId],
+        *,
+        core_only: bool = False,
     ) -> None:
+        self.core_only = core_only
         self.executor = executor
         self.loader = loader
         self.bytecode = bytecode
@@ -359,21 +363,19 @@ class Guests:
 
     async def stop(self) -> None:
         """Make the extensions stop starting processes. Call this before `Executor.close`."""
-        for extension in reversed(self.extensions):
-            with log_extension_errors(extension, "stop"):
-                await extension.stop()
+        await shut_down_extensions(self.extensions, "stop")
 
     async def close(self) -> None:
         """Close all tasks and connections. Call this after `Executor.close`, when no guest is running."""
         await self.remote_nodes.close()
         await self.blobs.close()
         await self.cap_store.stop_sharing_names()
-        for extension in reversed(self.extensions):
-            with log_extension_errors(extension, "close"):
-                await extension.close()
-        self.cap_store.close()
-        for task in self._tasks:
-            task.cancel()
-        if self._tasks:
-            await asyncio.wait(self._tasks)
-        await self._vat.close()
+        try:
+            await shut_down_extensions(self.extensions, "close")
+        finally:
+            self.cap_store.close()
+            for task in self._tasks:
+                task.cancel()
+            if self._tasks:
+                await asyncio.wait(self._tasks)
+            await self._vat.close()

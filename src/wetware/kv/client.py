@@ -19,7 +19,7 @@ from wetware.kv.core.transaction import Committed, CompactedError, Event, Item, 
 from wetware.schema.store_capnp import Lease as LeaseClient
 from wetware.schema.store_capnp import Store as StoreClient
 from wetware.services.blobs.core.blob_cid import BlobCid
-from wetware.spawn.old_nodes import reject_old_node
+from wetware.spawn.node_support import check_node_provides
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, AsyncIterator, Collection, Mapping
@@ -41,7 +41,7 @@ def store_of(session: Session) -> Store:
     for extra in session.extra:
         if extra.name == "store":
             return Store(extra.client, scope=("", False))
-    reject_old_node(session, "store")
+    check_node_provides(session, "store")
     raise LocalError(
         "this session has no access to the store: the node's policy must grant 'store', and a guest's "
         "parent must pass it in `capabilities`"

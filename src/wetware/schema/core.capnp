@@ -30,6 +30,8 @@ struct Session {
     revision @7 :UInt16;
     # The node's feature level. It is 0 for older nodes; 1 adds `Process.Info.usage`, and
     # `wetware.guest.granted` in Python programs.
+    coreOnly @9 :Bool;
+    # True if the node runs without the built-in features, such as the key-value store and jobs.
   }
 
   view @3 :Cluster.View;

@@ -130,6 +130,7 @@ class Session_Local(_rt.StructReader, size=(2, 7), id=0xbce33359b4dd6c02):
     revision: _rt.UInt16 = _rt.at(4, doc="""The node's feature level. It is 0 for older nodes; 1 adds `Process.Info.usage`, and
     `wetware.guest.granted` in Python programs.
     """)
+    core_only: _rt.Bool = _rt.at(80, doc="""True if the node runs without the built-in features, such as the key-value store and jobs.""")
 class Session_Local_Builder(Session_Local, _rt.StructBuilder): __slots__ = ()
 
 class Session(_rt.StructReader, size=(2, 7), id=0xc65521f186b6e059):
@@ -1034,7 +1035,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "name": "str", "client": "_rt.AnyClient | _rt.AnyServer | None",
     }, total=False)
     Session_Local_Fields = _rt.TypedDict("Session_Local_Fields", {
-        "peer": "str", "server": "int", "host": "str", "revision": "int",
+        "peer": "str", "server": "int", "host": "str", "revision": "int", "core_only": "bool",
     }, total=False)
     Session_Fields = _rt.TypedDict("Session_Fields", {
         "local": "Session_Local_Fields", "view": "cluster_capnp.View | cluster_capnp.View_Server | None",

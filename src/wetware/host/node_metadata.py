@@ -1,0 +1,96 @@
+"""Collects the `key=value` entries that a node publishes in its heartbeats.
+
+A node that cannot sign a heartbeat is removed from its cluster, so entries are validated before they are
+published.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from typing import TYPE_CHECKING, Final
+
+from wetware import __version__
+from wetware.cluster.core.heartbeat import MAX_TTL_MS, sign_heartbeat
+from wetware.cluster.core.load import LOAD_KEY, PROCESSORS_KEY, coarse_load
+from wetware.cluster.net.membership import ADDRESS_META_KEY
+from wetware.errors import LocalError, WetwareError
+from wetware.host.extension import log_extension_errors
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+
+    from wetware.cluster.keys.identity import NodeKey
+    from wetware.cluster.net.addresses import Address
+    from wetware.host.extension import Extension
+
+__all__ = ["NodeMetadata", "check_user_metadata"]
+
+RESERVED_META_PREFIX: Final = "ww."
+_MAX_UINT64: Final = (1 << 64) - 1
+
+
+def check_user_metadata(entries: Iterable[str]) -> None:
+    """Raise `LocalError` if an entry of `Cluster(meta=…)` is malformed or reserved."""
+    for entry in entries:
+        if entry.startswith(RESERVED_META_PREFIX):
+            raise LocalError(f"invalid metadata {entry!r}: the prefix {RESERVED_META_PREFIX} is reserved")
+        if entry.find("=") < 1:
+            raise LocalError(f"invalid metadata {entry!r}: use key=value")
+
+
+class NodeMetadata:
+    """Combines the metadata of a node's operator, its core and its extensions."""
+
+    def __init__(self, key: NodeKey, host: str) -> None:
+        self._key = key
+        self._host = host
+        self._load: float | None = None
+
+    def collect(
+        self,
+        meta: Iterable[str],
+        addresses: Iterable[Address],
+        extensions: Iterable[Extension],
+        *,
+        starting: bool,
+    ) -> tuple[str, ...]:
+        """Return the current entries.
+
+        Args:
+            meta: the operator's entries.
+            addresses: the node's advertised addresses.
+            extensions: the node's extensions.
+            starting: raise an error for invalid entries. A running node instead logs the error of an
+                extension, and omits that extension's entries.
+        """
+        cpus = os.cpu_count() or 1
+        entries = [*meta, *(f"{ADDRESS_META_KEY}={address}" for address in addresses)]
+        entries += [f"{PROCESSORS_KEY}={cpus}", f"ww.version={__version__}"]
+        with contextlib.suppress(AttributeError, OSError):  # not available on this system
+            self._load = coarse_load(os.getloadavg()[0] / cpus, self._load)
+            entries.append(f"{LOAD_KEY}={self._load:g}")
+        if starting:
+            self._validate(entries, "this node")
+        for extension in extensions:
+            with contextlib.nullcontext() if starting else log_extension_errors(extension, "metadata"):
+                if added := list(extension.metadata()):
+                    self._validate([*entries, *added], type(extension).__name__)
+                    entries += added
+        return tuple(entries)
+
+    def _validate(self, entries: Sequence[str], source: str) -> None:
+        # Heartbeats are packed, so those with the largest numbers leave the least space for metadata.
+        try:
+            sign_heartbeat(
+                self._key,
+                epoch=_MAX_UINT64,
+                seq=_MAX_UINT64,
+                ttl=MAX_TTL_MS,
+                server=_MAX_UINT64,
+                host=self._host,
+                meta=entries,
+                lag=1,
+            )
+        except WetwareError as error:
+            raise LocalError(f"invalid metadata of {source}: {error}") from None
