@@ -150,10 +150,10 @@ class JsonLinesProcess:
 class NodeProcess(JsonLinesProcess):
     """A node that has started."""
 
-    def __init__(self, command, env):
+    def __init__(self, command, env, timeout=WAIT_SECONDS):
         super().__init__(command, env)
         try:
-            facts = self.event("started")
+            facts = self.event("started", timeout)
         except BaseException:
             self.close()
             raise
@@ -177,7 +177,8 @@ class Fleet:
     def start(self, *words, env=None, prefix=()):
         """Start a node. `prefix` is a wrapper command, such as `ip netns exec NAME`."""
         command = [*prefix, sys.executable, "-c", self._program, "start", "--json", *words]
-        node = NodeProcess(command, {**self.env, **(env or {})})
+        timeout = WAIT_SECONDS + 4 * len(self.nodes)  # the running nodes compete with it for the CPU
+        node = NodeProcess(command, {**self.env, **(env or {})}, timeout)
         self.nodes.append(node)
         return node
 
