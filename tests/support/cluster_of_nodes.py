@@ -54,6 +54,7 @@ class IdleNode:
             cap_store=NodeCapStore(),
             channels=NodeChannels(),
             extensions=[],
+            core_only=False,
             blobs=blobs,
         )
         self.guests.executor_for_account = self._tenant
