@@ -38,6 +38,7 @@ from wetware.client.node_search import MAX_MEMBERS, NodeSearch
 from wetware.cluster.environment import DEFAULT_TIMEOUT, default_namespace, default_peers, default_timeout
 from wetware.cluster.keys.identity import PeerId
 from wetware.cluster.net.addresses import Address, addresses_of
+from wetware.cluster.net.dial_pacer import DialPacer
 from wetware.errors import BrokenError, ClosedError, NodeLostError, WetwareError
 from wetware.schema.cluster_capnp import View_Handler_Server
 from wetware.work_methods import RemoteWorkMethods
@@ -109,6 +110,7 @@ class ClusterClient(RemoteWorkMethods):
         self._search: NodeSearch | None = None
         self._others: dict[PeerId, NodeLogin | None] = {}
         self._connect_locks: defaultdict[PeerId, asyncio.Lock] = defaultdict(asyncio.Lock)
+        self._pacer = DialPacer()
         self._timeout = timeout
         self._watching: asyncio.Task[None] | None = None
         self._search_task: asyncio.Task[None] | None = None
@@ -172,6 +174,7 @@ class ClusterClient(RemoteWorkMethods):
         async with self._connect_locks[peer]:
             known = self._others.get(peer)
             if search is not None and (peer not in self._others or (known and known.connection.is_closed)):
+                await self._pacer.wait_turn()
                 self._others[peer] = known = None
                 with contextlib.suppress(WetwareError, TimeoutError):
                     async with asyncio.timeout(DIRECT_CONNECT_TIMEOUT_SECONDS):

@@ -65,7 +65,7 @@ async def disconnect_frozen_nodes(client: LoggedInClient) -> None:
                     continue
                 witness = reached.session
             if await _was_removed(witness, peer):
-                logins[peer][1].kill("it is unresponsive and was removed from the cluster")
+                logins[peer][1].kill(f"node {peer} is unresponsive and was removed from the cluster")
 
 
 async def _was_removed(witness: Session, peer: PeerId) -> bool:

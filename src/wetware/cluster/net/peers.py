@@ -30,6 +30,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.cluster.core.messages import Left, Updated
 from wetware.cluster.net.account_login import log_in
+from wetware.cluster.net.dial_pacer import DialPacer
 from wetware.cluster.net.dialer import UnreachableError, WrongPeerError, dial
 from wetware.cluster.net.happy_eyeballs import race
 from wetware.errors import BrokenError, ClosedError, LimitError, LocalError, WetwareError
@@ -98,6 +99,7 @@ class Peers:
         self._sessions: dict[PeerId, tuple[Connection, Session]] = {}
         self._outgoing_connections: weakref.WeakSet[Connection] = weakref.WeakSet()
         self._dials: dict[PeerId, asyncio.Task[Session]] = {}
+        self._pacer = DialPacer()
         self._lost_callbacks: dict[int, Callable[[PeerId, str], None]] = {}
         self._closed = False
         self.connected: Callable[[PeerId, bytes, Connection], None] = lambda *_: None
@@ -145,6 +147,7 @@ class Peers:
         return self._membership.record(peer) is not None
 
     async def _dial(self, peer: PeerId) -> Session:
+        await self._pacer.wait_turn()
         tried: list[str] = []
         ways = [
             partial(self._log_in_on_connection, connection) for connection in self._incoming_connection(peer)
