@@ -194,7 +194,7 @@ class Cluster:
         )
         self._endpoint = Endpoint(wanted, None if advertise is None else _parse_listen_address(advertise))
         self.times_superseded = 0
-        self._node_metadata = NodeMetadata(self.key, self.host)
+        self._node_metadata = NodeMetadata(self.me, self.host)
         self._keys = ClusterKeys(ring, runtime)
         self._static = addresses_of(peers)
         self._runtime = runtime

@@ -11,7 +11,7 @@ import os
 from typing import TYPE_CHECKING, Final
 
 from wetware import __version__
-from wetware.cluster.core.heartbeat import MAX_TTL_MS, sign_heartbeat
+from wetware.cluster.core.heartbeat import check_metadata
 from wetware.cluster.core.load import LOAD_KEY, PROCESSORS_KEY, coarse_load
 from wetware.cluster.net.membership import ADDRESS_META_KEY
 from wetware.errors import LocalError, WetwareError
@@ -20,14 +20,13 @@ from wetware.host.extension import log_extension_errors
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
-    from wetware.cluster.keys.identity import NodeKey
+    from wetware.cluster.keys.identity import PeerId
     from wetware.cluster.net.addresses import Address
     from wetware.host.extension import Extension
 
 __all__ = ["NodeMetadata", "check_user_metadata"]
 
 RESERVED_META_PREFIX: Final = "ww."
-_MAX_UINT64: Final = (1 << 64) - 1
 
 
 def check_user_metadata(entries: Iterable[str]) -> None:
@@ -42,8 +41,8 @@ def check_user_metadata(entries: Iterable[str]) -> None:
 class NodeMetadata:
     """Combines the metadata of a node's operator, its core and its extensions."""
 
-    def __init__(self, key: NodeKey, host: str) -> None:
-        self._key = key
+    def __init__(self, peer: PeerId, host: str) -> None:
+        self._peer = peer
         self._host = host
         self._load: float | None = None
 
@@ -80,17 +79,7 @@ class NodeMetadata:
         return tuple(entries)
 
     def _validate(self, entries: Sequence[str], source: str) -> None:
-        # Heartbeats are packed, so those with the largest numbers leave the least space for metadata.
         try:
-            sign_heartbeat(
-                self._key,
-                epoch=_MAX_UINT64,
-                seq=_MAX_UINT64,
-                ttl=MAX_TTL_MS,
-                server=_MAX_UINT64,
-                host=self._host,
-                meta=entries,
-                lag=1,
-            )
+            check_metadata(self._peer, self._host, entries)
         except WetwareError as error:
             raise LocalError(f"invalid metadata of {source}: {error}") from None

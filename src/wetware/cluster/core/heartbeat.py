@@ -51,6 +51,7 @@ __all__ = [
     "Heartbeat",
     "HeartbeatError",
     "UnverifiedHeartbeat",
+    "check_metadata",
     "read_heartbeat",
     "sign_heartbeat",
 ]
@@ -158,21 +159,39 @@ def sign_heartbeat(
         LimitError: the heartbeat is too large.
     """
     beat = Heartbeat(key.peer, epoch, seq, ttl, server, host, tuple(meta), lag)
+    return replace(beat, signed=seal(key, HEARTBEAT_PURPOSE, _encode(beat)))
+
+
+def check_metadata(peer: PeerId, host: str, meta: Iterable[str]) -> None:
+    """Check that this metadata is valid in every heartbeat. Raises the same errors as `sign_heartbeat`."""
+    # Heartbeats are packed, so those with the largest numbers leave the least space for metadata.
+    _encode(
+        Heartbeat(peer, _MAX_UINT64, _MAX_UINT64, MAX_TTL_MS, _MAX_UINT64, host, tuple(meta), MAX_LAG_LEVEL)
+    )
+
+
+def _encode(beat: Heartbeat) -> bytes:
     problem = _validation_error(beat)
     if problem:
         raise LocalError(f"cannot send an invalid heartbeat: {problem}")
-    wire = Wire.new(ttl=ttl, server=server, host=host, meta=beat.meta, epoch=epoch, seq=seq, lag=lag)
+    wire = Wire.new(
+        ttl=beat.ttl,
+        server=beat.server,
+        host=beat.host,
+        meta=beat.meta,
+        epoch=beat.epoch,
+        seq=beat.seq,
+        lag=beat.lag,
+    )
     payload = pack(frame(wire))
-    try:
-        signed = seal(key, HEARTBEAT_PURPOSE, payload)
-    except LimitError as error:
+    if len(payload) > MAX_PAYLOAD_BYTES:
         raise LimitError(
             f"heartbeat is too large: {len(payload)} bytes (maximum {MAX_PAYLOAD_BYTES}); use less metadata",
             limit="heartbeat",
-            used=error.used,
-            allowed=error.allowed,
-        ) from None
-    return replace(beat, signed=signed)
+            used=len(payload),
+            allowed=MAX_PAYLOAD_BYTES,
+        )
+    return payload
 
 
 def read_heartbeat(signed: bytes) -> UnverifiedHeartbeat:
