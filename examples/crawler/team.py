@@ -15,6 +15,7 @@ from typing import Any, Final
 from crawler_worker.worker_capnp import Worker
 
 from wetware import ClusterClient, RemoteNode, RemoteProcess
+from wetware.base.renamed import renamed_settings
 from wetware.client.core.placement import Candidate, spread
 from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
 
@@ -39,6 +40,7 @@ START_TIMEOUT_SECONDS: Final = 600.0
 """The timeout for starting a worker, in seconds. A node's first Python program builds the interpreter."""
 
 
+@renamed_settings(tries="max_attempts")
 @dataclass(frozen=True)
 class Job:
     """The parameters of a crawl, documented in `crawler_worker/__main__.py`."""

@@ -88,7 +88,7 @@ async def test_policy_controls_blob_access(tmp_path):
             await berts.put(b"x")
         with pytest.raises(LocalError, match="must grant 'blobs'"):
             blobs_of((await world.client()).session)
-        world.nodes[0].guests.revoke(anna.peer, "anna has left")
+        world.nodes[0].guests.revoke(str(anna.peer), "anna has left")
         for call in (annas.read(cid), annas.put(b"x"), annas.list()):
             with pytest.raises(RemoteError, match="anna has left"):
                 await call

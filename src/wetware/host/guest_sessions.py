@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
 from wetware.base.deadline import Deadline
 from wetware.base.stopwatch import Stopwatch
 from wetware.capnp.rpc.vat import Vat, local
+from wetware.cluster.keys.identity import PeerId
 from wetware.cluster.net.view import DeniedViewServer
 from wetware.errors import WetwareError
 from wetware.host.client_session import ClientSession
@@ -45,7 +46,6 @@ if TYPE_CHECKING:
 
     from wetware.capnp.client import Client
     from wetware.cluster.core.policy import AccountLimits
-    from wetware.cluster.keys.identity import PeerId
     from wetware.host.executor import Executor
     from wetware.host.extension import Extension
     from wetware.host.spawn_plan import SpawnPlan
@@ -147,15 +147,17 @@ class Guests:
             self, None, whole=True, client_session=client_session, tenant=owner if own_only else None
         )
 
-    def revoke(self, account: PeerId, why: str) -> None:
+    def revoke(self, account: PeerId | str, why: str) -> None:
         """Kill an account's processes on this node, even detached ones, and reject all calls on its sessions.
 
         The policy decides whether the account may log in again.
 
         Args:
-            account: the account.
+            account: the account, or its id as `ww whoami --id` prints it.
             why: the error message that its sessions get from now on.
         """
+        if isinstance(account, str):
+            account = PeerId.parse(account)
         for client_session in list(self._client_sessions):
             if client_session.account == account:
                 client_session.revoke(why)
