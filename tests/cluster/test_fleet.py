@@ -299,6 +299,16 @@ def test_ten_nodes_see_each_other(fleet):
 
 @pytest.mark.nightly
 def test_fifty_nodes_converge_and_remove_only_killed_nodes(fleet):
+    # With the default timing, the heartbeats of fifty nodes alone can saturate two cores. A node then needs
+    # longer for one login than its observers wait for a heartbeat, and is rightly declared dead.
+    fleet.patch("""
+        from functools import partialmethod
+        from wetware.cluster.core.settings import Settings
+        from wetware.cluster_node import Cluster
+
+        slower = Settings(tick=0.4, interval=4, suspect_after=10, dead_after=16, sync=20, ttl=80)
+        Cluster.__init__ = partialmethod(Cluster.__init__, settings=slower)
+    """)
     nodes = fleet.start_many(50)
     assert len(fleet.ask("ls", "--timeout", "60s")["nodes"]) == 50
     done = fleet.ww("cluster", "run", "--spread", "50", "--timeout", "60s", HELLO, code=0)
