@@ -1,5 +1,6 @@
 """Runs the host's own numpy, pandas or other packages, for comparison with those in the sandbox."""
 
+import fcntl
 import json
 import os
 import subprocess
@@ -14,11 +15,13 @@ INSTALL_DIR = Path(__file__).parents[2] / "build" / "native"
 def folder(packages=PACKAGES):
     """Return the folder with the packages, installing them on first use."""
     place = INSTALL_DIR / "-".join((*packages, f"{sys.version_info.minor}"))
-    if not place.exists():
-        place.parent.mkdir(parents=True, exist_ok=True)
-        pip = [sys.executable, "-m", "pip", "install", "-q", "--disable-pip-version-check"]
-        subprocess.run([*pip, "--target", f"{place}.new", *packages], check=True)
-        Path(f"{place}.new").rename(place)
+    place.parent.mkdir(parents=True, exist_ok=True)
+    with Path(f"{place}.lock").open("wb") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # parallel tests would install into the same folder
+        if not place.exists():
+            pip = [sys.executable, "-m", "pip", "install", "-q", "--disable-pip-version-check"]
+            subprocess.run([*pip, "--target", f"{place}.new", *packages], check=True)
+            Path(f"{place}.new").rename(place)
     return place
 
 
