@@ -7,6 +7,7 @@ This runs a Python program with the code of format 1, and with the dependency ve
 `FORMATS` lists the commit of each storage and wire format. CONTRIBUTING.md explains how to add one.
 """
 
+import contextlib
 import io
 import json
 import os
@@ -44,6 +45,20 @@ class VersionMissing(Exception):  # noqa: N818 - a fact about the machine, which
     """The commit is not in this clone, or its dependencies are unavailable."""
 
 
+@contextlib.contextmanager
+def atomic_directory(target):
+    """Yield a path to fill, then rename it to `target`, so that parallel tests never see it incomplete."""
+    target.parent.mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory(dir=target.parent) as scratch:
+        path = Path(scratch, target.name)
+        yield path
+        try:
+            path.rename(target)
+        except OSError:
+            if not target.exists():  # a real failure, not a race with another process
+                raise
+
+
 def checkout(version):
     """Return the source tree of a format, unpacked once into `build/`."""
     commit = FORMATS[version]
@@ -57,15 +72,8 @@ def checkout(version):
         )
         if packed.returncode:
             raise VersionMissing(f"this clone has no commit {commit}: git fetch --unshallow")
-        place.parent.mkdir(parents=True, exist_ok=True)
-        with tempfile.TemporaryDirectory(dir=place.parent) as scratch:
-            with zipfile.ZipFile(io.BytesIO(packed.stdout)) as files:
-                files.extractall(f"{scratch}/tree")
-            try:
-                Path(scratch, "tree").rename(place)
-            except OSError:
-                if not place.exists():  # a real failure, not a race with another process
-                    raise
+        with atomic_directory(place) as scratch, zipfile.ZipFile(io.BytesIO(packed.stdout)) as files:
+            files.extractall(scratch)
     return place
 
 
@@ -78,14 +86,13 @@ def packages(tree):
     needs = [Requirement(need) for need in project["dependencies"]]
     others = [str(need) for need in needs if metadata.version(need.name) not in need.specifier]
     if others:
-        with tempfile.TemporaryDirectory(dir=folder.parent) as scratch:
+        with atomic_directory(folder) as scratch:
             command = [sys.executable, "-m", "pip", "install", "--quiet", "--no-deps", "--target", scratch]
             done = subprocess.run(
                 [*command, *others], capture_output=True, timeout=5 * TIMEOUT_SECONDS, check=False
             )
             if done.returncode:
                 raise VersionMissing(f"pip finds no {', '.join(others)}: {done.stderr.decode()[-500:]}")
-            shutil.copytree(scratch, folder, dirs_exist_ok=True)
     return folder if others else None
 
 
