@@ -48,7 +48,11 @@ __all__ = ["Fleet", "UnreachableNode", "fleet"]
 T = TypeVar("T")
 
 MAX_CONCURRENT_DIALS = 64
-"""The maximum number of nodes that are dialled concurrently."""
+"""The maximum number of nodes that are dialled concurrently.
+
+The client paces its own connections, but an entry node of an earlier version does not pace those that it
+opens on the client's behalf.
+"""
 
 
 @dataclass(frozen=True, slots=True)
