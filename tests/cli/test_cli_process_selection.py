@@ -4,7 +4,7 @@ import json
 
 import click
 import pytest
-from node_fleet import HELLO, SPIN, until
+from node_fleet import HELLO, SLEEP, until
 
 from wetware.cli.nodes import NodeRow
 from wetware.cli.process_selection import PROCESS_KEYS, Filter, Template
@@ -102,7 +102,7 @@ def test_ww_ps_lists_running_or_ended_processes_according_to_its_options(fleet):
     fleet.start("--meta", "name=big")
     ended = fleet.ww("cluster", "run", "--detach", HELLO, code=0).stdout.decode().strip()
     fleet.ww("wait", ended, code=0)
-    living = fleet.ww("cluster", "run", "--detach", SPIN, code=0).stdout.decode().strip()
+    living = fleet.ww("cluster", "run", "--detach", SLEEP, code=0).stdout.decode().strip()
 
     def lines(*words):
         return fleet.ww("ps", *words, code=0).stdout.decode().splitlines()
@@ -112,14 +112,14 @@ def test_ww_ps_lists_running_or_ended_processes_according_to_its_options(fleet):
     assert lines("-q", "--filter", "state=exited") == [ended]
     assert lines("-a", "--filter", "node=big", "--format", "{name} {exit_code}") == [
         "hello.wat 0",
-        "spin.wat ",
+        "sleep_forever.wat ",
     ]
     assert "exited with code 0" in "\n".join(lines("-a"))
     (told,) = json.loads(fleet.ww("ps", "--json", "--filter", "exit_code=0", "-a", code=0).stdout)[
         "processes"
     ]
     assert (told["state"], told["reason"]["kind"], told["exit_code"]) == ("exited", "exited", 0)
-    fleet.ww("kill", *lines("-q", "--filter", "name=spin*"), code=0)
+    fleet.ww("kill", *lines("-q", "--filter", "name=sleep*"), code=0)
     until(lambda: lines("-q") == [])  # `ww kill` does not wait for the process to end
 
 

@@ -73,21 +73,22 @@ def test_jobs_can_be_listed_inspected_and_removed_from_the_command_line(fleet):
 
 @pytest.mark.slow
 @pytest.mark.timeout(1200)
-def test_no_job_is_lost_when_nodes_are_killed(fleet):
+@pytest.mark.parametrize(("count", "pause"), [(700, 2), pytest.param(2000, 8, marks=pytest.mark.nightly)])
+def test_no_job_is_lost_when_nodes_are_killed(fleet, count, pause):
     """Each of three nodes is killed and restarted, while no client waits for the jobs."""
     places = [str(fleet.folder / f"node{number}") for number in range(3)]
     nodes = [fleet.start("--data", place) for place in places]
     fleet.meet(nodes)
     source = "import time\ntime.sleep(0.2)\nitem * 2"
-    python(fleet, FILL.format(source=source, tries=9, items={str(number): number for number in range(2000)}))
+    python(fleet, FILL.format(source=source, tries=9, items={str(number): number for number in range(count)}))
     for at, place in enumerate(places):
-        time.sleep(8)
+        time.sleep(pause)
         nodes[at].kill()
         time.sleep(3)
         nodes[at] = fleet.start("--data", place)
     fleet.meet(nodes)  # the last node has no quorum until it has found the others
     found = dict(line.split() for line in python(fleet, READ, cap=900))
-    assert found == {str(number): str(2 * number) for number in range(2000)}
+    assert found == {str(number): str(2 * number) for number in range(count)}
 
 
 @pytest.mark.slow

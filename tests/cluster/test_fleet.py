@@ -13,7 +13,7 @@ import threading
 import time
 
 import pytest
-from node_fleet import EXAMPLES, HELLO, SPIN, SRC, WAIT_SECONDS, finish, until
+from node_fleet import EXAMPLES, HELLO, SLEEP, SPIN, SRC, WAIT_SECONDS, finish, until
 
 from wetware.wasm.loading.cid import Cid
 
@@ -39,7 +39,7 @@ def test_programs_run_on_three_nodes_through_one_entry_node(fleet):
     places = [process["node"] for process in summary["processes"]]
     assert sorted(places) == sorted([node.peer for node in nodes] * 2)
     assert len(done.stdout.splitlines()) == 6
-    started = fleet.ww("cluster", "run", "--detach", "--spread", "3", SPIN, code=0).stdout.decode().split()
+    started = fleet.ww("cluster", "run", "--detach", "--spread", "3", SLEEP, code=0).stdout.decode().split()
     rows = processes(fleet)
     assert {row["node"] for row in rows} == {node.peer for node in nodes}
     assert {f"{row['pid']}@{row['node'][8:14]}" for row in rows} == set(started)
@@ -97,7 +97,7 @@ def test_unknown_and_ambiguous_names_are_reported(fleet):
     done = fleet.ww("cluster", "run", "--on", "same", HELLO, code=2)
     assert b"matches 2 nodes" in done.stderr
     for node in nodes:
-        fleet.ww("cluster", "run", "-d", "--on", node.short, SPIN, code=0)
+        fleet.ww("cluster", "run", "-d", "--on", node.short, SLEEP, code=0)
     done = fleet.ww("kill", "2", code=2)
     assert b"2 nodes have a process 2" in done.stderr
     assert len(processes(fleet)) == 2
@@ -140,7 +140,7 @@ def test_policy_limits_are_enforced_for_an_account(fleet, tmp_path):
     done = fleet.ww("cluster", "run", "--memory", "2GiB", HELLO, code=125)
     assert b"memory limit of a remotely spawned process can be at most 1 GiB" in done.stderr
     assert b"policy" in done.stderr
-    name = fleet.ww("cluster", "run", "-d", SPIN, code=0).stdout.decode().strip()
+    name = fleet.ww("cluster", "run", "-d", SLEEP, code=0).stdout.decode().strip()
     done = fleet.ww("cluster", "run", HELLO, code=125)
     assert b"1 of 1 for the account" in done.stderr
     fleet.ww("kill", name, code=0)
@@ -173,7 +173,7 @@ def test_interrupt_kills_the_remote_process(fleet, number, code):
 
 def test_killed_command_leaves_no_remote_process(fleet):
     _, other = fleet.start_many(2)
-    running = fleet.command("cluster", "run", "--on", other.short, SPIN)
+    running = fleet.command("cluster", "run", "--on", other.short, SLEEP)
     until(lambda: processes(fleet))
     running.kill()
     finish(running)
@@ -214,7 +214,7 @@ def test_program_stores_files_in_a_granted_volume(fleet, tmp_path, c_program):
     fleet.ww("cluster", "run", "--volume", "kept/a", files, "write", "/kept/a/b", "other", code=1)
     done = fleet.ww("cluster", "run", "--volume", "other", files, "read", "/other/b", code=1)
     assert b"has granted no volume 'other' to this account; it has granted kept" in done.stderr
-    fleet.ww("cluster", "run", "--detach", "--volume", "kept:rw", SPIN, code=0)
+    fleet.ww("cluster", "run", "--detach", "--volume", "kept:rw", SLEEP, code=0)
     done = fleet.ww("cluster", "run", "--volume", "kept", files, "read", "/kept/a/b", code=1)
     assert b"in use by process" in done.stderr
     assert (tmp_path / "kept" / "a" / "b").read_text() == "some"
@@ -225,7 +225,7 @@ def test_program_stores_files_in_a_granted_volume(fleet, tmp_path, c_program):
 def test_processes_are_reported_as_lost_when_their_node_dies(fleet):
     """The node's processes are reported lost immediately; the other nodes later declare it dead."""
     one, other = fleet.start_many(2)
-    running = fleet.command("cluster", "run", "--on", other.short, "--peer", one.address, SPIN)
+    running = fleet.command("cluster", "run", "--on", other.short, "--peer", one.address, SLEEP)
     until(lambda: processes(fleet))
     other.kill()
     code, _, errors = finish(running)
@@ -238,7 +238,7 @@ def test_processes_are_reported_as_lost_when_their_node_dies(fleet):
 def test_frozen_node_is_reported_unreachable_and_later_rejoins(fleet):
     """Until the node is declared dead, `ww ps` reports it on stderr and in the exit code."""
     one, other = fleet.start_many(2)
-    running = fleet.command("cluster", "run", "--on", other.short, "--peer", one.address, SPIN)
+    running = fleet.command("cluster", "run", "--on", other.short, "--peer", one.address, SLEEP)
     until(lambda: processes(fleet))
     other.send(signal.SIGSTOP)
     done = fleet.ww("ps", "--json", "--peer", one.address, "--timeout", "3s")  # also limits the login
@@ -271,7 +271,7 @@ def test_restarted_node_keeps_its_peer_id(fleet, tmp_path):
 
 def test_stopping_a_node_notifies_waiting_clients(fleet):
     one, other = fleet.start_many(2)
-    running = fleet.command("cluster", "run", "--on", other.short, "--peer", one.address, SPIN)
+    running = fleet.command("cluster", "run", "--on", other.short, "--peer", one.address, SLEEP)
     until(lambda: processes(fleet))
     assert other.stop() == 0
     code, _, errors = finish(running)
@@ -299,8 +299,8 @@ def test_ten_nodes_see_each_other(fleet):
 
 @pytest.mark.nightly
 def test_fifty_nodes_converge_and_remove_only_killed_nodes(fleet):
-    # With the default timing, the heartbeats of fifty nodes alone can saturate two cores. A node then needs
-    # longer for one login than its observers wait for a heartbeat, and is rightly declared dead.
+    # With the default timing, the heartbeats of fifty nodes alone can saturate two cores, and live nodes are
+    # then removed.
     fleet.patch("""
         from functools import partialmethod
         from wetware.cluster.core.settings import Settings

@@ -1,7 +1,7 @@
 """`ww` when its entry node into the cluster dies."""
 
 import pytest
-from node_fleet import HELLO, SPIN, finish, until
+from node_fleet import HELLO, SLEEP, finish, until
 
 from wetware.cli.cluster_run_results import ExitedProcesses
 from wetware.cli.nodes import NodeRow
@@ -28,7 +28,7 @@ def test_commands_fail_over_to_another_node(fleet, speaks_and_stays):
     follows = fleet.command("logs", "--follow", *through, name)
     line = follows.stdout.readline()  # it is now following
     waits = fleet.command("wait", *through, "--peer", home.address, name)
-    runs = fleet.command(*on_home, *through, SPIN)
+    runs = fleet.command(*on_home, *through, SLEEP)
     until(lambda: len(fleet.ask("ps", "--peer", home.address)["processes"]) == 2)
     entry.kill()
 
@@ -37,7 +37,7 @@ def test_commands_fail_over_to_another_node(fleet, speaks_and_stays):
     assert follows.poll() is waits.poll() is runs.poll() is None
     fleet.ww("kill", f"3@{home.peer}", code=0)
     code, _, errors = finish(runs)
-    assert (code, errors.splitlines()[-1]) == (137, "ww: spin.wat: killed")
+    assert (code, errors.splitlines()[-1]) == (137, "ww: sleep_forever.wat: killed")
     fleet.ww("kill", name, code=0)
     assert finish(waits) == (137, "killed\n", "")
     assert (line, finish(follows)) == (b"hello, world\n", (0, "", ""))  # each byte once

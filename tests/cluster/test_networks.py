@@ -4,7 +4,7 @@ import json
 
 import pytest
 from network_namespaces import Network, unavailable_reason
-from node_fleet import HELLO, SPIN, finish, until
+from node_fleet import HELLO, SLEEP, finish, until
 
 WHY_NOT = unavailable_reason()
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT)]
@@ -77,7 +77,7 @@ def test_cluster_splits_during_a_network_partition_and_merges_again_afterwards(f
 def test_remote_run_fails_when_the_remote_host_is_cut_off_from_the_network(fleet, lan):
     (host, _), (far_host, far), *_ = lan
     runtime = str(fleet.folder / host.name)
-    command = ("cluster", "run", "--on", far.short, str(SPIN))
+    command = ("cluster", "run", "--on", far.short, str(SLEEP))
     running = fleet.command(*command, prefix=host.prefix, WW_RUNTIME=runtime)
     until(lambda: json.loads(ww(fleet, host, "ps", "--json").stdout)["processes"])
     far_host.cut()

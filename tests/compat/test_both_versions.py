@@ -11,6 +11,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from node_fleet import SLEEP
 from store_voters import until_three_vote
 from versions import LATEST_FIRST, ROOT, TIMEOUT_SECONDS, NodeProcess, checkout_or_skip, environment, ww
 
@@ -70,7 +71,7 @@ def test_old_and_new_clients_list_the_nodes_and_processes_of_a_mixed_cluster(clu
     ask = ["--json", "--peer", nodes[at].address]
     everywhere = {node.peer for node in nodes.values()}
     assert {node["peer"] for node in json.loads(ww(users[user], "ls", *ask))["nodes"]} == everywhere
-    begun = ww(users[user], "cluster", "run", *ask[1:], "--detach", "--spread", "2", SPIN).split()
+    begun = ww(users[user], "cluster", "run", *ask[1:], "--detach", "--spread", "2", SLEEP).split()
     shown = json.loads(ww(users[user], "ps", *ask))
     assert shown["unreachable"] == []
     assert {process["node"] for process in shown["processes"]} == everywhere
@@ -92,7 +93,7 @@ def test_json_output_keeps_all_earlier_keys(cluster, tmp_path):
     """Runs each command of each version against the same cluster."""
     users, nodes = cluster
     peer = ["--peer", nodes["today"].address]
-    begun = ww(users["today"], "cluster", "run", *peer, "--detach", SPIN).strip()
+    begun = ww(users["today"], "cluster", "run", *peer, "--detach", SLEEP).strip()
     told = {}
     for name, env in users.items():
         summary = tmp_path / name

@@ -20,7 +20,7 @@ from wetware import connect
 from wetware.errors import WetwareError
 from wetware.kv import store_of
 
-async def main(address, prefix):
+async def main(address, prefix, pause):
     over = asyncio.ensure_future(asyncio.to_thread(sys.stdin.read))
     written, waits, last = [], [], time.monotonic()
     async with connect([address]) as client:
@@ -33,6 +33,7 @@ async def main(address, prefix):
                 continue  # the outcome is unknown: retry
             written.append(key)
             waits.append(-last + (last := time.monotonic()))
+            await asyncio.sleep(float(pause))
     print(json.dumps({"written": written, "waits": sorted(waits)[-3:]}))
 
 asyncio.run(main(*sys.argv[1:]))
@@ -57,7 +58,8 @@ def keys(fleet, host):
     return [item["key"] for item in json.loads(done.stdout)["items"]]
 
 
-def test_partitions_lose_no_acknowledged_write(fleet, network):
+@pytest.mark.parametrize("pause", [0.02, pytest.param(0, marks=pytest.mark.nightly)])
+def test_partitions_lose_no_acknowledged_write(fleet, network, pause):
     fleet.ww("cluster", "key", "create", code=0)
     hosts = network.add(3)
     nodes = [
@@ -71,7 +73,7 @@ def test_partitions_lose_no_acknowledged_write(fleet, network):
     wait_for_three_voters(fleet, nodes[0], prefix=hosts[0].prefix, **home(fleet, hosts[0]))
     written, waits = set(), []
     for number, (host, node) in enumerate(zip(hosts, nodes, strict=True)):
-        command = [*host.prefix, sys.executable, "-c", WRITER, node.address, f"w{number}"]
+        command = [*host.prefix, sys.executable, "-c", WRITER, node.address, f"w{number}", str(pause)]
         writer = subprocess.Popen(
             command,
             env={**fleet.env, **home(fleet, host)},

@@ -180,9 +180,10 @@ async def test_spawns_with_directories_do_not_leak(node, tmp_path, c_program):
             )
         await idle(node)
 
-    await some(300)
+    count = 150 if isinstance(node, IsolatedNode) else 300  # a fork for each spawn takes far longer
+    await some(count)
     before = Footprint()
-    await some(300)
+    await some(count)
     Footprint().assert_no_more_than(before, megabytes=12)
 
 

@@ -218,16 +218,17 @@ async def test_nonblocking_read_returns_eagain(node):
 # --- resource use ---
 
 
-async def test_thousand_sleeping_processes_need_no_extra_threads(node):
+@pytest.mark.parametrize("count", [200, pytest.param(1000, marks=pytest.mark.nightly)])
+async def test_sleeping_processes_need_no_extra_threads(node, count):
     program = await node.load(SLEEPING)
     first = await node.spawn(program)
     await settled(first, "waiting")
     before = set(threading.enumerate())
-    processes = [await node.spawn(program, parent=first) for _ in range(1000)]
+    processes = [await node.spawn(program, parent=first) for _ in range(count)]
     for process in processes:
         await settled(process, "waiting")
     assert set(threading.enumerate()) <= before
-    assert len(node.ps()) == 1001
+    assert len(node.ps()) == count + 1
     first.kill()
     assert {(await process.monitor()).kind for process in processes} == {"killed"}
     assert node.ps() == []

@@ -85,7 +85,8 @@ async def test_startup_failure_is_raised_with_its_output(tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("fresh", [False, True])
-async def test_a_rolling_restart_loses_no_request(tmp_path, fresh):
+@pytest.mark.parametrize("restarts", [3, pytest.param(8, marks=pytest.mark.nightly)])
+async def test_a_rolling_restart_loses_no_request(tmp_path, fresh, restarts):
     """Two nodes restart in turn, each at a new address, under continuous requests."""
     words, answers, over = ["--serve", "127.0.0.1:*"], [], asyncio.Event()
     async with (
@@ -101,7 +102,8 @@ async def test_a_rolling_restart_loses_no_request(tmp_path, fresh):
                 answers.append(await get(site))
 
         asking = [asyncio.create_task(ask()) for _ in range(3)]
-        for number in (0, 1) * 4:
+        for restart in range(restarts):
+            number = restart % 2
             nodes[number].process.send_signal(signal.SIGTERM)
             assert await nodes[number].process.wait() == 0
             nodes[number] = await StartedNode.start(tmp_path, "--meta", f"n={number}", *words)

@@ -7,7 +7,6 @@ from guests_fixtures import PYTHON_GUESTS
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 
-ROUNDS = 600
 BUSY = (
     "while True: n += 1",
     "import time\nt = time.perf_counter() + {seconds}\nwhile time.perf_counter() < t: n += 1",
@@ -33,11 +32,12 @@ async def tool(value):
 
 @pytest.mark.timeout(1200)
 @pytest.mark.parametrize("isolation", ["shared", "process"])
-async def test_state_survives_an_interruption_at_any_moment(node, patient, isolation):
+@pytest.mark.parametrize("rounds", [150, pytest.param(600, marks=pytest.mark.nightly)])
+async def test_state_survives_an_interruption_at_any_moment(node, patient, isolation, rounds):
     chance = random.Random(5)
     async with node.interpreter(isolation=isolation, capabilities={"tool": tool}) as python:
         await python.run("n = 0\nkept = 41")
-        for number in range(ROUNDS):
+        for number in range(rounds):
             seconds = chance.uniform(0.004, 0.03)
             source = chance.choice(BUSY).replace("{seconds}", str(seconds))
             await python.run(source, timeout=seconds)

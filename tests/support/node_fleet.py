@@ -22,6 +22,8 @@ import wetware
 SRC = Path(wetware.__file__).parents[1]  # the package that is tested, compiled or not
 EXAMPLES = Path(__file__).parents[2] / "examples"
 HELLO, SPIN = EXAMPLES / "hello.wat", EXAMPLES / "spin.wat"
+SLEEP = Path(__file__).parents[1] / "guests" / "wat" / "sleep_forever.wat"
+"""Runs until it is killed. Unlike `SPIN`, it takes no CPU time from parallel tests."""
 START = "from wetware.cli.main import main; main()"
 WAIT_SECONDS = 60.0
 """Seconds after which a waiting test fails."""
@@ -57,10 +59,14 @@ def finish(process):
 def until(holds):
     """Poll until a condition holds."""
     end = time.monotonic() + WAIT_SECONDS
-    while not (found := holds()):
-        assert time.monotonic() < end
-        time.sleep(0.05)
-    return found
+    while True:
+        started = time.monotonic()
+        if found := holds():
+            return found
+        now = time.monotonic()
+        assert now < end
+        # A condition that runs `ww` would otherwise occupy a core for the whole wait.
+        time.sleep(min(max(now - started, 0.05), 1.0))
 
 
 class JsonLinesProcess:
