@@ -231,6 +231,7 @@ class Cluster:
             )
             extensions.append(services)
             stack.callback(extensions.remove, services)
+            self._sessions.check_policy(self.policy)
             context = self._extension_context()
             for extension in extensions:
                 await extension.open(context)
@@ -358,6 +359,7 @@ class Cluster:
         """Switch to another policy.
 
         If the new policy takes a capability away from an account, that account is revoked on this node.
+        An invalid policy raises `LocalError`, and changes nothing.
         """
         self._sessions.use_policy(policy, self.peers.abort_connections)
 

@@ -48,6 +48,7 @@ def test_capabilities_are_unchanged_without_a_leash_file():
         ("[http]\nmost = -1", "0 or more"),
         ("[http]\nmost = { fetch = 1 }", "no method 'fetch'"),
         ("[http]\nonly = 'get'", "`only` must be a list of names"),
+        ("[http]\ndry_run = 'false'", "without quotes"),
         ("[http]\nrecord = 1", "must be a file name"),
         ("[http]\nuntil = 'soon'", "until"),
         ("[http]\nuntil = []", "until"),

@@ -133,11 +133,13 @@ def _make_leash(thing: object, table: Any, where: str, folder: Path, name: str) 
     from wetware.base.renamed import FORMER_LEASH_RULES, rename_former_keys
     from wetware.errors import LocalError
     from wetware.leashes.leash import leash
+    from wetware.leashes.rules import check_rule_types
 
     if not isinstance(table, dict):
         raise click.UsageError(f"{where} must be a table")
     try:
         table = rename_former_keys(table, FORMER_LEASH_RULES)
+        check_rule_types(table)
     except LocalError as error:
         raise click.UsageError(f"{where}: {error}") from None
     if unknown := sorted(set(table) - set(RULE_KEYS)):
@@ -145,8 +147,6 @@ def _make_leash(thing: object, table: Any, where: str, folder: Path, name: str) 
             f"{where} has the unknown rule {unknown[0]!r}; valid rules: {', '.join(RULE_KEYS)}"
         )
     only, record = table.get("only"), table.get("record")
-    if not (only is None or (isinstance(only, list) and all(isinstance(name, str) for name in only))):
-        raise click.UsageError(f"{where}: `only` must be a list of names")
     if not isinstance(record, str | None):
         raise click.UsageError(f"{where}: `record` must be a file name")
     given = {name: table[name] for name in ("max_calls", "ask", "until", "dry_run") if name in table}

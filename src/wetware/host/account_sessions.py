@@ -120,8 +120,14 @@ class AccountSessions:
             )
         return capability
 
+    def check_policy(self, policy: Policy) -> None:
+        """Raise `LocalError` if an extension rejects a policy."""
+        for extension in self._guests().extensions:
+            extension.check_policy(policy)
+
     def use_policy(self, policy: Policy, disconnect: Callable[[PeerId, str], None]) -> None:
         """Switch to another login policy, and revoke and disconnect every account that loses a capability."""
+        self.check_policy(policy)  # first, because a revocation cannot be undone
         for account in {*self._active, *self._policy.accounts}:
             old, new = self._policy.grant_of(account), policy.grant_of(account)
             if old is not None and (new is None or not new.covers(old)):

@@ -45,6 +45,9 @@ __all__ = ["ClusterContext", "Extension", "create_extension", "log_extension_err
 
 log: Final = logging.getLogger("wetware.extensions")
 
+SLOW_SHUTDOWN_SECONDS: Final = 30.0
+"""How long `stop` or `close` may take before a warning names the extension."""
+
 
 @dataclass(frozen=True, slots=True)
 class ClusterContext:
@@ -95,7 +98,8 @@ class Extension:
             if not inspect.isfunction(base := vars(Extension).get(name)) or not inspect.isfunction(method):
                 continue
             if inspect.iscoroutinefunction(method) != (is_async := inspect.iscoroutinefunction(base)):
-                raise LocalError(f"define {cls.__name__}.{name} with `{'async def' if is_async else 'def'}`")
+                advice = "async def" if is_async else "@asynccontextmanager" if name == "joined" else "def"
+                raise LocalError(f"define {cls.__name__}.{name} with `{advice}`")
         if isinstance(vars(cls).get("grants"), str):
             raise LocalError(f"{cls.__name__}.grants must be a set of names, such as {{{cls.grants!r}}}")
 
@@ -146,6 +150,9 @@ class Extension:
     async def metrics(self) -> Sequence[Metric]:
         """Return this feature's metrics. This runs at each scrape, and must not wait for other nodes."""
         return ()
+
+    def check_policy(self, policy: Policy) -> None:
+        """Raise `LocalError` to reject a policy. This is called before `open`, and before each reload."""
 
     def policy_changed(self, previous: Policy) -> None:
         """Apply a reloaded policy.
@@ -209,8 +216,13 @@ async def shut_down_extensions(extensions: Iterable[Extension], method: Literal[
     """
 
     async def call(extension: Extension) -> None:
-        with log_extension_errors(extension, method):
-            await getattr(extension, method)()
+        message = f"the shutdown is still waiting for {type(extension).__name__}.{method}"
+        warning = asyncio.get_running_loop().call_later(SLOW_SHUTDOWN_SECONDS, log.warning, message)
+        try:
+            with log_extension_errors(extension, method):
+                await getattr(extension, method)()
+        finally:
+            warning.cancel()
 
     async with contextlib.AsyncExitStack() as stack:
         for extension in extensions:

@@ -75,6 +75,11 @@ class LeashExtension(Extension):
             ),
         ]
 
+    def check_policy(self, policy: Policy) -> None:
+        from wetware.leashes.grants import check
+
+        check(policy)
+
     def policy_changed(self, previous: Policy) -> None:
         for account in self._leashes.accounts():
             old, new = previous.grant_of(account), self._policy.grant_of(account)

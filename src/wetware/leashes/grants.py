@@ -12,12 +12,13 @@ Invariants:
 
 from __future__ import annotations
 
+from pkgutil import resolve_name
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.renamed import FORMER_LEASH_RULES, rename_former_keys
 from wetware.errors import LimitError, LocalError
-from wetware.leashes.leash import Leash
-from wetware.leashes.rules import Rules
+from wetware.leashes.leash import Leash, check_method_names
+from wetware.leashes.rules import Rules, check_rule_types
 from wetware.spawn.host_objects import as_capability
 
 if TYPE_CHECKING:
@@ -30,10 +31,23 @@ __all__ = ["LeashedGrants", "check"]
 
 MAX_CALL_COUNTERS: Final = 10_000
 """The maximum number of call counters, one per account and capability."""
+INTERFACES: Final = {
+    "blobs": "blobs_capnp:Blobs",
+    "capStore": "capstore_capnp:VersionedStore",
+    "channels": "channel_capnp:Channels",
+    "exec": "core_capnp:Executor",
+    "http": "http_capnp:Requester",
+    "jobs": "store_capnp:Store",
+    "pubsub": "pubsub_capnp:Router",
+    "store": "store_capnp:Store",
+    "tcp": "tcp_capnp:Dialer",
+}
+"""The interface in `wetware.schema` of each capability that a policy file can leash. Imported on demand."""
 
 
 def _rules(table: Mapping[str, Any]) -> Rules:
     table = rename_former_keys(table, FORMER_LEASH_RULES)
+    check_rule_types(table)
     return Rules(table.get("only"), table.get("max_calls"), table.get("ask"))
 
 
@@ -42,7 +56,9 @@ def check(policy: Policy) -> None:
     for grant in (policy.default, *policy.accounts.values()):
         for name, table in ({} if grant is None else grant.leashes).items():
             try:
-                _rules(table)
+                rules = _rules(table)
+                if name in INTERFACES:
+                    check_method_names(rules, resolve_name(f"wetware.schema.{INTERFACES[name]}"))
             except (LocalError, TypeError) as error:
                 raise LocalError(f"invalid leash for {name}: {error}") from None
 

@@ -50,7 +50,7 @@ if TYPE_CHECKING:
     from wetware.capnp.runtime import MethodInfo, Server
     from wetware.leashes.rules import ApprovalRule
 
-__all__ = ["Leash", "leash"]
+__all__ = ["Leash", "check_method_names", "leash"]
 
 Arguments: TypeAlias = "tuple[Any, Any]"
 """The positional and keyword arguments of a call."""
@@ -115,6 +115,23 @@ def _combine_callbacks(
     return record_both
 
 
+def check_method_names(rules: Rules, kind: type[Client], exported: Collection[str] | None = None) -> None:
+    """Raise `LocalError` if the rules name a method that an interface does not have.
+
+    Args:
+        rules: The rules.
+        kind: The generated class of the interface.
+        exported: The method names of an exported Python object, if they are known.
+    """
+    names = exported if issubclass(kind, HostObject) else {info.name for info in kind.METHODS.values()}
+    for wanted in sorted(rules.names):
+        if names is None or wanted in names or (issubclass(kind, Requester) and wanted.isupper()):
+            continue
+        raise LocalError(
+            f"the leashed object has no method {wanted!r}; its methods are: {', '.join(sorted(names))}"
+        )
+
+
 class Leash:
     """A revocable proxy that enforces a call policy. Create one with `leash`.
 
@@ -138,15 +155,7 @@ class Leash:
         self._methods: Mapping[tuple[int, int], MethodInfo] = kind.METHODS
         if not self._methods:
             raise LocalError("the capability's interface is unknown: cast it to its generated class")
-        names = exported_method_names(held)
-        if not issubclass(kind, HostObject):
-            names = {info.name for info in self._methods.values()}
-        for wanted in sorted(rules.names):
-            if names is None or wanted in names or (issubclass(kind, Requester) and wanted.isupper()):
-                continue
-            raise LocalError(
-                f"the leashed object has no method {wanted!r}; its methods are: {', '.join(sorted(names))}"
-            )
+        check_method_names(rules, kind, exported_method_names(held))
         self._rules = rules
         self._record = record
         self._dry_run = dry_run

@@ -22,7 +22,7 @@ from wetware.errors import LimitError, LocalError
 if TYPE_CHECKING:
     from wetware.leashes.calls import LeashedCall
 
-__all__ = ["ApprovalRule", "Approver", "NeedsApproval", "Rules"]
+__all__ = ["ApprovalRule", "Approver", "NeedsApproval", "Rules", "check_rule_types"]
 
 Approver: TypeAlias = "str | bool | Callable[[LeashedCall], object | Awaitable[object]]"
 """An approver: an account name, True for the user who runs this program, or a function of the call."""
@@ -92,6 +92,21 @@ class Rules:
         except LimitError as error:
             return named or self._default_approver or str(error)
         return ""
+
+
+def check_rule_types(table: Mapping[str, object]) -> None:
+    """Raise `LocalError` if a rule in a leash file or a policy has a type that would be misread."""
+    only, ask = table.get("only"), table.get("ask")
+    if only is not None and not _is_list_of_names(only):
+        raise LocalError(f"`only` must be a list of names, not {only!r}")
+    if isinstance(ask, list) and not _is_list_of_names(ask):
+        raise LocalError(f"`ask` must be an approver or a list of names, not {ask!r}")
+    if not isinstance(dry_run := table.get("dry_run", False), bool):
+        raise LocalError(f"`dry_run` must be true or false, without quotes, not {dry_run!r}")
+
+
+def _is_list_of_names(value: object) -> bool:
+    return isinstance(value, list | tuple | set | frozenset) and all(isinstance(name, str) for name in value)
 
 
 def _parse_approver(who: Approver) -> NeedsApproval:

@@ -1,0 +1,80 @@
+"""A policy with an invalid leash is rejected before it takes effect."""
+
+from pkgutil import resolve_name
+
+import pytest
+from node_fleet import SLEEP
+
+from wetware import Cluster, Extension, Node, Policy, connect
+from wetware.cli.command_error import CommandError
+from wetware.cli.policy_file import PolicyFile
+from wetware.cluster.core.policy import LEASHABLE_GRANTS
+from wetware.cluster.keys.key_file import ephemeral_key
+from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.errors import LocalError
+from wetware.leashes.grants import INTERFACES
+
+ALLOW_ALL = '[login]\npolicy = "allow"\ngrant = "all"\n'
+MISSPELT = f"{ALLOW_ALL}[login.leash.store]\nmax_calls = {{ gett = 1 }}"
+
+
+@pytest.fixture
+def runtime(tmp_path):
+    return RuntimeDirectory(tmp_path / "run")
+
+
+@pytest.mark.parametrize(
+    ("grant", "rule", "message"),
+    [
+        ("store", "max_calls = { gett = 1 }", "no method 'gett'"),
+        ("exec", 'only = ["spwan"]', "no method 'spwan'.*spawn"),
+        ("http", 'ask = ["put"]', "no method 'put'"),
+        ("tcp", 'ask = { POST = "ada" }', "no method 'POST'"),
+        ("http", 'only = "GET"', "must be a list"),
+        ("http", "ask = [1]", "list of names"),
+        ("http", 'dry_run = "true"', "without quotes"),
+    ],
+)
+def test_policy_file_with_an_invalid_leash_is_rejected(tmp_path, grant, rule, message):
+    (path := tmp_path / "policy.toml").write_text(f"{ALLOW_ALL}[login.leash.{grant}]\n{rule}")
+    with pytest.raises(CommandError, match=f"invalid leash for {grant}: .*{message}"):
+        PolicyFile(path).load()
+
+
+async def test_embedded_node_does_not_join_with_an_invalid_leash(runtime):
+    async with Node() as node:
+        with pytest.raises(LocalError, match="no method 'gett'"):
+            async with Cluster(node, runtime=runtime, policy=Policy.parse(MISSPELT)):
+                pass
+
+
+async def test_rejected_policy_revokes_nothing(runtime):
+    async with (
+        Node() as node,
+        Cluster(node, runtime=runtime, policy=Policy.parse(ALLOW_ALL)) as cluster,
+        connect(runtime=runtime, key=ephemeral_key()) as client,
+    ):
+        remote = await client.reached()
+        process = await remote.spawn(SLEEP)
+        with pytest.raises(LocalError, match="no method 'gett'"):
+            cluster.use_policy(Policy.parse(MISSPELT))
+        assert [each.pid for each in await remote.ps()] == [process.pid]
+        assert not cluster.policy.default.leashes
+
+
+async def test_rules_are_checked_against_the_interfaces_that_sessions_hold(runtime):
+    held = {}
+
+    class Recorder(Extension):
+        def restrict_capability(self, account, grant, name, capability):
+            if name in LEASHABLE_GRANTS:
+                held[name] = capability._client
+            return capability
+
+    network = {"http": ["a.example"], "tcp": ["a.example:1"]}
+    async with (
+        Node(extensions=[Recorder]) as node,
+        Cluster(node, runtime=runtime, policy=Policy.parse(ALLOW_ALL), **network),
+        connect(runtime=runtime, key=ephemeral_key()),
+    ):
+        assert held == {name: resolve_name(f"wetware.schema.{INTERFACES[name]}") for name in LEASHABLE_GRANTS}
