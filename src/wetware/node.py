@@ -169,7 +169,8 @@ class Node(WorkMethods):
                 raise LocalError(f"a compile timeout must be a positive number of seconds, not {seconds}")
         if compile_memory is not None and compile_memory < 1:
             raise LocalError(f"compile_memory must be a positive number of bytes, not {compile_memory}")
-        if callable(extensions) or not all(map(callable, extensions)):
+        self._extensions = () if callable(extensions) else tuple(extensions)  # an iterator can be read once
+        if callable(extensions) or not all(map(callable, self._extensions)):
             raise LocalError(f"extensions must be a list of classes, such as [Mail], not {extensions!r}")
         self._max_processes = max_processes
         self._max_memory = max_memory
@@ -190,7 +191,6 @@ class Node(WorkMethods):
         self._guests: Guests | None = None
         self._with_features = features
         self._features: Features | None = None
-        self._extensions = tuple(extensions)
         self._spawn_burst = 0
         self._standby = standby
         self.bytecode = BytecodeCache()

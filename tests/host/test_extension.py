@@ -342,3 +342,32 @@ async def test_client_prefers_a_node_that_has_the_features(tmp_path, monkeypatch
         async with connect([first.address, second.address], reconnect=False, **options) as client:
             assert client.node in {first.me, second.me}
             assert await (await client.reached()).ps() == []
+
+
+async def test_extensions_may_be_given_as_an_iterator(tmp_path):
+    greeting = Greeting("a")
+    async with started(tmp_path, extensions=iter([lambda _: greeting])):
+        assert greeting.events == ["a joins"]
+
+
+async def test_slow_shutdown_is_logged_with_the_name_of_the_extension(tmp_path, caplog, monkeypatch):
+    monkeypatch.setattr("wetware.host.extension.SLOW_SHUTDOWN_SECONDS", 0)
+
+    class Slow(Extension):
+        async def stop(self):
+            await asyncio.sleep(0.01)
+
+    async with started(tmp_path, extensions=[Slow]):
+        pass
+    assert [line for line in caplog.messages if "Slow" in line] == [
+        "the shutdown is still waiting for Slow.stop"
+    ]
+
+
+async def test_revoke_accepts_a_line_of_output_and_rejects_a_key(tmp_path):
+    ada, greeting = ephemeral_key(), Greeting()
+    async with started(tmp_path, extensions=[lambda _: greeting]) as (node, _, _):
+        with pytest.raises(LocalError, match=r"such as `key\.peer`"):
+            node.guests.revoke(ada, "left")
+        node.guests.revoke(f"{ada.peer}\n", "left")
+    assert greeting.revoked == {ada.peer: "left"}

@@ -19,7 +19,7 @@ from wetware.sandbox.source_text import reject_file_name
     ],
 )
 def test_source_string_that_looks_like_a_file_name_is_rejected_even_if_no_such_file_exists(name):
-    with pytest.raises(LocalError, match=r"looks like a file name.*pathlib\.Path.*no such file"):
+    with pytest.raises(LocalError, match=r"looks like a file name.*no such file.*pathlib\.Path"):
         reject_file_name(name)
 
 
@@ -51,10 +51,12 @@ def test_real_source_code_is_not_mistaken_for_a_file_name(source):
 async def test_node_run_and_pool_map_reject_a_file_name_given_as_source_code(node):
     with pytest.raises(LocalError, match="looks like a file name"):
         await node.run("hello.wat")
-    with pytest.raises(LocalError, match="looks like a file name"):
+    with pytest.raises(LocalError, match=r"looks like a file name.*read_text"):
         node.pool().map("hello.py", [1])
 
 
 def test_advice_is_to_read_the_file_if_the_caller_accepts_no_path():
     with pytest.raises(LocalError, match=r"Path\('flow\.py'\)\.read_text\(\)"):
         reject_file_name("flow.py", accepts_path=False)
+    with pytest.raises(LocalError, match="takes only Python source"):
+        reject_file_name("flow.wasm", accepts_path=False)

@@ -9,17 +9,22 @@ from typing import TYPE_CHECKING
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Collection, Mapping
 
 __all__ = ["check_names", "positive_count"]
 
 
-def check_names(given: Mapping[str, object], declared: type, function: str = "spawn") -> None:
-    """Raise `TypeError`, as Python does, for an argument that is not declared."""
+def check_names(
+    given: Mapping[str, object], declared: type, function: str = "spawn", former: Collection[str] = ()
+) -> None:
+    """Raise `TypeError`, as Python does, for an argument that is not declared.
+
+    The message lists the declared names, except those in `former`.
+    """
     if unknown := given.keys() - declared.__annotations__.keys():
         raise TypeError(
-            f"{function}() got an unexpected keyword argument {min(unknown)!r}; it takes "
-            + ", ".join(declared.__annotations__)
+            f"{function}() got an unexpected keyword argument {min(unknown)!r}; its options include "
+            + ", ".join(name for name in declared.__annotations__ if name not in former)
         )
 
 

@@ -21,7 +21,7 @@ from wetware.base.stopwatch import Stopwatch
 from wetware.capnp.rpc.vat import Vat, local
 from wetware.cluster.keys.identity import PeerId
 from wetware.cluster.net.view import DeniedViewServer
-from wetware.errors import WetwareError
+from wetware.errors import LocalError, WetwareError
 from wetware.host.client_session import ClientSession
 from wetware.host.executor_capability import ExecutorFacade, ProcessFacade
 from wetware.host.extension import log_extension_errors, shut_down_extensions
@@ -156,8 +156,10 @@ class Guests:
             account: the account, or its id as `ww whoami --id` prints it.
             why: the error message that its sessions get from now on.
         """
+        if not isinstance(account, PeerId | str):
+            raise LocalError(f"account must be an id, such as `key.peer`, not {type(account).__name__}")
         if isinstance(account, str):
-            account = PeerId.parse(account)
+            account = PeerId.parse(account.strip())
         for client_session in list(self._client_sessions):
             if client_session.account == account:
                 client_session.revoke(why)

@@ -230,7 +230,7 @@ class Pool:
         """
         concurrency = positive_count("concurrency", concurrency)
         if isinstance(source, str):
-            reject_file_name(source)
+            reject_file_name(source, accepts_path=False)
         options: dict[str, Any] = {**spec}
         given = options.pop("values", None) or {}
         text = (

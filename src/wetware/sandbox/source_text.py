@@ -27,13 +27,19 @@ def reject_file_name(source: str, *, accepts_path: bool = True) -> None:
     ):
         return
     exists = os.path.isfile(name)  # noqa: PTH113 - unlike `Path.is_file`, it never raises
-    if exists or _looks_like_path(name):
-        read = "" if accepts_path else ".read_text()"
-        missing = "" if exists else "; note that there is no such file"
-        raise LocalError(
-            f"{name!r} looks like a file name, but a string is run as Python source: "
-            f"pass pathlib.Path({name!r}){read} to run the file{missing}"
-        )
+    if not exists and not _looks_like_path(name):
+        return
+    if accepts_path:
+        advice = f"pass pathlib.Path({name!r}) to run the file"
+    elif name.lower().endswith(".py"):
+        advice = f"pass pathlib.Path({name!r}).read_text() to run the file"
+    else:
+        advice = "use `run` or a job queue, because this method takes only Python source"
+    if exists:
+        raise LocalError(f"{name!r} looks like a file name, but a string is run as Python source: {advice}")
+    raise LocalError(
+        f"{name!r} looks like a file name, but there is no such file: check the name, and {advice}"
+    )
 
 
 def _looks_like_path(text: str) -> bool:

@@ -21,6 +21,7 @@ __all__ = ["CommonWorkSpec", "duration_to_seconds", "referenced_blobs", "stored_
 
 MAX_DURATION_SECONDS: Final = 100 * 365 * 86400.0
 """The maximum duration, the same as for durations given as text. Listings cannot show much later dates."""
+_FORMER_NAMES: Final = {"patience": "call_timeout"}
 
 
 class CommonWorkSpec(TypedDict, total=False):
@@ -65,8 +66,8 @@ def stored_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[
                 f"jobs, services and durable functions cannot take `{name}` as an argument, since they may "
                 "run after this program has exited: use `network=True` or `capabilities` instead"
             )
-    spec = rename_former_keys(spec, {"patience": "call_timeout"})
-    check_names(spec, declared, function)
+    spec = rename_former_keys(spec, _FORMER_NAMES)
+    check_names(spec, declared, function, _FORMER_NAMES)
     _check_types(spec)
     stored = {"patience" if name == "call_timeout" else name: value for name, value in spec.items()}
     split_grants(stored)
