@@ -7,6 +7,7 @@ exit reason that is possible for its guest. The seed reproduces a failure.
 import asyncio
 import contextlib
 import gc
+import os
 import random
 import threading
 from pathlib import Path
@@ -224,8 +225,11 @@ async def live(seed, steps, directory):
 
 
 def open_descriptors():
+    """Return the targets of this process's descriptors."""
     gc.collect()
-    return len(list(Path("/proc/self/fd").iterdir()))
+    targets = [os.path.realpath(link) for link in Path("/proc/self/fd").iterdir()]
+    # The page map is opened once per OS process, at a moment that depends on how far the guests get.
+    return [target for target in targets if not target.endswith("/pagemap")]
 
 
 @pytest.mark.parametrize("seed", range(6))
@@ -234,7 +238,9 @@ async def test_random_operations_leak_no_resources_of_the_node(seed, tmp_path):
     before = open_descriptors()
     await live(seed, 300, tmp_path)
     # The pipes of a killed compiler are closed in a later loop iteration.
-    await until(lambda: open_descriptors() <= before)
+    with contextlib.suppress(TimeoutError):
+        await until(lambda: len(open_descriptors()) <= len(before))
+    assert len(after := open_descriptors()) <= len(before), set(after) - set(before)
 
 
 @pytest.mark.nightly

@@ -28,7 +28,7 @@ async def test_deep_recursion_through_c_uses_extra_stack_segments_and_frees_them
         await python.run(DESCEND)
         first = await python.run("descend(5000, lambda: 'bottom')")
         assert first.value == "bottom"
-        endless = await python.run("descend(-1, None)")
+        endless = await python.run("descend(-1, None)", timeout="4m")  # formatting the traceback is slow
         assert "RecursionError" in endless.stderr
         again = await python.run(
             "[descend(5000, lambda: 1) + (descend.cache_clear() or 0) for _ in range(20)]"
