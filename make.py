@@ -85,6 +85,8 @@ def requirements(pyproject: str, level: str) -> tuple[list[str], list[str]]:
     extra: list[str] = tomllib.loads(pyproject)["project"]["optional-dependencies"]["dev"]
     first = [need for need in extra if re.match(r"[\w-]+", need)[0] == BUILDER]  # type: ignore[index]  # always matches
     rest = [need for need in extra if level == "dev" or re.match(r"[\w-]+", need)[0] in DEMO_NEEDS]  # type: ignore[index]  # as above
+    if level == "dev":
+        first.append("pip>=25")  # Python 3.11's own pip needs twice as long for the second install
     return ["--editable", ".", *first], ["--no-compile", *(need for need in rest if need not in first)]
 
 
@@ -172,16 +174,17 @@ def create_venv() -> list[str]:
     )
 
 
-def set_up(level: str, *, interpreter: bool = False) -> None:
+def set_up(level: str, *, interpreter: dict[str, str] | None = None) -> subprocess.Popen[bytes] | None:
     """Install the package (editable) and the requirements of `level` into `.venv`, unless already done.
 
-    If `interpreter` is true, also build the guest interpreter, so that the first Python program starts fast.
+    If `interpreter` is given, an installation also starts to build the guest interpreter, with these
+    environment variables. The caller must wait for the returned process.
     """
     pyproject = (ROOT / "pyproject.toml").read_text(encoding="utf-8")
     made = read_stamp()
     wanted = stamp_of(pyproject, level, [])
     if is_done(made, wanted):
-        return
+        return None
     if can_grow(made, wanted):
         level = max(level, str(made.get("level")), key=LEVELS.index)  # never downgrade
         pip = [str(word) for word in made["pip"]]  # type: ignore[attr-defined]  # can_grow saw a list
@@ -203,13 +206,12 @@ def set_up(level: str, *, interpreter: bool = False) -> None:
                 "WETWARE_INTERPRETER": "0",  # an editable install does not bundle the interpreter
             },
         )
-        if interpreter and building is None:
+        if interpreter is not None and building is None:
             say("building the interpreter for Python programs in the background (once; half a minute)")
-            building = begin_interpreter()
+            building = begin_interpreter(**interpreter)
     precompile()
-    if building is not None:
-        building.wait()  # if the build failed, the first Python program reports why
     STAMP.write_text(json.dumps(stamp_of(pyproject, level, pip)), encoding="utf-8")
+    return building
 
 
 def precompile() -> None:
@@ -330,9 +332,9 @@ def begin(arguments: list[str], environment: dict[str, str]) -> subprocess.Popen
 
 def test(arguments: list[str]) -> int:
     """Run the checks and the quick suite. The last line of output is pytest's summary."""
-    set_up("dev")
     # Otherwise all workers would wait for the interpreter together. The cache is that of tests/conftest.py.
-    building = None if arguments else begin_interpreter(WW_CACHE=str(BUILD / "cache"))
+    cache = {"WW_CACHE": str(BUILD / "cache")}
+    building = set_up("dev") if arguments else set_up("dev", interpreter=cache) or begin_interpreter(**cache)
     # Otherwise each pytest worker would spend 15 seconds compiling all tests.
     compiling = None if arguments else begin(["-m", "pytest", "--collect-only", "-q"], keeping_bytecode())
     failed = check()
@@ -613,7 +615,9 @@ def main(arguments: list[str]) -> int:
         return wheel()
     if command == "data":
         return data(names, extra)
-    set_up("dev", interpreter=command == "setup")
+    building = set_up("dev", interpreter={} if command == "setup" else None)
+    if building is not None:
+        building.wait()  # if the build failed, the first Python program reports why
     if command == "check":
         return min(check(), 1)
     say("ready: .venv/bin/ww --help")

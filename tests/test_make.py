@@ -63,7 +63,7 @@ dev = ["pytest>=8", "ziglang>=0.14", "zig-not-this==1"]
 def test_demo_setup_installs_only_the_project_and_the_compilers(make):
     assert make.requirements(PYPROJECT, "demo") == (["--editable", "."], ["--no-compile", "ziglang>=0.14"])
     assert make.requirements(PYPROJECT, "dev") == (
-        ["--editable", "."],
+        ["--editable", ".", "pip>=25"],
         ["--no-compile", "pytest>=8", "ziglang>=0.14", "zig-not-this==1"],
     )
 

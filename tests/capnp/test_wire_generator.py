@@ -306,6 +306,7 @@ def test_generated_modules_and_their_users_pass_type_checking(tmp_path):
     assert "Success" in out
 
 
+@pytest.mark.slow
 def test_type_checker_detects_misuse_of_generated_classes(tmp_path):
     for number, text in enumerate(BAD):
         write(tmp_path, f"bad{number}.py", text)

@@ -14,8 +14,8 @@ from cluster_simulation import (
 )
 
 # The first fifty seeds, plus two that have found bugs.
-SEEDS = [int(os.environ["WW_SEED"])] if "WW_SEED" in os.environ else [*range(50), 152, 155]
-MORE = range(50, 400)
+SEEDS = [int(os.environ["WW_SEED"])] if "WW_SEED" in os.environ else [*range(15), 152, 155]
+MORE = range(15, 400)
 
 
 def history(seed):

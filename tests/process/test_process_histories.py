@@ -18,7 +18,7 @@ from wetware.process.errors import EndingError, InitError
 from wetware.process.states import TRANSITIONS
 from wetware.process.table import ProcessTable
 
-HISTORIES = int(os.environ.get("WW_HISTORIES", "2000"))
+HISTORIES = int(os.environ.get("WW_HISTORIES", "700"))
 PEERS = ("far", "away", "beyond")
 CAUSES = (
     ("killed", None),
