@@ -13,7 +13,7 @@ from cluster_simulation import (
     peer_number,
 )
 
-# The first fifty seeds, plus two that have found bugs.
+# The first fifteen seeds, plus two that have found bugs.
 SEEDS = [int(os.environ["WW_SEED"])] if "WW_SEED" in os.environ else [*range(15), 152, 155]
 MORE = range(15, 400)
 

@@ -180,10 +180,9 @@ async def test_spawns_with_directories_do_not_leak(node, tmp_path, c_program):
             )
         await idle(node)
 
-    count = 150 if isinstance(node, IsolatedNode) else 300  # a fork for each spawn takes far longer
-    await some(count)
+    await some(300)
     before = Footprint()
-    await some(count)
+    await some(300)
     Footprint().assert_no_more_than(before, megabytes=12)
 
 

@@ -229,7 +229,9 @@ def open_descriptors():
     gc.collect()
     targets = [os.path.realpath(link) for link in Path("/proc/self/fd").iterdir()]
     # The page map is opened once per OS process, at a moment that depends on how far the guests get.
-    return [target for target in targets if not target.endswith("/pagemap")]
+    with contextlib.suppress(ValueError):
+        targets.remove(os.path.realpath("/proc/self/pagemap"))
+    return targets
 
 
 @pytest.mark.parametrize("seed", range(6))
