@@ -1,7 +1,7 @@
 """`--leash FILE`: call policies for a program's network access and for Python objects granted to it.
 
     [http]
-    max_calls = { POST = 5 }   # or 10, or { request = 10 }
+    max_calls = { POST = 5 }   # or 10, for all requests
     ask = true                 # further calls need `ww approve`
     until = "1h"
     record = "requests.log"    # one line per call; "-" is standard error

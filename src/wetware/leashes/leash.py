@@ -21,8 +21,10 @@ from __future__ import annotations
 import asyncio
 import hashlib
 import inspect
+import logging
 import time
 from collections.abc import Mapping
+from functools import cache
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast
 
 from wetware.base import plain_data
@@ -36,14 +38,14 @@ from wetware.capnp.values import to_dict
 from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.leashes.approvals.local import local_approval_requests, program_name, register_leash
 from wetware.leashes.calls import LeashedCall, sanitize, sanitize_positional
-from wetware.leashes.rules import NeedsApproval, Rules
+from wetware.leashes.rules import HTTP_METHODS, NeedsApproval, Rules
 from wetware.leashes.visible_leashes import LeashStatus
 from wetware.schema.host_object_capnp import HostObject
 from wetware.schema.http_capnp import Requester
 from wetware.spawn.host_objects import MAX_ARGUMENT_BYTES, as_capability, exported_method_names
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Collection, Sequence
+    from collections.abc import Awaitable, Callable, Collection
 
     from wetware.capnp.hooks import Content
     from wetware.capnp.rpc.membrane import Crossing
@@ -55,6 +57,14 @@ __all__ = ["Leash", "check_method_names", "leash"]
 Arguments: TypeAlias = "tuple[Any, Any]"
 """The positional and keyword arguments of a call."""
 
+log: Final = logging.getLogger("wetware.leashes")
+
+HTTP_ALTERNATIVES: Final = {
+    "get": ("request", "GET"),
+    "post": ("request", "POST"),
+    "request": ("get", "post", "GET", "POST"),
+}
+"""For each RPC method of `Http`, the names in `only` that let a program send its requests another way."""
 NO_CONTENT_STATUS: Final = 204
 MAX_APPROVAL_VALUE_LENGTH: Final = 20_000
 """The maximum number of characters or bytes of a value in an approval request."""
@@ -118,18 +128,35 @@ def _combine_callbacks(
 def check_method_names(rules: Rules, kind: type[Client], exported: Collection[str] | None = None) -> None:
     """Raise `LocalError` if the rules name a method that an interface does not have.
 
+    Also warns about HTTP rules that a program can bypass.
+
     Args:
         rules: The rules.
         kind: The generated class of the interface.
         exported: The method names of an exported Python object, if they are known.
     """
     names = exported if issubclass(kind, HostObject) else {info.name for info in kind.METHODS.values()}
-    for wanted in sorted(rules.names):
-        if names is None or wanted in names or (issubclass(kind, Requester) and wanted.isupper()):
-            continue
+    if names is None:
+        return
+    valid = [*sorted(names), *(sorted(HTTP_METHODS) if issubclass(kind, Requester) else ())]
+    if unknown := rules.names.difference(valid):
         raise LocalError(
-            f"the leashed object has no method {wanted!r}; its methods are: {', '.join(sorted(names))}"
+            f"the leashed object has no method {min(unknown)!r}; its methods are: {', '.join(valid)}"
         )
+    if issubclass(kind, Requester):
+        for name, alternatives in HTTP_ALTERNATIVES.items():
+            if rules.restricts(name) and rules.allows_any(*alternatives):
+                _warn_about_http_rule(name)
+
+
+@cache  # a node creates the leashes of its policy again at each login
+def _warn_about_http_rule(name: str) -> None:
+    log.warning(
+        "the leash rule for %r matches only that RPC method, so a program can bypass it by calling %r: %s",
+        name,
+        HTTP_ALTERNATIVES[name][0],
+        "use a rule for all calls, such as max_calls=10" if name == "request" else f"write {name.upper()!r}",
+    )
 
 
 class Leash:
@@ -224,7 +251,7 @@ class Leash:
         own = info is not None
         info = info or _method_info(*key)
         name, arguments = _decode_call(crossing, info)
-        verdict = self._rules.decide(name, *_http_verbs(info, arguments)) if own else ""
+        verdict = self._rules.decide(name, _http_method(info, arguments)) if own else ""
         if isinstance(verdict, str) or self._dry_run or self._membrane.revoked is not None:
             return self._forward_or_respond(
                 crossing, info, (name, arguments), verdict if isinstance(verdict, str) else ""
@@ -347,12 +374,12 @@ def _find_method_info(key: tuple[int, int]) -> MethodInfo | None:
     return None
 
 
-def _http_verbs(info: MethodInfo | None, arguments: Arguments) -> Sequence[str]:
-    """Return the HTTP method, such as GET, if the call is an HTTP request. Rules can match on that name."""
-    if info is None or info.interface_id != Requester._id:  # noqa: SLF001 - of a generated class
-        return ()
+def _http_method(info: MethodInfo | None, arguments: Arguments) -> str | None:
+    """Return the HTTP method, such as GET, if the call sends an HTTP request."""
+    if info is None or info.interface_id != Requester._id or info.name == "narrowed":  # noqa: SLF001 - of a generated class
+        return None
     request = arguments[1].get("request")
-    return ((info.name if request is None else str(request["method"])).upper(),)
+    return (info.name if request is None else str(request["method"])).upper()
 
 
 def _decode_call(crossing: Crossing, info: MethodInfo | None) -> tuple[str, Arguments]:

@@ -8,12 +8,14 @@ Invariants:
 3. A method that is listed in `ask` but not in `max_calls` needs approval for every call. If `max_calls` is
    not set, this applies to all methods that `ask` covers. Approved calls are not counted.
 4. An HTTP request also has its HTTP method, such as POST, as a second name. A rule for either name applies.
+   A rule for `request`, which sends any HTTP method, never overrides the approver of one HTTP method.
 """
 
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Collection, Mapping
-from typing import TYPE_CHECKING, TypeAlias
+from http import HTTPMethod
+from typing import TYPE_CHECKING, Final, TypeAlias
 
 from wetware.base.allowance import UsageLimiter
 from wetware.base.records import record
@@ -22,7 +24,9 @@ from wetware.errors import LimitError, LocalError
 if TYPE_CHECKING:
     from wetware.leashes.calls import LeashedCall
 
-__all__ = ["ApprovalRule", "Approver", "NeedsApproval", "Rules", "check_rule_types"]
+__all__ = ["HTTP_METHODS", "ApprovalRule", "Approver", "NeedsApproval", "Rules", "check_rule_types"]
+
+HTTP_METHODS: Final = frozenset(HTTPMethod.__members__)
 
 Approver: TypeAlias = "str | bool | Callable[[LeashedCall], object | Awaitable[object]]"
 """An approver: an account name, True for the user who runs this program, or a function of the call."""
@@ -56,6 +60,8 @@ class Rules:
     def __init__(
         self, only: Collection[str] | None, max_calls: int | Mapping[str, int] | None, ask: ApprovalRule
     ) -> None:
+        if only and isinstance(only, str):
+            raise LocalError(f"`only` must be a list of names, such as [{only!r}]")
         self._allowed_methods = None if only is None else frozenset(only)
         self._has_call_limit = max_calls is not None
         self._allowance = UsageLimiter(max_calls, "calls")
@@ -74,16 +80,28 @@ class Rules:
         """Whether any call can need approval."""
         return self._default_approver is not None or bool(self._approvers)
 
-    def decide(self, *names: str) -> str | NeedsApproval:
+    def allows_any(self, *names: str) -> bool:
+        """Return whether `only` allows at least one of the methods."""
+        return self._allowed_methods is None or not self._allowed_methods.isdisjoint(names)
+
+    def restricts(self, name: str) -> bool:
+        """Return whether a method has its own limit or approver."""
+        return name in self._approvers or self._allowance.has_limit_for(name)
+
+    def decide(self, name: str, http_method: str | None = None) -> str | NeedsApproval:
         """Decide on a call: return "" if it is allowed, the reason if it is refused, or else `NeedsApproval`.
 
-        An allowed call is counted.
+        An allowed call is counted. `http_method` is given, in upper case, if the call sends an HTTP request.
         """
-        if self._allowed_methods is not None and self._allowed_methods.isdisjoint(names):
-            granted = ", ".join(sorted(self._allowed_methods)) or "nothing"
-            return f"{names[0] or 'the call'} was not granted; granted: {granted}"
-        named = next((self._approvers[name] for name in names if name in self._approvers), None)
-        if named is not None and not self._allowance.has_limit_for(*names):
+        names = (name,) if http_method is None else (http_method, name)
+        if not self.allows_any(*names):
+            granted = ", ".join(sorted(self._allowed_methods or ())) or "nothing"
+            refused = http_method if http_method in HTTP_METHODS else name or "the call"
+            return f"{refused} was not granted; granted: {granted}"
+        named = next((self._approvers[each] for each in names if each in self._approvers), None)
+        # Otherwise `max_calls={"request": 10}` would let ten POST requests skip the approver for POST.
+        exempting = names[:1] if name == "request" and http_method in self._approvers else names
+        if named is not None and not self._allowance.has_limit_for(*exempting):
             return named
         if self._default_approver is not None and not self._has_call_limit:
             return self._default_approver

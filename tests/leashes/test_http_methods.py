@@ -1,0 +1,92 @@
+"""A leash's rule for an HTTP method applies however the program sends the request."""
+
+import pytest
+from web_server import WebServer
+
+from wetware import Http, leash
+from wetware.errors import LocalError, WetwareError
+from wetware.leashes.leash import _warn_about_http_rule
+
+URL = "http://site.test/"
+
+
+def deny(_call):
+    return False
+
+
+async def send(http, method):
+    return (await http.client.request(request={"method": method, "url": URL})).response.status
+
+
+@pytest.fixture
+async def site():
+    async with WebServer({"/": "hello"}) as web:
+        yield Http(f"site.test={web.at}")
+
+
+async def test_post_and_request_share_one_limit(site):
+    http = leash(site, max_calls={"POST": 2})
+    assert (await http.client.post(url=URL)).response.status == 200
+    assert await send(http, "POST") == 200
+    for method in ("POST", "post"):
+        with pytest.raises(WetwareError, match="all 2 calls of POST"):
+            await send(http, method)
+    assert await send(http, "GET") == 200
+
+
+@pytest.mark.parametrize(
+    ("rules", "advice"),
+    [
+        ({"max_calls": {"post": 1}}, ["write 'POST'"]),
+        ({"ask": {"get": deny}, "only": ["GET"]}, ["write 'GET'"]),
+        ({"max_calls": {"request": 1}}, ["use a rule for all calls, such as max_calls=10"]),
+        ({"max_calls": {"request": 1}, "only": ["request"]}, []),
+        ({"max_calls": {"POST": 1}, "only": ["post", "request"]}, []),
+    ],
+)
+def test_rule_that_can_be_bypassed_logs_one_warning(caplog, rules, advice):
+    _warn_about_http_rule.cache_clear()
+    for _ in range(2):
+        leash(Http("site.test"), **rules)
+    assert [message.rpartition(": ")[2] for message in caplog.messages] == advice
+
+
+@pytest.mark.parametrize("rpc_method", ["post", "request"])
+@pytest.mark.parametrize(
+    ("rules", "allowed", "message"),
+    [
+        ({"only": ["GET"]}, 0, "POST was not granted"),
+        ({"ask": {"request": lambda _: True, "POST": deny}}, 0, "did not permit it"),
+        ({"ask": {"POST": deny}, "max_calls": {"request": 5}}, 0, "did not permit it"),
+        ({"ask": {"POST": deny}, "max_calls": {"POST": 2, "request": 5}}, 2, "did not permit it"),
+    ],
+)
+async def test_rules_allow_the_same_posts_through_each_rpc_method(site, rpc_method, rules, allowed, message):
+    http = leash(site, **rules)
+
+    async def post():
+        if rpc_method == "request":
+            return await send(http, "POST")
+        return (await http.client.post(url=URL)).response.status
+
+    assert [await post() for _ in range(allowed)] == [200] * allowed
+    with pytest.raises(WetwareError, match=message):
+        await post()
+
+
+async def test_only_get_does_not_allow_request(site):
+    with pytest.raises(WetwareError, match="GET was not granted; granted: get"):
+        await send(leash(site, only=["get"]), "GET")
+
+
+@pytest.mark.parametrize(
+    ("rules", "message"),
+    [
+        ({"max_calls": {"PSOT": 1}}, "no method 'PSOT'.*POST"),
+        ({"ask": ["PSOT"]}, "no method 'PSOT'"),
+        ({"only": "GET"}, "must be a list"),
+    ],
+)
+def test_rule_that_would_match_nothing_is_rejected(rules, message):
+    with pytest.raises(LocalError, match=message):
+        leash(Http("site.test"), **rules)
