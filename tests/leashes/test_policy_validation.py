@@ -1,5 +1,6 @@
 """A policy with an invalid leash is rejected before it takes effect."""
 
+import asyncio
 from pkgutil import resolve_name
 
 import pytest
@@ -78,3 +79,20 @@ async def test_rules_are_checked_against_the_interfaces_that_sessions_hold(runti
         connect(runtime=runtime, key=ephemeral_key()),
     ):
         assert held == {name: resolve_name(f"wetware.schema.{INTERFACES[name]}") for name in LEASHABLE_GRANTS}
+
+
+async def test_policy_file_is_still_watched_after_an_extension_rejects_it(tmp_path, monkeypatch):
+    def apply(policy):
+        if policy.rule == "deny":
+            raise LocalError("mail needs an account")
+
+    monkeypatch.setattr("wetware.cli.policy_file.POLL_INTERVAL_SECONDS", 0.001)
+    (path := tmp_path / "policy.toml").write_text('[login]\npolicy = "deny"')
+    (corrected := tmp_path / "corrected.toml").write_text(ALLOW_ALL)
+    log = asyncio.Queue()
+    async with asyncio.TaskGroup() as tasks:
+        watcher = tasks.create_task(PolicyFile(path).watch(apply, lambda _, text, **__: log.put_nowait(text)))
+        assert await log.get() == "keeping the previous policy: mail needs an account"
+        corrected.replace(path)
+        assert await log.get() == f"reloaded the policy {path}"
+        watcher.cancel()

@@ -53,13 +53,13 @@ class PolicyFile:
         while True:
             await asyncio.sleep(POLL_INTERVAL_SECONDS)
             try:
-                policy = await asyncio.to_thread(self.poll)
-            except CommandError as error:
+                if (policy := await asyncio.to_thread(self.poll)) is None:
+                    continue
+                apply(policy)
+            except (CommandError, LocalError) as error:  # an extension rejects a policy with `LocalError`
                 message = f"keeping the previous policy: {error}"
                 log("warning", message, message=message)
-                continue
-            if policy is not None:
-                apply(policy)
+            else:
                 log("policy", f"reloaded the policy {self._path}", path=str(self._path))
 
     def _read(self) -> bytes | str:
