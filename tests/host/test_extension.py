@@ -178,6 +178,26 @@ async def test_two_extensions_cannot_provide_the_same_name(tmp_path):
             cluster._sessions.make(cluster.me, Grant(everything=True))
 
 
+@pytest.mark.parametrize(
+    ("provide", "message"),
+    [
+        (lambda: {}["secret"], r"Mail\.capabilities failed with KeyError: see the node's log$"),
+        (lambda: None, r"Mail\.capabilities must return a dict"),
+        (lambda: {"mail": print}, r"Mail provides an invalid capability 'mail'.*wetware\.exported"),
+    ],
+)
+async def test_failed_login_names_the_faulty_extension(tmp_path, caplog, provide, message):
+    class Mail(Extension):
+        def capabilities(self, account, grant, *, introduced):
+            return provide()
+
+    async with started(tmp_path, extensions=[Mail]) as (_, cluster, runtime):
+        with pytest.raises(WetwareError, match=message):
+            async with connect(cluster.address, runtime=runtime, key=ephemeral_key(), timeout=120):
+                pass
+    assert ("KeyError: 'secret'" in caplog.text) == ("KeyError" in message)
+
+
 def test_mistakes_in_an_extension_or_a_policy_are_rejected_with_advice():
     async def revoke(self, account, reason): ...
 

@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.capnp.errors import EncodeError
 from wetware.cluster.core.policy import CORE_GRANTS, describe_unknown_grants
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError, RemoteError, WetwareError
@@ -29,6 +30,7 @@ if TYPE_CHECKING:
     from wetware.capnp.runtime import Server
     from wetware.cluster.core.policy import Grant, Policy
     from wetware.cluster.net.view import ViewServer
+    from wetware.host.extension import Extension
     from wetware.host.guest_sessions import Guests
     from wetware.schema.core_capnp import Session_Builder
 
@@ -92,9 +94,7 @@ class AccountSessions:
         providers: dict[str, str] = {}
         for extension in guests.extensions:
             provider = type(extension).__name__
-            provided: object = extension.capabilities(account, grant, introduced=introduced)
-            if not isinstance(provided, Mapping):
-                raise LocalError(f"{provider}.capabilities must return a dict, not {type(provided).__name__}")
+            provided = _get_capabilities(extension, account, grant, introduced=introduced)
             for name, capability in provided.items():
                 # Only `Cluster.extras` may replace a capability.
                 if name in named and not isinstance(extension, ClusterServices):
@@ -104,7 +104,13 @@ class AccountSessions:
             builder.accounts = named.pop("accounts")
         if named:
             for item, (name, capability) in zip(builder.init_extra(len(named)), named.items(), strict=True):
-                item.name, item.client = name, held(name, capability)
+                try:
+                    item.name, item.client = name, held(name, capability)
+                except EncodeError as error:
+                    raise LocalError(
+                        f"{providers[name]} provides an invalid capability {name!r}: {error}; "
+                        "wrap a Python function or object in `wetware.exported`"
+                    ) from error
         return builder
 
     def _restrict_capability(self, account: PeerId, grant: Grant, name: str, capability: Any) -> Any:
@@ -192,3 +198,21 @@ class AccountSessions:
             account,
             lambda who: self.make(who, self._policy.decide(who), introduced=True),
         )
+
+
+def _get_capabilities(
+    extension: Extension, account: PeerId, grant: Grant, *, introduced: bool
+) -> Mapping[str, Any]:
+    """Call `Extension.capabilities`, and name the extension if the call fails unexpectedly."""
+    method = f"{type(extension).__name__}.capabilities"
+    try:
+        provided: object = extension.capabilities(account, grant, introduced=introduced)
+    except WetwareError:
+        raise
+    except Exception as error:
+        # The client receives the message below, so the error's own text goes only to the log.
+        log.exception("%s failed", method)
+        raise LocalError(f"{method} failed with {type(error).__name__}: see the node's log") from error
+    if not isinstance(provided, Mapping):
+        raise LocalError(f"{method} must return a dict, not {type(provided).__name__}")
+    return provided
