@@ -10,7 +10,7 @@ from memory_cluster import EXIT_7, KILLED, SLEEP, WAIT_SECONDS, Cluster, Imposte
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.exceptions import CallError, DisconnectedError, UnimplementedError
 from wetware.client.remote import RemoteNode
-from wetware.errors import RemoteError
+from wetware.errors import LocalError, RemoteError
 from wetware.host.executor_capability import ExecutorFacade, ProcessFacade
 from wetware.host.links import LinkEndServer, RemoteProcessId
 from wetware.process.reasons import Exited, Killed, Linked, NodeLost
@@ -338,6 +338,13 @@ async def test_repeated_link_and_unlink_leaks_no_monitors(world):
         await two.unlink(one)
     entries = [world.local(process).entry for process in (one, two)]
     await until(lambda: not any(entry.monitors for entry in entries))
+
+
+async def test_link_to_a_pid_is_rejected_with_advice(world):
+    process = await world.at[0].spawn(SLEEP)
+    for method in (process.link, process.unlink):
+        with pytest.raises(LocalError, match="3 is not a process: pass the result of `spawn`"):
+            await method(3)
 
 
 async def test_forged_process_address_is_rejected(world):

@@ -16,6 +16,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Self, TypeVar, overload
 
 from wetware.base.lines import lines
+from wetware.capnp.client import hook_of
+from wetware.capnp.errors import EncodeError
 from wetware.capnp.rpc.stream import drained
 from wetware.errors import BrokenError
 from wetware.schema.process_capnp import Process as ProcessClient
@@ -226,4 +228,11 @@ class ProcessHandle:
 
 def client_of(process: ProcessHandle | ProcessClient | Process_Server) -> ProcessClient | Process_Server:
     """Return the capability that identifies a process in a call."""
-    return process.client if isinstance(process, ProcessHandle) else process
+    if isinstance(process, ProcessHandle):
+        return process.client
+    try:
+        if not isinstance(process, Process_Server):  # for a server, this would create a reference
+            hook_of(process)
+    except EncodeError:
+        raise EncodeError(f"{process!r} is not a process: pass the result of `spawn` or `find`") from None
+    return process
