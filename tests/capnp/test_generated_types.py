@@ -2,6 +2,7 @@
 
 import re
 
+import pytest
 from test_wire_generator import run_mypy
 
 from wetware.capnp.generate.__main__ import main
@@ -83,6 +84,7 @@ async def use(process: Process, reader: Info, builder: Info_Builder) -> None:
 """
 
 
+@pytest.mark.slow
 def test_type_checker_accepts_correct_uses_and_rejects_wrong_ones(tmp_path):
     schema, right, wrong = (tmp_path / name for name in ("typed.capnp", "right.py", "wrong.py"))
     schema.write_text(SCHEMA)
