@@ -35,6 +35,7 @@ if sys.version_info < (3, 11):  # noqa: UP036  # old interpreters reach this lin
 ROOT = Path(__file__).resolve().parent
 VENV = ROOT / ".venv"
 BUILD = ROOT / "build"
+TEST_CACHE = str(BUILD / "cache")  # must match tests/conftest.py
 STAMP = VENV / "wetware-setup.json"
 BIN = VENV / ("Scripts" if os.name == "nt" else "bin")
 PYTHON = BIN / "python"
@@ -332,8 +333,8 @@ def begin(arguments: list[str], environment: dict[str, str]) -> subprocess.Popen
 
 def test(arguments: list[str]) -> int:
     """Run the checks and the quick suite. The last line of output is pytest's summary."""
-    # Otherwise all workers would wait for the interpreter together. The cache is that of tests/conftest.py.
-    cache = {"WW_CACHE": str(BUILD / "cache")}
+    # Otherwise all workers would wait for the interpreter together.
+    cache = {"WW_CACHE": TEST_CACHE}
     building = set_up("dev") if arguments else set_up("dev", interpreter=cache) or begin_interpreter(**cache)
     # Otherwise each pytest worker would spend 15 seconds compiling all tests.
     compiling = None if arguments else begin(["-m", "pytest", "--collect-only", "-q"], keeping_bytecode())
@@ -353,7 +354,7 @@ def integration(arguments: list[str]) -> int:
     set_up("dev")
     # On a clean checkout every worker would otherwise build the interpreter, inside a test's timeout.
     say("preparing the interpreter for Python programs (a minute, unless it is cached)")
-    begin_interpreter(WW_CACHE=str(BUILD / "cache")).wait()
+    begin_interpreter(WW_CACHE=TEST_CACHE).wait()
     parallel = side_by_side(os.cpu_count() or 1)
     return pytest(["--integration", "-o", "timeout=900", *parallel, *arguments])
 
@@ -362,7 +363,7 @@ def coverage() -> int:
     """Run the quick suite, report its coverage, and write the details to build/coverage.xml."""
     reports = ["--cov-report=term:skip-covered", f"--cov-report=xml:{BUILD / 'coverage.xml'}"]
     set_up("dev")
-    begin_interpreter(WW_CACHE=str(BUILD / "cache")).wait()
+    begin_interpreter(WW_CACHE=TEST_CACHE).wait()
     return pytest([*side_by_side(os.cpu_count() or 1), "--cov=src/wetware", *reports])
 
 
