@@ -1,14 +1,20 @@
-"""Provides `wetware.run` for synchronous programs and notebooks, using a node in a background thread."""
+"""Provides `wetware.run` for synchronous programs and notebooks, using a node in a background thread.
+
+Ctrl-C can raise `KeyboardInterrupt` almost anywhere in the calling thread, so callers wait only on plain
+locks. `threading.Condition`, `Event` and `concurrent.futures.Future` are written in Python: an interrupt
+inside them can turn into a `RuntimeError`, or leave a lock held that then blocks the node's thread.
+"""
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
 import threading
-from concurrent.futures import Future
+from concurrent.futures import CancelledError
 from typing import TYPE_CHECKING, Any, Final, TypeVar, Unpack
 
-from wetware.errors import ClosedError
+from wetware.errors import ClosedError, LocalError
 from wetware.node import Node
 
 if TYPE_CHECKING:
@@ -25,6 +31,24 @@ T = TypeVar("T")
 
 CLOSE_TIMEOUT_SECONDS: Final = 5.0
 """How long to wait for the node to shut down when the program exits."""
+SIGNAL_POLL_INTERVAL_SECONDS: Final = 0.1
+"""How often a waiting caller lets Python run pending signal handlers."""
+
+
+class _Latch:
+    """A one-shot event for a single waiter, which may be interrupted at any point."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._lock.acquire()
+
+    def set(self) -> None:
+        self._lock.release()
+
+    def wait(self) -> None:
+        # A signal does not wake this thread if it arrives just before the wait, or in another thread.
+        while not self._lock.acquire(timeout=SIGNAL_POLL_INTERVAL_SECONDS):
+            pass
 
 
 class _BackgroundLoop(asyncio.SelectorEventLoop):
@@ -41,34 +65,101 @@ class _BackgroundNode:
     """A node with its own thread and event loop."""
 
     def __init__(self) -> None:
-        started: Future[tuple[Node, asyncio.AbstractEventLoop]] = Future()
-        self._ended = asyncio.Event()
-        self._thread = threading.Thread(target=self._run, args=(started,), name="wetware", daemon=True)
-        self._thread.start()
-        self.node, self.loop = started.result()
         self.pid = os.getpid()
         self.closed = False
-
-    def _run(self, started: Future[tuple[Node, asyncio.AbstractEventLoop]]) -> None:
-        with asyncio.Runner(loop_factory=_BackgroundLoop) as runner:
-            runner.run(self._serve(started))
-
-    async def _serve(self, started: Future[tuple[Node, asyncio.AbstractEventLoop]]) -> None:
+        self._running: tuple[Node, asyncio.AbstractEventLoop] | None = None
+        self._start_error: BaseException | None = None
+        self._started = _Latch()
+        self._ended = asyncio.Event()
+        self._thread = threading.Thread(target=self._run, name="wetware", daemon=True)
         try:
-            async with Node() as node:
-                started.set_result((node, asyncio.get_running_loop()))
-                await self._ended.wait()
+            self._thread.start()
+            self._started.wait()
+        except BaseException:  # such as Ctrl-C; nothing else would ever close this node
+            self._request_shutdown()
+            raise
+        if self._start_error is not None:
+            raise self._start_error
+
+    def _run(self) -> None:
+        try:
+            with asyncio.Runner(loop_factory=_BackgroundLoop) as runner:
+                runner.run(self._serve())
         except BaseException as error:
-            if started.done():
+            if self._running is not None:
                 raise
-            started.set_exception(error)
+            self._start_error = error
+            self._started.set()
+
+    async def _serve(self) -> None:
+        async with Node() as node:
+            self._running = node, asyncio.get_running_loop()
+            self._started.set()
+            if not self.closed:  # an earlier shutdown request had no event loop to notify
+                await self._ended.wait()
+
+    def call(self, work: Callable[[Node], Coroutine[Any, Any, T]]) -> T:
+        """Run `work(node)` as a task and return its result. Cancel the task if the caller is interrupted."""
+        if threading.get_ident() == self._thread.ident:
+            raise LocalError(
+                "a blocking call such as wetware.run would deadlock in the node's own thread: make the "
+                "calling function async, and use `await asyncio.to_thread(wetware.run, source)`"
+            )
+        assert self._running is not None  # the constructor waited for it
+        node, loop = self._running
+        task: asyncio.Task[T] | None = None
+        results: list[T] = []
+        errors: list[BaseException] = []
+        finished = _Latch()
+
+        async def run_work() -> T:
+            return await work(node)  # inside the task, so that the caller also gets errors in arguments
+
+        def start() -> None:
+            nonlocal task
+            task = loop.create_task(run_work())
+            task.add_done_callback(finish)
+
+        def finish(done: asyncio.Task[T]) -> None:
+            nonlocal task
+            task = None  # freeing it in the caller would run a weakref callback, which can swallow Ctrl-C
+            if done.cancelled():
+                errors.append(CancelledError())  # asyncio's would look as if the caller were cancelled
+            elif (error := done.exception()) is not None:
+                errors.append(error)
+            else:
+                results.append(done.result())
+            finished.set()
+
+        def cancel() -> None:
+            if task is not None:  # callbacks run in order, so `start` cannot still be pending
+                task.cancel()
+
+        try:
+            loop.call_soon_threadsafe(start)
+            finished.wait()
+        except BaseException:  # such as Ctrl-C; the process must not keep running
+            self._schedule_if_running(cancel)
+            raise
+        if errors:
+            raise errors.pop()
+        return results.pop()
 
     def close(self) -> None:
         """Kill all processes and stop the thread."""
-        self.closed = True
         if os.getpid() == self.pid:  # the thread does not exist in a forked child
-            self.loop.call_soon_threadsafe(self._ended.set)
+            self._request_shutdown()
             self._thread.join(CLOSE_TIMEOUT_SECONDS)
+
+    def _request_shutdown(self) -> None:
+        self.closed = True
+        self._schedule_if_running(self._ended.set)
+
+    def _schedule_if_running(self, callback: Callable[[], None]) -> None:
+        if self._running is not None:
+            _node, loop = self._running
+            with contextlib.suppress(RuntimeError):  # the event loop is already closed
+                loop.call_soon_threadsafe(callback)
 
 
 _lock = threading.Lock()
@@ -99,13 +190,7 @@ def run_on_background_node(work: Callable[[Node], Coroutine[Any, Any, T]]) -> T:
 
     The node starts on the first call, and shuts down when the program exits.
     """
-    background = _get_background_node()
-    running = asyncio.run_coroutine_threadsafe(work(background.node), background.loop)
-    try:
-        return running.result()
-    except BaseException:  # such as Ctrl-C; the process must not keep running
-        running.cancel()
-        raise
+    return _get_background_node().call(work)
 
 
 def run(source: str | Path | Program | bytes, **spec: Unpack[RunSpec]) -> Result:
