@@ -62,10 +62,14 @@ def pytest_collection_modifyitems(config, items):
         items[:], others = split_integration(items)
         config.hook.pytest_deselected(items=others)
     elif not config.getoption("--slow"):
-        skip = pytest.mark.skip(reason="slow test; run with --slow or --integration")
-        for item in items:
-            if item.get_closest_marker("slow"):
-                item.add_marker(skip)
+        slow = [item for item in items if item.get_closest_marker("slow")]
+        if config.args_source is pytest.Config.ArgsSource.TESTPATHS:
+            # Reporting 5,000 skips would take 25 CPU seconds, and hide the tests that lack a requirement.
+            items[:] = [item for item in items if not item.get_closest_marker("slow")]
+            config.hook.pytest_deselected(items=slow)
+        else:
+            for item in slow:
+                item.add_marker(pytest.mark.skip(reason="slow test; run with --slow or --integration"))
 
 
 def pytest_collection_finish():
