@@ -74,6 +74,14 @@ async def test_rules_allow_the_same_posts_through_each_rpc_method(site, rpc_meth
         await post()
 
 
+async def test_approver_for_request_decides_what_an_http_method_limit_does_not_cover(site):
+    asked = []
+    http = leash(site, max_calls={"POST": 2}, ask={"request": lambda call: asked.append(call) or True})
+    for method, approvals in (("POST", 0), ("POST", 0), ("POST", 1), ("GET", 2)):
+        assert await send(http, method) == 200
+        assert len(asked) == approvals
+
+
 async def test_only_get_does_not_allow_request(site):
     with pytest.raises(WetwareError, match="GET was not granted; granted: get"):
         await send(leash(site, only=["get"]), "GET")
