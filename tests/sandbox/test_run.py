@@ -211,6 +211,10 @@ async def test_invalid_arguments_are_rejected(node):
         await node.run("1", stdout="null")
     with pytest.raises(LocalError, match="stdin must be text or bytes"):
         await node.run("1", stdin=None)
+    with pytest.raises(LocalError, match=r"files\['a'\] must be text or bytes, not int"):
+        await node.run("1", files={"a": 1})
+    with pytest.raises(LocalError, match="invalid limits 3"):
+        await node.run("1", limits=3)
 
 
 def test_blocking_run_works_without_asyncio():

@@ -46,6 +46,7 @@ from wetware.sandbox.run import (
     Spawner,
     apply_output_limit,
     as_bytes,
+    files_as_bytes,
     initial_request,
     snippet_runner_for,
 )
@@ -255,7 +256,7 @@ class Interpreter:
             inputs = {
                 "stdin": content,
                 "values": dict(values or {}),
-                "files": {name: as_bytes(content) for name, content in (files or {}).items()},
+                "files": files_as_bytes(files),
             }
         async with self._lock:
             await self._check_alive()

@@ -258,7 +258,7 @@ def initial_request(token: str, options: dict[str, Any]) -> dict[str, object]:
 
     The options that the request consumes are removed, so that only the arguments for `spawn` remain.
     """
-    files = {name: as_bytes(content) for name, content in (options.pop("files", None) or {}).items()}
+    files = files_as_bytes(options.pop("files", None))
     if (size := sum(map(len, files.values()))) > MAX_FILE_BYTES:
         raise LimitError(
             f"the files are too large: {size} bytes (maximum {MAX_FILE_BYTES}); use `dirs` for larger data",
@@ -312,16 +312,21 @@ def _fill_defaults(given: Limits) -> Limits:
     )
 
 
-def as_bytes(stdin: object) -> bytes:
-    """Convert standard input to bytes. Raises `LocalError` unless it is text or bytes."""
-    if isinstance(stdin, str):
+def as_bytes(content: object, argument: str = "stdin") -> bytes:
+    """Convert an input to bytes. Raises `LocalError`, which names `argument`, unless it is text or bytes."""
+    if isinstance(content, str):
         try:
-            return stdin.encode()
+            return content.encode()
         except UnicodeEncodeError as error:
-            raise LocalError(f"cannot encode the text as UTF-8: {error}") from None
-    if isinstance(stdin, bytes | bytearray | memoryview):
-        return bytes(stdin)
-    raise LocalError(f"stdin must be text or bytes, not {type(stdin).__name__}")
+            raise LocalError(f"cannot encode {argument} as UTF-8: {error}") from None
+    if isinstance(content, bytes | bytearray | memoryview):
+        return bytes(content)
+    raise LocalError(f"{argument} must be text or bytes, not {type(content).__name__}")
+
+
+def files_as_bytes(files: Mapping[str, object] | None) -> dict[str, bytes]:
+    """Convert the contents of a `files` argument to bytes."""
+    return {name: as_bytes(content, f"files[{name!r}]") for name, content in (files or {}).items()}
 
 
 def export_capabilities(given: Mapping[str, object] | None) -> tuple[list[str], dict[str, Client | Server]]:

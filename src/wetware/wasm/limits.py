@@ -103,6 +103,8 @@ class Limits:
             return DEFAULT_LIMITS
         if isinstance(limits, Limits):
             return limits
+        if not hasattr(limits, "keys"):
+            raise LocalError(f"invalid limits {limits!r}: use Limits or a mapping, such as {{'cpu': '5s'}}")
         names = cls.__dataclass_fields__.keys()
         if unknown := limits.keys() - names:
             raise LocalError(f"there is no limit {min(unknown)!r}; the valid limits are {', '.join(names)}")

@@ -15,7 +15,7 @@ from wetware.base.snippet_request import MAX_FILE_BYTES
 from wetware.base.units import parse_duration
 from wetware.errors import LimitError, LocalError
 from wetware.sandbox.function_source import ITEM_VARIABLE, source_with_call
-from wetware.sandbox.run import as_bytes
+from wetware.sandbox.run import files_as_bytes
 from wetware.sandbox.source_text import reject_file_name
 from wetware.wasm.python.bundle import BundleError, check_name
 
@@ -94,7 +94,7 @@ def validate_files(files: object) -> dict[str, bytes]:
             raise LocalError(f"invalid file name {name!r}: {error}") from None
         if not isinstance(content, str | bytes | bytearray | memoryview):
             raise LocalError(f"the file {name!r} is a {type(content).__name__}: use text or bytes")
-    found = {name: as_bytes(content) for name, content in files.items()}
+    found = files_as_bytes(files)
     check_size("the content of the files", b"".join(found.values()), MAX_FILE_BYTES)
     return found
 
