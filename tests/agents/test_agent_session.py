@@ -1,5 +1,8 @@
 """The session behind the agent adapters survives the code that it runs."""
 
+import subprocess
+import sys
+
 from guests_fixtures import PYTHON_GUESTS
 
 from wetware.agents.session import Session, format_result
@@ -24,3 +27,38 @@ def test_formatted_result_mentions_an_exceeded_deadline_and_truncates_long_outpu
         text = format_result(session.run("print('x' * 200_000)"))
     assert "characters omitted" in text
     assert len(text) < 51_000
+
+
+def test_failing_tools_do_not_make_the_snippet_wait_for_its_deadline(caplog):
+    with Session() as session:
+        session.define({"first": lambda: next(iter(())), "nested": lambda: session.run("1").value})
+        for tool, logged in (("first", "the tool raised StopIteration"), ("nested", "use a second session")):
+            result = session.run(f"{tool}()")
+            assert result.exit_code == 1
+            assert "deadline" not in format_result(result)
+            assert logged in caplog.text
+
+
+def test_tool_can_use_a_second_session():
+    with Session() as session, Session() as second:
+        session.define({"evaluate": lambda source: second.run(source).value})
+        assert session.run("evaluate('6 * 7')").value == 42
+
+
+def test_forked_child_can_neither_use_nor_close_an_inherited_session():
+    source = """
+import os, wetware
+from wetware.agents.session import Session
+session = Session()
+if os.fork() == 0:
+    try:
+        session.run("1")
+    except wetware.WetwareError as error:
+        session.close()
+        print(error, flush=True)
+    os._exit(0)
+os.wait()
+print(session.run("6 * 7").value)
+"""
+    output = subprocess.check_output([sys.executable, "-c", source], text=True, timeout=120)
+    assert output.endswith("create a new one after a fork\n42\n")

@@ -8,10 +8,13 @@ from __future__ import annotations
 
 import asyncio
 import inspect
+import os
+from contextvars import ContextVar
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, Self, Unpack
 
 from wetware.blocking import run_on_background_node
+from wetware.errors import LocalError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -38,6 +41,8 @@ def _tool(name):
 for _name in _names:
     globals()[_name] = _tool(_name)
 """
+_calling_session: Final[ContextVar[Session | None]] = ContextVar("calling_session", default=None)
+"""Inside a tool, the session whose snippet called it."""
 
 
 class Session:
@@ -59,6 +64,7 @@ class Session:
         self._options: dict[str, Any] = {**spec, "idle": idle, "keep": keep, "capabilities": capabilities}
         self._lock = asyncio.Lock()
         self._closed = False
+        self._pid = os.getpid()
         self._python = run_on_background_node(self._start)
 
     async def _start(self, node: Node) -> Interpreter:
@@ -78,7 +84,7 @@ class Session:
         tool = self._tools.get(name)
         if tool is None:
             raise LookupError(f"there is no tool {name!r}")
-        return await asyncio.to_thread(_call_blocking, tool, args, named)
+        return await asyncio.to_thread(_call_blocking, self, tool, args, named)
 
     def define(self, tools: Mapping[str, Callable[..., Any]]) -> None:
         """Let snippets call these sync or async functions. Arguments and results must be plain data."""
@@ -95,6 +101,10 @@ class Session:
 
         If the interpreter ended before or during this snippet, it is restarted, and `stderr` says so.
         """
+        if os.getpid() != self._pid:
+            raise LocalError(f"this session belongs to process {self._pid}: create a new one after a fork")
+        if _calling_session.get() is self:
+            raise LocalError("a tool cannot run code in the session that waits for it: use a second session")
         return run_on_background_node(lambda node: self._run(node, source, given))
 
     async def _run(self, node: Node, source: str, given: dict[str, Any]) -> Result:
@@ -109,9 +119,10 @@ class Session:
         return not self._closed and not self._python.alive
 
     def close(self) -> None:
-        """End the session."""
+        """End the session. In a forked child, this leaves the parent's session open."""
         self._closed = True
-        run_on_background_node(lambda _node: self._python.close())
+        if os.getpid() == self._pid:
+            run_on_background_node(lambda _node: self._python.close())
 
     def __enter__(self) -> Self:
         return self
@@ -120,12 +131,16 @@ class Session:
         self.close()
 
 
-def _call_blocking(tool: Callable[..., Any], args: list[Any], named: dict[str, Any]) -> Any:
+def _call_blocking(session: Session, tool: Callable[..., Any], args: list[Any], named: dict[str, Any]) -> Any:
     """Call a tool in this thread.
 
     An async tool runs on its own event loop, so that it cannot block the node's event loop.
     """
-    result = tool(*args, **named)
+    _calling_session.set(session)  # in this call's own copy of the context
+    try:
+        result = tool(*args, **named)
+    except StopIteration as error:  # a future cannot hold it, so the snippet would wait until its deadline
+        raise RuntimeError("the tool raised StopIteration") from error
     return asyncio.run(result) if inspect.iscoroutine(result) else result
 
 
