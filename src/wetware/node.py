@@ -200,7 +200,7 @@ class Node(WorkMethods):
             raise LocalError("this node is already running; create another Node")
         engine = Engine(interpreted=self._interpreted, command=self._command)
         linkage = Linkage(
-            engine, instead={"fd_write": FdWriteWithFastPath(inline=False, moves=not self._command)}
+            engine, instead={"fd_write": FdWriteWithFastPath(inline=False, moves=True)}
         )
         executor = Executor(
             engine,

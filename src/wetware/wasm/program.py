@@ -77,11 +77,13 @@ class CoreModuleProperties:
         wasi: The names of the WASI preview 1 functions that it imports.
         exports_memory: Whether it exports "memory", which every call that passes a pointer needs.
         defers_start: Whether its start function was turned into an export (`preparation.py`).
+        buffers_output: Whether an export named `BUFFER_MEMORY_EXPORT` can only be the host's own addition.
     """
 
     wasi: frozenset[str]
     exports_memory: bool
     defers_start: bool
+    buffers_output: bool
 
 
 class Program:
@@ -348,7 +350,7 @@ class CoreModuleProgram(Program):
         self.needs = needs
         self.can_talk = not needs.wasi.isdisjoint(_CHANNEL_FUNCTIONS)
         self.accepts = "sock_accept" in needs.wasi
-        self.gathers = "fd_write" in needs.wasi
+        self.gathers = needs.buffers_output
         self.uses_native_wasi = bool(needs.wasi & abi.FUNCTIONS_PROVIDED_BY_WASMTIME)
         self._calls = (START_EXPORT.encode(), b"_start") if needs.defers_start else (b"_start",)
         self._linkage = linkage

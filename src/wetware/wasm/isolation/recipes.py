@@ -49,7 +49,7 @@ class Engines:
         self.linkage: Linkage = Linkage(
             self.core,
             inline=True,
-            instead={} if interpreted else {"fd_write": FdWriteWithFastPath(inline=True, moves=False)},
+            instead={} if interpreted else {"fd_write": FdWriteWithFastPath(inline=True, moves=True)},
         )
         self._components: dict[bool, tuple[Engine, ComponentLinkage]] = {}
 

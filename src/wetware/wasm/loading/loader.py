@@ -38,6 +38,7 @@ from wetware.wasm.loading.module import (
     kind_of,
     read_module,
 )
+from wetware.wasm.loading.output_buffering import can_buffer_output
 from wetware.wasm.loading.preparation import is_start_function_deferred
 from wetware.wasm.loading.refused_tables import report_refused_table_growth
 from wetware.wasm.loading.runnable import PROVIDED_IMPORTS, check_runnable, module_requirements
@@ -391,6 +392,7 @@ class Loader:
                 frozenset(needs.wasi),
                 needs.exports_memory,
                 defers_start=is_start_function_deferred(info),
+                buffers_output=can_buffer_output(info),
             ),
             partial(memory_budget, memories, tables),
         )

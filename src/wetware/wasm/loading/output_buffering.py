@@ -41,6 +41,7 @@ __all__ = [
     "OUTPUT_BUFFERING_VERSION",
     "STREAM_OFFSET",
     "add_output_buffering",
+    "can_buffer_output",
 ]
 
 OUTPUT_BUFFERING_VERSION: Final = "gathered-writes-2"
@@ -141,6 +142,14 @@ def add_output_buffering(bytecode: bytes) -> bytes:
         content = [count, *old, added[section.id]]
         parts += [bytes([section.id]) + leb(sum(map(len, content))), *content]
     return b"".join(parts)
+
+
+def can_buffer_output(info: ModuleInfo) -> bool:
+    """Return whether the rewrite applies to a module, given the module's declarations before the rewrite.
+
+    If it does not, an export named `BUFFER_MEMORY_EXPORT` is the program's own, and the host must not use it.
+    """
+    return bool(_fd_write_indices(info))
 
 
 def _fd_write_indices(info: ModuleInfo) -> list[int]:

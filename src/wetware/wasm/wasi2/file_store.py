@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import InternalError
 from wetware.wasm import capi
+from wetware.wasm.component.bytes_as_text import bytes_of, decoded_byte_count
 from wetware.wasm.engine import Engine, wat_to_wasm
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import MAX_LISTING_BYTES
@@ -355,7 +356,9 @@ class FileStore:
         return ctypes.string_at(self._base + TEXT_ADDRESS, length)
 
     def write_text(self, descriptor: int, text: bytes, offset: int) -> int:
-        """Like `write`, for bytes encoded as text. `text` may be at most `2 * MAX_TRANSFER_BYTES` long."""
+        """Like `write`, for bytes encoded as text."""
+        if decoded_byte_count(text) not in range(MAX_TRANSFER_BYTES + 1):
+            return self.write(descriptor, bytes_of(text), offset)
         ctypes.memmove(self._base + TEXT_ADDRESS, text, len(text))
         self._call("write_text", descriptor, len(text), offset)
         return self._read_integer_result()
