@@ -368,7 +368,7 @@ def coverage() -> int:
 
 
 def with_engine(version: str, pyproject: str, capi: str) -> tuple[str, str]:
-    """Rewrite the texts of pyproject.toml and wasm/capi.py to require another wasmtime; "" allows any."""
+    """Rewrite the texts of pyproject.toml and wasm/unsafe/capi.py to require another wasmtime; "" allows any."""
     wanted = f"wasmtime=={version}" if version else "wasmtime"
     pyproject, found = re.subn(r'"wasmtime\b[^"]*"', f'"{wanted}"', pyproject)
     if version:
@@ -388,7 +388,7 @@ def newest(arguments: list[str]) -> int:
             if old.name != ".venv":
                 shutil.rmtree(old) if old.is_dir() else old.unlink()
     shutil.copytree(ROOT, copy, ignore=shutil.ignore_patterns(*CACHES, ".git"), dirs_exist_ok=True)
-    files = [copy / "pyproject.toml", copy / "src" / "wetware" / "wasm" / "capi.py"]
+    files = [copy / "pyproject.toml", copy / "src" / "wetware" / "wasm" / "unsafe" / "capi.py"]
     texts = [path.read_text(encoding="utf-8") for path in files]
     files[0].write_text(with_engine("", *texts)[0], encoding="utf-8")
     advice = "see the output above"

@@ -9,9 +9,8 @@ from typing import TYPE_CHECKING
 
 import wetware
 from builder.system import PROGRESS_INTERVAL_SECONDS, BuildError, fingerprint, say, write_if_changed
-from wetware.wasm import capi
 from wetware.wasm.component.linkage import ComponentLinkage
-from wetware.wasm.engine import PROCESSOR_FEATURES, Engine, configuration
+from wetware.wasm.engine import PROCESSOR_FEATURES, WASMTIME_VERSION, Engine, configuration
 from wetware.wasm.image_memory import ImageMemories
 from wetware.wasm.linking.linked_component import prepared_files
 from wetware.wasm.loading.cid import Cid
@@ -115,7 +114,7 @@ async def native_code_of(
 
 
 def _portable_code(cid: Cid, module: bytes, workspace: Workspace) -> bytes:
-    settings = capi.VERSION, configuration(), REWRITE_VERSION, UNROLLING_VERSION, PROCESSOR_FEATURES
+    settings = WASMTIME_VERSION, configuration(), REWRITE_VERSION, UNROLLING_VERSION, PROCESSOR_FEATURES
     cached = workspace.root / ".code" / fingerprint(str(cid), *settings)
     if not cached.exists():
         with tempfile.TemporaryDirectory(prefix="ww-code-") as scratch:

@@ -22,7 +22,6 @@ from wetware.spawn.arguments import check_arguments
 from wetware.spawn.process_info import ProcessInfo
 from wetware.spawn.spec import is_isolated
 from wetware.wasm.engine import Engine
-from wetware.wasm.fast_fd_write import FdWriteWithFastPath
 from wetware.wasm.limits import Limits
 from wetware.wasm.linkage import Linkage
 from wetware.wasm.loading.bytecode import BytecodeCache
@@ -199,9 +198,7 @@ class Node(WorkMethods):
         if self._parts is not None:
             raise LocalError("this node is already running; create another Node")
         engine = Engine(interpreted=self._interpreted, command=self._command)
-        linkage = Linkage(
-            engine, instead={"fd_write": FdWriteWithFastPath(inline=False, moves=True)}
-        )
+        linkage = Linkage(engine)
         executor = Executor(
             engine,
             runners=self._runners,
@@ -240,7 +237,7 @@ class Node(WorkMethods):
             await self._close()
 
     async def _close(self) -> None:
-        engine, linkage, executor, loader = self._running_components
+        engine, _, executor, loader = self._running_components
         await executor.close()  # if this is interrupted, guests may still run, so the engine must stay open
         try:
             if self._guests is not None:
@@ -249,7 +246,6 @@ class Node(WorkMethods):
             self._guests = None
             await loader.close()
             await self._module_compilers.close()
-            linkage.close()
             engine.close()
             self._parts = self._features = None
 

@@ -421,4 +421,4 @@ async def test_component_traps_when_it_passes_a_huge_list_to_the_host(node):
     process = await node.spawn(component(core, before, instance), stdout="null")
     reason = await process.monitor()
     assert isinstance(reason, Trapped)
-    assert "too much data" in reason.message or "more bytes than check-write permitted" in reason.message
+    assert "too much data" in reason.message or "the limit is 65536" in reason.message

@@ -11,6 +11,7 @@ from wetware.wasm.component.bytes_as_text import bytes_of, decoded_byte_count, t
 from wetware.wasm.component.fast_calls import MAX_TRANSFER_BYTES, rewrite_with_fast_calls
 from wetware.wasm.component.reader import read_component
 from wetware.wasm.engine import wat_to_wasm
+from wetware.wasm.traps import EndOfProcess
 
 ERROR = """(import "wasi:io/error@0.2.0" (instance $errors (export "error" (type (sub resource)))))
     (alias export $errors "error" (type $error))"""
@@ -154,7 +155,9 @@ async def test_rewritten_component_traps_if_it_writes_more_bytes_than_the_stream
         "(i32.load (i32.const 24)) (i32.const 32))", f"(i32.const {MAX_TRANSFER_BYTES + 1}) (i32.const 32))"
     )
     process = await node.spawn(wat_to_wasm(text.encode()), stdin=b"x", stdout="null")
-    assert await process.monitor() == Trapped("the program wrote more bytes than check-write permitted")
+    assert await process.monitor() == Trapped(
+        f"a host call was passed a length of {MAX_TRANSFER_BYTES + 1}; the limit is 65536"
+    )
 
 
 @pytest.mark.parametrize("content", [b"", b"text", b"\x80", bytes(range(128, 228))])
@@ -166,7 +169,7 @@ def test_bytes_round_trip_through_ascii_text(content):
 
 
 def test_invalid_text_encoding_is_rejected():
-    with pytest.raises(ValueError, match="not valid hexadecimal"):
+    with pytest.raises(EndOfProcess, match="unknown encoding"):
         bytes_of(b"zzx")
 
 

@@ -145,7 +145,7 @@ async def test_compiler_waits_for_the_thread_of_a_cancelled_load_before_it_close
     with pytest.raises(asyncio.CancelledError):
         await task
     await node._parts[3].close()
-    assert [code.address for code in done] == [0] * len(done)
+    assert all(code.closed for code in done)
 
 
 @pytest.mark.parametrize("bomb", [nested_loops, loops_over_many_variables])

@@ -1,13 +1,14 @@
 """Reused memories contain only the image, followed by zeros."""
 
-import ctypes
 import random
 
 import pytest
 
 from wetware.wasm import dirty_pages
 from wetware.wasm.dirty_pages import PAGE_BYTES, DirtyPageScanner
-from wetware.wasm.image_memory import MemoryCopy, MemoryImage, _Memory
+from wetware.wasm.image_memory import ImageMemory, MemoryCopy, MemoryImage
+from wetware.wasm.unsafe.engine import MemoryRequest
+from wetware.wasm.unsafe.memory import Mapping
 
 PAGES = 64
 ROOM = 4 * PAGES * PAGE_BYTES
@@ -16,7 +17,7 @@ ROOM = 4 * PAGES * PAGE_BYTES
 @pytest.fixture
 def pages():
     pages = DirtyPageScanner()
-    if pages.find(0, PAGE_BYTES) is None:
+    if pages.find(Mapping(PAGE_BYTES), 0, PAGE_BYTES) is None:
         pytest.skip("this system does not report dirty pages")
     return pages
 
@@ -33,26 +34,31 @@ def image(tmp_path, content):
     return MemoryImage(path)
 
 
+def memory_of(image, reserved=0):
+    return ImageMemory(image, ROOM, MemoryRequest(image.size, reserved, 0))
+
+
 def held(memory):
-    return ctypes.string_at(memory.address, memory.size)
+    return memory.mapping.read(0, memory.size)
 
 
 def write(memory, rng, count):
     """Write at random offsets, in the image and in the grown region after it."""
     for _ in range(count):
         at = rng.randrange(memory.size - 8)
-        ctypes.memmove(memory.address + at, rng.randbytes(8), 8)
+        memory.mapping.write(at, rng.randbytes(8))
 
 
 @pytest.mark.parametrize("resident", [ROOM, 8 * PAGE_BYTES, PAGE_BYTES])
+@pytest.mark.parametrize("reserved", [0, 4 << 30])
 @pytest.mark.parametrize("seed", range(4))
 def test_resetting_a_memory_restores_the_content_of_its_image(
-    pages, image, content, monkeypatch, resident, seed
+    pages, image, content, monkeypatch, resident, reserved, seed
 ):
     """This holds for any amount written, even if only part of the memory stays resident."""
     monkeypatch.setattr(dirty_pages, "MAX_RESIDENT_BYTES", resident)
     rng = random.Random(seed)
-    memory = _Memory(image, ROOM)
+    memory = memory_of(image, reserved)
     assert held(memory) == content
     for count in (1, 20, 1000, 5):
         memory.grow(rng.randrange(PAGES, 4 * PAGES + 1) * PAGE_BYTES)
@@ -62,7 +68,6 @@ def test_resetting_a_memory_restores_the_content_of_its_image(
         memory.grow(ROOM)
         assert held(memory) == content + bytes(ROOM - len(content))
         assert memory.reset(pages)
-    memory.unmap()
 
 
 @pytest.mark.parametrize("resident", [ROOM, 2 * PAGE_BYTES])
@@ -70,35 +75,33 @@ def test_new_image_matches_its_source_memory(pages, image, monkeypatch, resident
     """This holds for new and reused mappings, and the first image is unchanged."""
     monkeypatch.setattr(dirty_pages, "MAX_RESIDENT_BYTES", resident)
     rng = random.Random(2)
-    first = _Memory(image, ROOM)
+    first = memory_of(image)
     write(first, rng, 10)
     wanted = held(first)
     other = image.with_changed_pages(image.size, first.dirty_pages(pages))
     write(first, rng, 10)
-    memory = _Memory(other, ROOM)
+    memory = memory_of(other)
     for _ in range(3):
         assert held(memory) == wanted
         memory.grow(ROOM)
         write(memory, rng, 500)
         assert memory.reset(pages)
-    assert held(_Memory(image, ROOM)) != wanted
+    assert held(memory_of(image)) != wanted
 
 
 def test_memory_cannot_grow_beyond_its_reserved_address_range(image):
-    memory = _Memory(image, ROOM)
+    memory = memory_of(image)
     with pytest.raises(OSError, match="memory"):
         memory.grow(ROOM + PAGE_BYTES)
-    memory.unmap()
 
 
 def test_memory_images_match_plain_copies_after_random_operations(pages, image):
     rng = random.Random(3)
-    memory = _Memory(image, ROOM)
+    memory = memory_of(image)
     copies = []
     for _ in range(3):
         write(memory, rng, 10)
         copies.append((MemoryCopy(memory), held(memory)))
     for copy, wanted in reversed(copies):
         made = copy.image()
-        assert ctypes.string_at(made.address, made.size) == wanted
-    memory.unmap()
+        assert made.content.read(0, made.size) == wanted

@@ -1,6 +1,5 @@
 """Host-allocated memories: no program can read beyond its own memory, in any configuration."""
 
-import ctypes
 import os
 import subprocess
 import sys
@@ -12,11 +11,12 @@ import pytest
 
 from wetware import Limits, Node
 from wetware.process.reasons import Exited, Limit, Trapped
-from wetware.wasm import capi
 from wetware.wasm.engine import Engine, wat_to_wasm
 from wetware.wasm.hostcall import CURRENT_FIBERS
-from wetware.wasm.image_memory import ImageMemories, MemoryImage
-from wetware.wasm.memories import HEADROOM_BYTES, MAX_POOLED_MEMORIES, PAGE_BYTES, Memories, Memory
+from wetware.wasm.image_memory import ImageMemories, ImageMemory, MemoryImage
+from wetware.wasm.memories import HEADROOM_BYTES, MAX_POOLED_MEMORIES, PAGE_BYTES, Memories, ZeroedMemory
+from wetware.wasm.unsafe.engine import MemoryRequest
+from wetware.wasm.unsafe.store import LinkedModule, Linker, Store
 
 WASM_PAGE = 65536
 BEYOND = Trapped("out-of-bounds memory access")
@@ -55,12 +55,43 @@ def inside():
 
 def test_pooled_memories_are_limited_in_number():
     memories = Memories()
-    first = memories.allocate(None, WASM_PAGE, 0, 0)
+    first = memories.allocate(None, MemoryRequest(WASM_PAGE, 0, 0))
     memories.release(first)
-    assert memories.allocate(None, WASM_PAGE, 0, 0) is first
-    for memory in [memories.allocate(None, 2 * WASM_PAGE, 0, 0) for _ in range(MAX_POOLED_MEMORIES + 5)]:
+    assert memories.allocate(None, MemoryRequest(WASM_PAGE, 0, 0)) is first
+    for memory in [
+        memories.allocate(None, MemoryRequest(2 * WASM_PAGE, 0, 0)) for _ in range(MAX_POOLED_MEMORIES + 5)
+    ]:
         memories.release(memory)
     assert sum(map(len, memories._pool.values())) == MAX_POOLED_MEMORIES
+
+
+@pytest.mark.parametrize(
+    "other",
+    [
+        MemoryRequest(WASM_PAGE, 4 << 30, 0),
+        MemoryRequest(WASM_PAGE, 0, 32 << 20),
+        MemoryRequest(WASM_PAGE, 0, 0, True),
+    ],
+)
+def test_pooled_memory_is_not_reused_for_another_reservation_guard_or_kind(other):
+    memories = Memories()
+    first = memories.allocate(None, MemoryRequest(WASM_PAGE, 0, 0))
+    memories.release(first)
+    assert memories.allocate(None, other) is not first
+
+
+@pytest.mark.parametrize("lacking", ["size", "reserved", "guard"])
+def test_engine_refuses_a_memory_that_does_not_meet_its_request(lacking, monkeypatch):
+    allocate = Memories.allocate
+    monkeypatch.setattr(
+        Memories, "allocate", lambda self, _, wanted: allocate(self, None, wanted._replace(**{lacking: 0}))
+    )
+    engine = Engine(worker=True)
+    store = Store(engine)
+    LinkedModule(Linker(engine), engine.compile(wat_to_wasm(b"(module (memory 1))"))).begin_instance(store)
+    assert store.poll()
+    assert "cannot allocate memory: it " in store.finish().message
+    store.close()
 
 
 @pytest.mark.parametrize("isolation", ["shared", "process"])
@@ -94,88 +125,77 @@ def test_out_of_bounds_read_traps_in_ww_run(inside, tmp_path):
     assert [process.returncode for process in ran] == [0] + [134] * len(PLACES), said
 
 
-def test_out_of_bounds_read_traps_with_a_memory_image(tmp_path, monkeypatch):
-    content = os.urandom(32 * WASM_PAGE)
-    (tmp_path / "image").write_bytes(content)
-    image, budget = MemoryImage(tmp_path / "image"), SimpleNamespace(memory_bytes=40 * WASM_PAGE)
+@pytest.mark.parametrize("worker", [False, True], ids=["bounds checks", "guard pages"])
+def test_access_beyond_an_image_memory_traps_also_after_growth_and_reuse(tmp_path, monkeypatch, worker):
+    (tmp_path / "image").write_bytes(os.urandom(32 * WASM_PAGE))
+    image, budget = MemoryImage(tmp_path / "image"), SimpleNamespace(memory_bytes=400 * WASM_PAGE)
     program = SimpleNamespace(image_of=lambda _fiber: image, budget=lambda _memory: budget)
-    fiber = SimpleNamespace(
-        program=program, limits=Limits(), for_host=False, threads=None, charge_memory=lambda _size: True
-    )
+    fiber = SimpleNamespace(program=program, limits=Limits(), for_host=False, threads=None, stacks=None)
+    fiber.image_memory, fiber.charge_memory = None, lambda _size: True
     monkeypatch.setitem(CURRENT_FIBERS, get_ident(), fiber)
-    engine = Engine(memories=ImageMemories())
-    module = engine.compile(
-        wat_to_wasm(
-            b"""(module (memory 32) (func (export "read") (param i32) (result i32)
-              (i32.load8_u (local.get 0))))"""
-        )
-    )
-    store = capi.store_new(engine.address, 0, 0)
-    context = capi.store_context(store)
-    capi.context_set_epoch_deadline(context, 1000)
-    linker, out, trap = capi.linker_new(engine.address), ctypes.c_size_t(), ctypes.c_size_t()
-    capi.raise_if_error(capi.linker_instantiate_pre(linker, module.address, ctypes.addressof(out)))
-    instance, extern = ctypes.create_string_buffer(16), ctypes.create_string_buffer(capi.EXTERN_SIZE)
-    at = ctypes.addressof(instance), ctypes.addressof(extern)
-    capi.raise_if_error(capi.instance_pre_instantiate(out.value, context, at[0], ctypes.addressof(trap)))
-    assert capi.instance_export_get(context, at[0], b"read", 4, at[1])
+    engine = Engine(memories=ImageMemories(), worker=worker)
 
-    def read(place):
-        value = ctypes.create_string_buffer(place.to_bytes(4, "little"), 16)
-        called = ctypes.addressof(value), 1, ctypes.addressof(trap)
-        capi.raise_if_error(capi.func_call_unchecked(context, at[1] + 8, *called))
-        return capi.take_trap(trap.value)[0] if trap.value else value.raw[:1]
+    def traps(grown, place):
+        text = f"""(module (memory 32) (global $at (mut i32) (i32.const {place})) (start $read)
+          (func $read (drop (memory.grow (i32.const {grown}))) (drop (i32.load8_u (global.get $at)))))"""
+        store = Store(engine)
+        LinkedModule(Linker(engine), engine.compile(wat_to_wasm(text.encode()))).begin_instance(store)
+        assert store.poll()
+        failure = store.finish()
+        store.close()
+        return failure is not None and failure.code == 1  # out of bounds
 
-    assert [read(place) for place in (0, len(content) - 1)] == [content[:1], content[-1:]]
-    beyond = 1  # the code of this trap
-    for place in (len(content), 40 * WASM_PAGE, 41 * WASM_PAGE, 1 << 31, (1 << 32) - 1):
-        trap.value = 0
-        assert read(place) == beyond
-    capi.store_delete(store)
-    capi.instance_pre_delete(out.value)
-    capi.linker_delete(linker)
-    module.close()
+    for grown in (0, 1, 300, 0, 2):
+        end = (32 + grown) * WASM_PAGE
+        assert not traps(grown, end - 1)
+        for place in (end, end + WASM_PAGE, 400 * WASM_PAGE, 1 << 31, (1 << 32) - 1):
+            assert traps(grown, place), (grown, place)
     engine.close()
 
 
-def mapped(begin, end):
-    """Return the access permissions between two addresses, in order."""
-    found = []
+def assert_guarded(memory, reserved, guard):
+    """Check that the guards and the reservation are mapped, and that only the memory is accessible."""
+    base, reached = memory.mapping.address, -guard
     for line in Path("/proc/self/maps").read_text().splitlines():
-        place, what = line.split()[:2]
-        start, stop = (int(number, 16) for number in place.split("-"))
-        if start < end and stop > begin:
-            found.append((max(start, begin) - begin, what[:3]))
-    return found
+        place, access = line.split()[:2]
+        start, stop = (int(number, 16) - base for number in place.split("-"))
+        if start <= reached < min(stop, reserved + guard):
+            assert access[:3] == ("rw-" if 0 <= reached < memory.size else "---")
+            assert access[:3] == "---" or (start >= 0 and stop <= memory.size)
+            reached = stop
+    assert reached >= reserved + guard
 
 
 @pytest.mark.parametrize("size", [0, WASM_PAGE, 5 * WASM_PAGE])
 def test_reserved_address_range_is_inaccessible_beyond_the_current_memory_size(size):
     reserved, guard = 4 << 30, 32 << 20
-    memory = Memory(size, reserved, guard)
+    memory = ZeroedMemory(MemoryRequest(size, reserved, guard))
     for _ in range(3):
-        wanted = [(0, "rw-"), (memory.size, "---")] if memory.size else [(0, "---")]
-        assert mapped(memory.address, memory.address + reserved + guard) == wanted
+        assert_guarded(memory, reserved, guard)
         memory.grow(memory.size + 7 * WASM_PAGE)
-    memory.unmap()
+
+
+def test_image_memory_has_guards_on_both_sides(tmp_path):
+    (tmp_path / "image").write_bytes(bytes(32 * WASM_PAGE))
+    request = MemoryRequest(32 * WASM_PAGE, 4 << 30, 32 << 20)
+    assert_guarded(ImageMemory(MemoryImage(tmp_path / "image"), 64 * WASM_PAGE, request), 4 << 30, 32 << 20)
 
 
 @pytest.mark.parametrize("sizes", [[1, HEADROOM_BYTES // WASM_PAGE + 2, 5000], [0, 1, 2, 3], [0, 2000, 2001]])
-def test_memory_keeps_its_content_when_growth_moves_it_to_a_new_address(sizes):
-    memory = Memory(sizes[0] * WASM_PAGE, 0, 0)
+def test_memory_keeps_its_content_and_guards_when_growth_moves_it_to_a_new_address(sizes):
+    memory = ZeroedMemory(MemoryRequest(sizes[0] * WASM_PAGE, 0, 0))
     written = {}
     for pages in sizes:
         memory.grow(pages * WASM_PAGE)
         for at in (memory.size // 2, memory.size - 1):
             if memory.size:
-                assert ctypes.string_at(memory.address + at, 1) in (b"\0", written.get(at))
-                ctypes.memset(memory.address + at, pages % 251 + 1, 1)
+                assert memory.mapping.read(at, 1) in (b"\0", written.get(at))
                 written[at] = bytes([pages % 251 + 1])
-        assert all(ctypes.string_at(memory.address + at, 1) == what for at, what in written.items())
-        assert memory.room >= memory.size
+                memory.mapping.write(at, written[at])
+        assert all(memory.mapping.read(at, 1) == what for at, what in written.items())
+        assert_guarded(memory, memory.mapping.room, PAGE_BYTES)
     with pytest.raises(OSError, match="memory"):
         memory.grow(1 << 60)
-    memory.unmap()
 
 
 @pytest.mark.parametrize("reserved", [0, 4 << 30])
@@ -183,21 +203,21 @@ def test_memory_keeps_its_content_when_growth_moves_it_to_a_new_address(sizes):
 def test_reused_memory_is_reset(pages, reserved):
     """This holds after any writes and growth, including the guard region of unchecked code."""
     size = pages * WASM_PAGE
-    memories = Memories()
+    memories, request = Memories(), MemoryRequest(size, reserved, 0)
     for grown in (0, 1, 700):
-        memory = memories.allocate(None, size, reserved, 0)
-        ctypes.memset(memory.address + size - 3 * PAGE_BYTES, 7, 2 * PAGE_BYTES)
-        ctypes.memset(memory.address, 7, 1)
+        memory = memories.allocate(None, request)
+        memory.mapping.write(size - 3 * PAGE_BYTES, b"\7" * 2 * PAGE_BYTES)
+        memory.mapping.write(0, b"\7")
         memory.grow(size + grown * WASM_PAGE)
-        ctypes.memset(memory.address + memory.size - PAGE_BYTES, 7, PAGE_BYTES)
+        memory.mapping.write(memory.size - PAGE_BYTES, b"\7" * PAGE_BYTES)
         memories.release(memory)
-        again = memories.allocate(None, size, reserved, 0)
+        again = memories.allocate(None, request)
         assert again.size == size
-        assert ctypes.string_at(again.address, size) == bytes(size)
+        assert again.mapping.read(0, size) == bytes(size)
         if reserved:
-            assert mapped(again.address, again.address + reserved) == [(0, "rw-"), (size, "---")]
+            assert_guarded(again, reserved, PAGE_BYTES)
         again.grow(size + WASM_PAGE)
-        assert ctypes.string_at(again.address + size, WASM_PAGE) == bytes(WASM_PAGE)
+        assert again.mapping.read(size, WASM_PAGE) == bytes(WASM_PAGE)
         memories.release(again)
 
 

@@ -1,6 +1,5 @@
 """Host-allocated stacks are pooled, limited in number, and protected by a guard page."""
 
-import ctypes
 import signal
 import subprocess
 import sys
@@ -11,24 +10,18 @@ from wetware.wasm.engine import FIBER_STACK_BYTES, Engine, wat_to_wasm
 from wetware.wasm.stacks import MAX_POOLED_STACKS, Stacks
 
 EMPTY = wat_to_wasm(b'(module (func (export "_start")))')
-out = ctypes.create_string_buffer(24)
-
-
-def new(made):
-    assert made._on_new_stack(0, FIBER_STACK_BYTES, 0, ctypes.addressof(out)) == 0
-    return int.from_bytes(out.raw[:8], "little")
 
 
 def test_stacks_are_reused_and_the_pool_is_bounded():
     made = Stacks(FIBER_STACK_BYTES)
-    first = new(made)
-    ctypes.memset(first - FIBER_STACK_BYTES, 1, FIBER_STACK_BYTES)  # the whole stack is writable
-    made._on_stack_dropped(first)
-    assert new(made) == first
-    others = [new(made) for _ in range(MAX_POOLED_STACKS + 3)]
-    assert len({first, *others}) == MAX_POOLED_STACKS + 4
-    for top in (first, *others):
-        made._on_stack_dropped(top)
+    first = made.new_stack()
+    first.mapping.zero(0, FIBER_STACK_BYTES)  # the whole stack is writable
+    first.release()
+    stacks = [made.new_stack() for _ in range(MAX_POOLED_STACKS + 4)]
+    assert stacks[0].mapping is first.mapping
+    assert len({stack.mapping.address for stack in stacks}) == MAX_POOLED_STACKS + 4
+    for stack in stacks:
+        stack.release()
     assert len(made._pool) == MAX_POOLED_STACKS
     made.free_pooled_allocations()
     assert not made._pool
@@ -43,26 +36,25 @@ async def test_sequential_processes_reuse_stacks():
 
 
 async def test_stack_allocation_failure_ends_only_that_process(monkeypatch):
-    def refuse(*_):
+    def refuse(*_, **__):
         raise OSError(12, "no more maps")
 
     async with Node(runners=1) as node:
-        monkeypatch.setattr(stacks, "map_pages", refuse)
+        monkeypatch.setattr(stacks, "Mapping", refuse)
         process = await node.spawn(EMPTY)
         assert "no more maps" in str(await process.monitor())
         monkeypatch.undo()
         assert await (await node.spawn(EMPTY)).wait() == 0
 
 
-FAULT = f"""
+FAULT = """
 import asyncio, ctypes
 from wetware import Node
-from wetware.wasm.engine import FIBER_STACK_BYTES
 async def main():
     async with Node(command=True, cache=False) as node:
         divides = '(module (func (export "_start") (drop (i32.div_s (i32.const 1) (i32.const 0)))))'
         print(await (await node.spawn(divides.encode())).monitor(), flush=True)
-        ctypes.memset(node._parts[0]._stacks._pool[0] - {FIBER_STACK_BYTES} - 1, 1, 1)
+        ctypes.memset(node._parts[0]._stacks._pool[0].address - 1, 1, 1)
 asyncio.run(main())
 """
 
@@ -75,6 +67,6 @@ def test_invalid_memory_access_in_host_code_causes_a_segfault_instead_of_a_guest
 
 def test_closed_engine_frees_its_stacks():
     engine = Engine()
-    engine._stacks._on_stack_dropped(new(engine._stacks))
+    engine._stacks.new_stack().release()
     engine.close()
     assert not engine._stacks._pool

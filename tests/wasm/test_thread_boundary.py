@@ -3,17 +3,14 @@
 A saved session brings its own interpreter, so these hand-written ones are as trusted as a real one.
 """
 
-import ctypes
 from types import SimpleNamespace
 
 import pytest
 
 from wetware.process.reasons import Exited, Trapped
 from wetware.wasm import threads
-from wetware.wasm.component.linkage import ComponentLinkage, check_component
-from wetware.wasm.component.program import Call
+from wetware.wasm.component.linkage import ComponentLinkage, check_component, check_import_types
 from wetware.wasm.component.reader import read_component
-from wetware.wasm.component.values import WRONG_TYPE_MESSAGE
 from wetware.wasm.engine import Engine, wat_to_wasm
 from wetware.wasm.fiber import BLOCKED, ENDED, Fiber
 from wetware.wasm.image_memory import ImageMemories, MemoryImage
@@ -27,6 +24,9 @@ from wetware.wasm.python.program import PythonProgram
 from wetware.wasm.python.runner import Runner
 from wetware.wasm.streams.inputs import CLOSED_INPUT
 from wetware.wasm.streams.outputs import NULL_OUTPUT
+from wetware.wasm.unsafe.component import Export
+from wetware.wasm.unsafe.engine import MemoryRequest
+from wetware.wasm.value_types import Signature
 
 PAGE = 65536
 PAGES = 32
@@ -74,9 +74,9 @@ def component(main, thread="", declarations="", imports=None):
 
 
 class Program(PythonProgram):
-    def start_next_phase(self, fiber, _phase, instance, _trap, error):
-        fiber.keep = call = Call([], returns=False)
-        return call.begin(fiber.context, instance, [b"go-on"], error)
+    def start_next_phase(self, _fiber, store, _phase):
+        Export(["go-on"], Signature()).begin(store)
+        return True
 
 
 @pytest.fixture(
@@ -93,7 +93,7 @@ def linkage(request):
 def start(linkage, tmp_path):
     """Run an interpreter until it ends or blocks, and return its fiber."""
     (tmp_path / "image").write_bytes(bytes(PAGES * PAGE))
-    memories, maps, fibers = linkage.engine.memories, MEMORY_MAP_BUDGET.used, []
+    memories, maps, fibers = linkage.engine._allocators.memories, MEMORY_MAP_BUDGET.used, []
     scheduler = SimpleNamespace(
         clock=SimpleNamespace(wake_at=lambda *_: None),
         loop_thread=SimpleNamespace(run_callbacks=lambda _: False),
@@ -118,7 +118,7 @@ def start(linkage, tmp_path):
     yield run
     for fiber in fibers:
         fiber.close(Exited(0))
-    assert (memories._live_memories, MEMORY_MAP_BUDGET.used) == ({}, maps), "a thread outlived its process"
+    assert (memories, MEMORY_MAP_BUDGET.used) == ({}, maps), "a thread outlived its process"
 
 
 def require(condition):
@@ -138,7 +138,7 @@ def test_memory_size_seen_by_a_guest_thread_never_exceeds_the_real_size(start):
     fiber = start(main, thread + FOREVER)
     assert fiber.reason is None
     assert fiber.threads.memory.size == (PAGES + 3) * PAGE
-    assert sorted(fiber.program.engine.memories._known_sizes.values()) == [
+    assert sorted(each.size for each in fiber.program.engine._allocators.memories.values()) == [
         (PAGES + 2) * PAGE,
         (PAGES + 3) * PAGE,
     ]
@@ -161,11 +161,20 @@ def test_each_thread_has_its_own_exception_heap_outside_the_shared_memory(start)
         (try_table (catch_all_ref 0) (throw $tag (i32.const -1))) (unreachable)))"""
     fiber = start(f"{throw} {RUN_THREAD} {WAIT}", throw + FOREVER, "(tag $tag (param i32))")
     assert fiber.reason is None
-    shared = fiber.threads.memory
-    others = [each for each in fiber.program.engine.memories._live_memories.values() if each is not shared]
-    assert len({each.address for each in others}) == 2  # one heap for each store
-    assert all(each.size and each.owner is fiber for each in others)
-    assert not any(ctypes.string_at(shared.address, shared.size))
+    shared = fiber.image_memory
+    others = [
+        each.memory
+        for each in fiber.program.engine._allocators.memories.values()
+        if each.memory is not shared
+    ]
+    assert len({each.mapping.address for each in others}) == 2  # one heap for each store
+    assert all(each.size and each.owner is fiber and each.request.is_heap for each in others)
+    assert not any(shared.mapping.read(0, shared.size))
+
+
+def test_exception_heap_is_never_the_shared_memory_whatever_its_size():
+    assert ImageMemories().is_main_memory(MemoryRequest(PAGES * PAGE, 0, 0))
+    assert not ImageMemories().is_main_memory(MemoryRequest(PAGES * PAGE, 0, 0, is_heap=True))
 
 
 def test_thread_cannot_start_if_the_module_has_a_second_large_memory(start):
@@ -213,9 +222,9 @@ def test_asking_threads_to_yield_never_writes_outside_the_guest_memory(start, ad
     spawn = f"(call $spawn (i32.const 1) (i32.const 1) {' '.join(f'(i32.const {n})' for n in addresses)})"
     fiber = start(f"(i32.store (i32.const 4) (i32.const {PAGES * PAGE})) (drop {spawn}) {WAIT}", FOREVER)
     memory = fiber.threads.memory
-    before = ctypes.string_at(memory.address, memory.size)
+    before = memory.read(0, memory.size)
     fiber.threads.request_yield()  # the pages behind the memory are inaccessible, so a write would crash
-    assert ctypes.string_at(memory.address, memory.size) == before
+    assert memory.read(0, memory.size) == before
 
 
 def test_resource_handle_can_be_used_from_another_thread(start):
@@ -248,8 +257,16 @@ def test_forged_mistyped_or_closed_handle_ends_the_process(start, misuse):
         (("inputs", "u32", ""), "(call $wrong (i32.const 1))"),
     ],
 )
-def test_calling_a_host_function_imported_with_the_wrong_type_ends_the_process(start, declared, call):
-    assert start(call, imports={"wrong": ("ww:guest/host", *declared)}).reason == Trapped(WRONG_TYPE_MESSAGE)
+def test_host_function_imported_with_the_wrong_type_is_refused_and_would_only_trap(
+    start, linkage, declared, call
+):
+    imports = {"wrong": ("ww:guest/host", *declared)}
+    compiled = linkage.engine.compile_component(component(call, imports=imports))
+    (problem,) = check_import_types(linkage.engine, compiled)
+    assert f"ww:guest/host.{declared[0]} with the wrong type" in str(problem)
+    assert start(call, imports=imports).reason == Trapped(
+        "the component passed a value of the wrong type to its host"
+    )
 
 
 def test_deadlock_ends_the_process(start):

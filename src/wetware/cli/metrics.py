@@ -69,9 +69,9 @@ class _Scrape(Collector):
         self._metrics = metrics
 
     def collect(self) -> Iterator[Family]:
-        from wetware.wasm import capi
+        from wetware.wasm.engine import WASMTIME_VERSION
 
-        versions = {"version": __version__, "engine": f"wasmtime {capi.VERSION}"}
+        versions = {"version": __version__, "engine": f"wasmtime {WASMTIME_VERSION}"}
         yield InfoMetricFamily("wetware", "The versions of this node.", versions)
         yield from map(_metric_family, self._metrics)
 

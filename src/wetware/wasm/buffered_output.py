@@ -16,8 +16,7 @@ Invariants:
 from __future__ import annotations
 
 import contextlib
-import ctypes
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from wetware.wasm.loading.output_buffering import (
     BUFFER_BYTES,
@@ -31,8 +30,11 @@ if TYPE_CHECKING:
 
     from wetware.wasm.caller import Caller
     from wetware.wasm.streams.outputs import Output
+    from wetware.wasm.unsafe.memory import Region
 
 __all__ = ["BufferedGuestOutput", "OutputWatcher"]
+
+_ZERO_WORD: Final = bytes(4)
 
 
 class OutputWatcher(Protocol):
@@ -51,7 +53,7 @@ class BufferedGuestOutput:
 
     Args:
         caller: The process.
-        address: The address of that memory, which never moves.
+        memory, offset: That memory, and the buffer's offset in it.
         watch: The watcher that flushes the buffer while the process runs. None if the process is preempted at
             the end of each time slice.
 
@@ -60,21 +62,22 @@ class BufferedGuestOutput:
     """
 
     __slots__ = (
-        "_address",
         "_caller",
         "_closed",
         "_flushed_bytes",
-        "_header",
         "_last_seen_bytes",
         "_lock",
+        "_memory",
+        "_offset",
         "_watch",
         "lost",
     )
 
-    def __init__(self, caller: Caller, address: int, watch: OutputWatcher | None = None) -> None:
+    def __init__(
+        self, caller: Caller, memory: Region, offset: int, watch: OutputWatcher | None = None
+    ) -> None:
         self._caller = caller
-        self._address = address
-        self._header = (ctypes.c_uint32 * (CONTENT_OFFSET // 4)).from_address(address)
+        self._memory, self._offset = memory, offset
         self._watch = watch
         self._lock: contextlib.AbstractContextManager[Any] = contextlib.nullcontext()
         if watch is not None:
@@ -88,7 +91,7 @@ class BufferedGuestOutput:
     def allow_buffering(self, descriptor: int, output: Output) -> None:
         """Allow the guest to buffer further writes to a stream. Call this after the host accepts a write."""
         if hasattr(output, "write_all") and self.lost is None and self._is_below_output_limit():
-            self._header[BUFFERED_STREAMS_MASK_OFFSET // 4] = 1 << descriptor
+            self._memory.write_u32(self._offset + BUFFERED_STREAMS_MASK_OFFSET, 1 << descriptor)
             if self._watch is not None:
                 self._watch.start_watching(self)
 
@@ -99,14 +102,18 @@ class BufferedGuestOutput:
 
     def disable_buffering(self) -> None:
         """Make the guest stop buffering its output until the next call of `allow_buffering`."""
-        self._header[BUFFERED_STREAMS_MASK_OFFSET // 4] = 0
+        self._memory.write(self._offset + BUFFERED_STREAMS_MASK_OFFSET, _ZERO_WORD)
 
     def flush(self) -> None:
         """Write the buffered output, and empty the buffer. The process must be in a host call."""
-        if self._header[0]:
+        if self._memory.read(self._offset, 4) != _ZERO_WORD:
             with self._lock:
-                self._write(min(self._header[0], BUFFER_BYTES))
-                self._header[0] = self._flushed_bytes = 0
+                self._write(self._buffered_bytes())
+                self._memory.write(self._offset, _ZERO_WORD)
+                self._flushed_bytes = 0
+
+    def _buffered_bytes(self) -> int:
+        return min(self._memory.read_u32(self._offset), BUFFER_BYTES)
 
     def forward_buffered_bytes(self) -> None:
         """Write the buffered bytes to their stream, but do not empty the buffer.
@@ -114,9 +121,9 @@ class BufferedGuestOutput:
         The guest may have been preempted in the middle of a write. When it resumes, it appends at the
         buffer's previous end, so the buffer must not be emptied.
         """
-        if self._header[0] > self._flushed_bytes:
+        if self._buffered_bytes() > self._flushed_bytes:
             with self._lock:
-                size = min(self._header[0], BUFFER_BYTES)
+                size = self._buffered_bytes()
                 self._write(size)
                 self._flushed_bytes = size
 
@@ -141,7 +148,7 @@ class BufferedGuestOutput:
                 return False
             if last:
                 self.disable_buffering()
-            size, seen = min(self._header[0], BUFFER_BYTES), self._last_seen_bytes
+            size, seen = self._buffered_bytes(), self._last_seen_bytes
             self._last_seen_bytes = size
             if size == seen and size > self._flushed_bytes:
                 self._write(size)
@@ -150,8 +157,8 @@ class BufferedGuestOutput:
             return size != seen
 
     def _write(self, size: int) -> None:
-        header, begin = self._header, self._flushed_bytes
-        output: Any = self._caller.outputs.get(header[STREAM_OFFSET // 4])
+        memory, begin = self._memory, self._flushed_bytes
+        output: Any = self._caller.outputs.get(memory.read_u32(self._offset + STREAM_OFFSET))
         if size <= begin or not hasattr(output, "write_all"):
             return
         if (
@@ -161,7 +168,7 @@ class BufferedGuestOutput:
             return  # the buffer may hold a wrong result, and the process is about to be ended
         self._caller.output_used += size - begin
         try:
-            output.write_all(ctypes.string_at(self._address + CONTENT_OFFSET + begin, size - begin))
+            output.write_all(memory.read(self._offset + CONTENT_OFFSET + begin, size - begin))
             if not (output.writable(self._caller) and self._is_below_output_limit()):
                 self.disable_buffering()
         except OSError as error:

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
 
     from wetware.process.reasons import ExitReason
     from wetware.wasm.buffered_output import BufferedGuestOutput
+    from wetware.wasm.image_memory import ImageMemory
     from wetware.wasm.limits import Limits
     from wetware.wasm.program import Program
     from wetware.wasm.stacks import StackUsage
@@ -22,6 +23,7 @@ if TYPE_CHECKING:
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output
     from wetware.wasm.threads import Threads
+    from wetware.wasm.unsafe.memory import Region
     from wetware.wasm.wasi.setup import WasiSetup
     from wetware.wasm.wasi2.network import Network
 
@@ -66,9 +68,9 @@ class Caller(Waker, Protocol):
     """The process that called a host function.
 
     Attributes:
-        block, continuation: The addresses of the native block, and of the continuation in it (`hostcall.py`).
-        attempt, arguments, results: The pending host call, its arguments, and the address of its result.
-        base, size: The address and byte size of the guest's memory, valid during a host call.
+        attempt, arguments: The pending host call, and its arguments.
+        memory: The memory of a core module; empty before its first host call.
+        image_memory: The memory of a Python process, which starts from an image; otherwise None.
         program: The program that the process runs.
         cpu_ns: The CPU time charged to the process, in nanoseconds.
         inputs, outputs: The process's streams, by descriptor.
@@ -89,19 +91,16 @@ class Caller(Waker, Protocol):
         interrupt: Interrupts the guest's computation; None unless the guest has enabled interrupts.
         handles: A component's resource table.
         threads: The scheduler of a Python process's threads; None until it creates one or waits for a lock.
-        keep: State that the program stores for this process, such as linkers or a call's arguments.
+        keep: State that the program stores for this process, such as its router.
         for_host: Whether memory that the engine allocates now belongs to the host, and so is not counted.
         memory_bytes, max_memory: The total size of the process's memories and the maximum size, in bytes.
         refused_memory: Whether a request for more memory was refused.
     """
 
-    block: int
-    continuation: int
     attempt: Any
     arguments: tuple[Any, ...]
-    results: int
-    base: int
-    size: int
+    memory: Region
+    image_memory: ImageMemory | None
     program: Program
     cpu_ns: int
     inputs: dict[int, Input]
@@ -145,8 +144,8 @@ class Caller(Waker, Protocol):
     def open_channel(self, descriptor: int) -> bool:
         """If `descriptor` is the channel to the host and is not connected yet, connect it and return True."""
 
-    def mark_pending(self) -> None:
-        """Mark the host call that was just recorded as pending."""
+    def end_if_memory_is_corrupt(self) -> None:
+        """Raise `EndOfProcess` if the guest has used the null pointer from a failed allocation."""
 
     def complete_call(self, errno: int) -> None:
         """Complete the pending host call with an errno."""
@@ -181,16 +180,11 @@ class Guest(Caller, Protocol):
     """The interface that a `Program` uses to set up a process's wasmtime store.
 
     Attributes:
-        context: The store's context, for wasmtime calls.
-        future: The call that is being polled; 0 while the process is idle between calls.
         stacks: The process's native stacks, if they are large enough to be counted.
+        unchanged: The bytes of its memory image that are still shared with other processes.
         application: The application to serve (`guest/runner/guest.wit`); empty for an ordinary run.
     """
 
-    context: int
-    future: int
     stacks: StackUsage | None
+    unchanged: int
     application: str
-
-    def call(self, name: bytes) -> int:
-        """Start calling an export that has no parameters or results, and return the call's future."""

@@ -16,29 +16,38 @@ Invariants:
 4. Traps are detected by explicit checks in the compiled code, not by signals. Signal handlers are
    process-wide, so if the host later installed its own (`faulthandler`, a crash reporter), a guest's division
    by zero would crash the node.
-5. An engine outlives its stores, and callbacks outlive the engine.
 """
 
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import os
 import sys
 from collections import deque
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LocalError
-from wetware.wasm import capi
 from wetware.wasm.memories import Memories
 from wetware.wasm.stacks import Stacks
+from wetware.wasm.unsafe.engine import (
+    WASMTIME_VERSION,
+    Component,
+    EngineSettings,
+    Module,
+    NativeEngine,
+    RejectedCodeError,
+    parse_text_format,
+)
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Iterator
+
+    from wetware.wasm.unsafe.store import Store
 
 
 __all__ = [
+    "WASMTIME_VERSION",
     "Component",
     "Engine",
     "InvalidModuleError",
@@ -104,47 +113,15 @@ def describe_target_machine() -> str:
     return f"{sys.platform} {platform.machine()} {platform.processor()}"
 
 
-class Module:
-    """A compiled core module. Its owner frees it with `close`."""
-
-    __slots__ = ("address",)
-
-    def __init__(self, address: int) -> None:
-        self.address = address
-
-    def close(self) -> None:
-        if self.address:
-            capi.module_delete(self.address)
-            self.address = 0
-
-    def serialize(self) -> bytes:
-        """Return the native code, for the disk cache."""
-        vector = capi.ByteVec()
-        capi.raise_if_error(capi.module_serialize(self.address, ctypes.addressof(vector)))
-        return vector.take()
+@contextlib.contextmanager
+def _reporting_rejection() -> Iterator[None]:
+    try:
+        yield
+    except RejectedCodeError as error:
+        raise InvalidModuleError(compiler_message(str(error))) from None
 
 
-class Component:
-    """A compiled component. Its owner frees it with `close`."""
-
-    __slots__ = ("address",)
-
-    def __init__(self, address: int) -> None:
-        self.address = address
-
-    def close(self) -> None:
-        if self.address:
-            capi.component_delete(self.address)
-            self.address = 0
-
-    def serialize(self) -> bytes:
-        """Return the native code, for the disk cache."""
-        vector = capi.ByteVec()
-        capi.raise_if_error(capi.component_serialize(self.address, ctypes.addressof(vector)))
-        return vector.take()
-
-
-class Engine:
+class Engine(NativeEngine):
     """A wasmtime engine with the `NODE`, `WORKER` or `COMMAND` configuration.
 
     See invariant 1 in the module docstring.
@@ -160,12 +137,11 @@ class Engine:
         threads: Whether the engine may start threads for compilation.
 
     Attributes:
-        address: The engine's handle in wasmtime's C API.
         target: The machine that the engine compiles for.
     """
 
     __slots__ = (
-        *("_deferred_stores", "_companions", "_stacks", "address", "command", "interpreted"),
+        *("_deferred_stores", "_companions", "_stacks", "command", "interpreted"),
         *("memories", "target", "threads", "worker"),
     )
 
@@ -179,43 +155,26 @@ class Engine:
         memories: Memories | None = None,
         threads: bool = True,
     ) -> None:
-        config = capi.config_new()
         self.interpreted = interpreted
         self.command = command
         self.worker = worker
         self.threads = threads
-        self.memories: Any = memories or Memories()
+        self.memories = memories or Memories()
         self._companions: tuple[Engine, ...] = ()
-        self._deferred_stores: deque[tuple[int, object]] = deque()
+        self._deferred_stores: deque[Store] = deque()
         self.target = PORTABLE_TARGET if interpreted else describe_target_machine()
-        if interpreted:
-            capi.raise_if_error(capi.config_target(config, PORTABLE_TARGET.encode()))
-        if portable:
-            machine = os.uname().machine
-            capi.raise_if_error(capi.config_target(config, f"{machine}-unknown-linux-gnu".encode()))
-            for feature in PROCESSOR_FEATURES[machine]:
-                capi.config_processor_feature(config, feature.encode())
-        if not worker:
-            capi.config_epoch_interruption(config, True)
-        if not (worker or command):
-            capi.config_signals_based_traps(config, False)
-            capi.config_memory_reservation(config, 0)
-            capi.config_memory_guard_size(config, 0)
-        python = memories is not None
-        stack_bytes = PYTHON_STACK_BYTES + MIB if python else FIBER_STACK_BYTES
-        capi.config_max_wasm_stack(config, PYTHON_STACK_BYTES if python else MAX_WASM_STACK_BYTES)
-        capi.config_async_stack_size(config, stack_bytes)
-        self._stacks = Stacks(stack_bytes)
-        capi.config_stack_creator(config, self._stacks.address)
-        if not threads:
-            capi.config_parallel_compilation(config, False)
-        capi.config_wasm_threads(config, False)
-        capi.config_wasm_gc(config, False)  # the GC heap would escape every memory limit
-        # Processes run concurrently on separate fibers; there is no concurrency inside a store.
-        # With this option on, every host call that borrows two resources (splice, link) would fail.
-        capi.config_concurrency_support(config, False)
-        capi.config_memory_creator(config, self.memories.address)
-        self.address = capi.engine_new(config)
+        python, machine = memories is not None, os.uname().machine
+        settings = EngineSettings(
+            target=f"{machine}-unknown-linux-gnu" if portable else PORTABLE_TARGET if interpreted else "",
+            features=PROCESSOR_FEATURES[machine] if portable else (),
+            epochs=not worker,
+            bounds_checks=not (worker or command),
+            wasm_stack_bytes=PYTHON_STACK_BYTES if python else MAX_WASM_STACK_BYTES,
+            stack_bytes=PYTHON_STACK_BYTES + MIB if python else FIBER_STACK_BYTES,
+            threads=threads,
+        )
+        self._stacks = Stacks(settings.stack_bytes)
+        super().__init__(settings, self.memories.new_memory, self._stacks.new_stack)
 
     def create_companion_engine(self, memories: Memories, *, command: bool = False) -> Engine:
         """Create a second engine (a "companion") that is tied to this one, but has its own memory allocator.
@@ -241,73 +200,45 @@ class Engine:
         for other in self._companions:
             other.close()
         self._delete_deferred_stores()
-        if self.address:
-            capi.engine_delete(self.address)
-            self.address = 0
-            self._free_pools()
+        super().close()
+        self._free_pools()
 
     def compile(self, wasm: bytes) -> Module:
         """Compile a core module on this thread. The largest modules take minutes and gigabytes."""
-        out = ctypes.c_size_t()
-        error = capi.module_new(self.address, wasm, len(wasm), ctypes.addressof(out))
-        if error:
-            raise InvalidModuleError(compiler_message(capi.take_error_message(error)))
-        return Module(out.value)
+        with _reporting_rejection():
+            return Module.compile(self, wasm)
 
     def load(self, path: str | os.PathLike[str]) -> Module:
         """Map native code produced by `Module.serialize`.
 
         The file must be trusted: its code runs with the full privileges of this process.
         """
-        return Module(self._map_or_copy_code(path, capi.module_deserialize_file, capi.module_deserialize))
+        with _reporting_rejection():
+            return Module.load(self, path)
 
     def compile_component(self, wasm: bytes) -> Component:
         """Like `compile`, for a component."""
-        out = ctypes.c_size_t()
-        error = capi.component_new(self.address, wasm, len(wasm), ctypes.addressof(out))
-        if error:
-            raise InvalidModuleError(compiler_message(capi.take_error_message(error)))
-        return Component(out.value)
+        with _reporting_rejection():
+            return Component.compile(self, wasm)
 
     def load_component(self, path: str | os.PathLike[str]) -> Component:
         """Like `load`, for native code produced by `Component.serialize`."""
-        return Component(
-            self._map_or_copy_code(path, capi.component_deserialize_file, capi.component_deserialize)
-        )
+        with _reporting_rejection():
+            return Component.load(self, path)
 
-    def _map_or_copy_code(
-        self, path: str | os.PathLike[str], map_: Callable[..., int], copy: Callable[..., int]
-    ) -> int:
-        """Memory-map native code from a file.
-
-        If mapping fails, for example on a `noexec` file system, copy the code instead.
-        """
-        out = ctypes.c_size_t()
-        error = map_(self.address, os.fsencode(path), ctypes.addressof(out))
-        if error:
-            capi.take_error_message(error)
-            content = Path(path).read_bytes()
-            error = copy(self.address, content, len(content), ctypes.addressof(out))
-        if error:
-            raise InvalidModuleError(compiler_message(capi.take_error_message(error)))
-        return out.value
-
-    def defer_store_deletion(self, store: int, held: object) -> None:
-        """Defer the deletion of a wasmtime store until `reclaim_memories` is called.
-
-        `held` is an object that the store refers to. That object is kept alive until the store is deleted.
-        """
-        self._deferred_stores.append((store, held))
+    def defer_store_deletion(self, store: Store) -> None:
+        """Defer the deletion of a wasmtime store until `reclaim_memories` is called."""
+        self._deferred_stores.append(store)
         if len(self._deferred_stores) > MAX_DEFERRED_STORES:
             self._delete_deferred_stores()
 
     def _delete_deferred_stores(self) -> None:
         while self._deferred_stores:
             try:
-                store, _held = self._deferred_stores.popleft()
+                store = self._deferred_stores.popleft()
             except IndexError:  # another thread was faster
                 return
-            capi.store_delete(store)
+            store.close()
 
     def reclaim_memories(self) -> None:
         """Delete the stores of ended interpreters, and reset their memories for reuse."""
@@ -328,18 +259,17 @@ class Engine:
 
     def tick(self) -> None:
         """Advance the epoch, so that running fibers yield at their next loop iteration or function call."""
-        capi.engine_increment_epoch(self.address)
+        self.increment_epoch()
         for other in self._companions:
-            capi.engine_increment_epoch(other.address)
+            other.increment_epoch()
 
 
 def wat_to_wasm(text: bytes) -> bytes:
     """Convert a module from the text format (`.wat`) to the binary format."""
-    vector = capi.ByteVec()
-    error = capi.wat2wasm(text, len(text), ctypes.addressof(vector))
-    if error:
-        raise InvalidModuleError(capi.take_error_message(error).strip())
-    return vector.take()
+    try:
+        return parse_text_format(text)
+    except RejectedCodeError as error:
+        raise InvalidModuleError(str(error).strip()) from None
 
 
 def compile_for_pulley(wasm: bytes) -> bytes:

@@ -9,31 +9,28 @@ Invariants:
    released only if the call would block.
 3. Once `ending` is set, no further attempt is made, so no more host calls take effect.
 4. Only what the program imports is set up: wasmtime's WASI state exists only for its native functions.
-5. The native block holds every out-pointer for the lifetime of the store.
-6. A Python process with threads has a store for each, and `threads.py` polls them instead of
+5. A Python process with threads has a store for each, and `threads.py` polls them instead of
    `run_time_slice`.
 """
 
 from __future__ import annotations
 
-import ctypes
-import struct
 import time
 from threading import get_ident
 from typing import TYPE_CHECKING, Any, Final, Literal, Protocol
 
 from wetware.process.reasons import Exited, ExitReason, Limit, Trapped
-from wetware.wasm import capi
 from wetware.wasm.buffered_output import BufferedGuestOutput, OutputWatcher
 from wetware.wasm.fiber_streams import FiberStreams
-from wetware.wasm.hostcall import CURRENT_FIBERS, PENDING, MemoryFaultError
+from wetware.wasm.hostcall import CURRENT_FIBERS
 from wetware.wasm.limits import Limits
 from wetware.wasm.slices import BLOCKED, ENDED, SLICE_EXPIRED
 from wetware.wasm.threads import Threads
-from wetware.wasm.traps import trap_reason
+from wetware.wasm.traps import EndOfProcess, trap_reason
+from wetware.wasm.unsafe.memory import MemoryFaultError, Region
+from wetware.wasm.unsafe.store import Store
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.descriptor_router import ROUTED_FUNCTIONS
-from wetware.wasm.wasi.functions import EndOfProcess
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -41,6 +38,7 @@ if TYPE_CHECKING:
     from wetware.base.deadline import Deadline
     from wetware.process.budget import Budgets
     from wetware.wasm.caller import IdleCallback
+    from wetware.wasm.image_memory import ImageMemory
     from wetware.wasm.preemption import Clock
     from wetware.wasm.program import Program
     from wetware.wasm.stacks import StackUsage
@@ -58,20 +56,7 @@ DIRTY_PAGE_COUNT_INTERVAL_NS: Final = 50_000_000
 SLICE_NS: Final = 5_000_000
 """How long a fiber that keeps making host calls may run before another fiber gets a turn."""
 
-# Offsets in the native block, which holds out-pointers and the continuation of a host call.
-_TRAP_OFFSET: Final = 0
-_ERROR_OFFSET: Final = 8
-_INSTANCE_OFFSET: Final = 16
-_EXTERN_OFFSET: Final = 32
-_CALL_DONE_FLAG_OFFSET: Final = 64
-_CONTINUATION_OFFSET: Final = 72
-_MEMORY_OFFSET: Final = 96  # where host calls cache the memory export
-_WASM_VALUE_OFFSET: Final = 128
-_NATIVE_STATE_BYTES: Final = 160
-_Block = ctypes.c_uint8 * _NATIVE_STATE_BYTES
-
-_ADDRESS_STRUCT: Final = struct.Struct("<Q")
-_PACKED_RESULT_BY_ERRNO: Final = [struct.pack("<B7xi", capi.KIND_I32, errno) for errno in range(80)]
+_NO_MEMORY: Final = Region()
 
 State = Literal["new", "ready", "running", "waiting", "parked", "ended"]
 
@@ -118,13 +103,30 @@ class Fiber(FiberStreams):
     """
 
     __slots__ = (
-        *("_loop_thread", "_native", "_phase", "_scheduler", "_slice_start", "arguments", "armed", "attempt"),
-        *("base", "block", "budgets", "called_from_runner", "clock_base", "committed", "context"),
-        *("continuation", "counted", "cpu_ns", "deadline", "ending", "expires", "for_host", "future"),
-        *("gathered", "handles", "host_ns", "interrupt", "keep", "limits", "max_memory", "memory_bytes"),
-        *("moving_to_loop", "network", "ns_per_response", "on_rest", "output_used", "output_watch", "over"),
-        *("owner", "program", "reason", "recount_at", "refused_memory", "reserved", "results"),
-        *("short_slices", "short_writes", "size", "stacks", "state", "suspended", "threads", "unchanged"),
+        *("_loop_thread", "_phase", "_scheduler", "_slice_start", "arguments", "armed", "attempt", "budgets"),
+        *(
+            "called_from_runner",
+            "clock_base",
+            "committed",
+            "counted",
+            "cpu_ns",
+            "deadline",
+            "ending",
+            "expires",
+        ),
+        *("for_host", "gathered", "handles", "host_ns", "image_memory", "interrupt", "keep", "limits"),
+        *("max_memory", "memory", "memory_bytes", "moving_to_loop", "network", "ns_per_response", "on_rest"),
+        *(
+            "output_used",
+            "output_watch",
+            "over",
+            "owner",
+            "program",
+            "reason",
+            "recount_at",
+            "refused_memory",
+        ),
+        *("reserved", "short_slices", "short_writes", "stacks", "state", "suspended", "threads", "unchanged"),
         *("waiting_for", "wanted", "wasi", "woken", "yield_now"),
     )
 
@@ -164,8 +166,8 @@ class Fiber(FiberStreams):
         self.waiting_for: list[tuple[int, int, int]] | None = None
         self.attempt: Any = None  # the pending host call
         self.arguments: tuple[Any, ...] = ()
-        self.results = 0
-        self.base = 0
+        self.memory = _NO_MEMORY
+        self.image_memory: ImageMemory | None = None
         self.output_used = 0
         self.cpu_ns = program.spent_ns  # without the current slice
         self._slice_start: tuple[int, int] | None = None  # the polling thread's CPU clock, and its reading
@@ -182,10 +184,8 @@ class Fiber(FiberStreams):
         self.budgets: Budgets = ()
         self.reserved = 0
         self.clock_base = 0
-        self.future = 0
         self._phase = 0
-        self.size = 0
-        self.keep: Any = None  # the program's per-process state: linkers, or a call's arguments
+        self.keep: Any = None  # the program's per-process state
         self.handles: Any = None  # a component's resource table
         self.network: Network | None = None  # the network that the guest's sockets reach
         self.gathered: BufferedGuestOutput | None = None
@@ -211,6 +211,11 @@ class Fiber(FiberStreams):
     @property
     def has_files(self) -> bool:
         return self.wasi is not None and bool(self.wasi.directories)
+
+    @property
+    def size(self) -> int:
+        """The size of a core module's memory, for `ResourceCounters`."""
+        return self.memory.size
 
     @property
     def memory_map_count(self) -> int:
@@ -271,64 +276,46 @@ class Fiber(FiberStreams):
             self.threads = Threads(self, self._scheduler.clock.wake_at)
         return self.threads
 
-    def mark_pending(self) -> None:
-        """Mark the host call that was just recorded as pending."""
-        self._native[_CALL_DONE_FLAG_OFFSET] = 0
+    def end_if_memory_is_corrupt(self) -> None:
+        """Raise `EndOfProcess` if the guest has used the null pointer from a failed allocation."""
+        if (reason := self.program.memory_corruption_reason(self)) is not None:
+            raise EndOfProcess(reason)
 
     def complete_call(self, errno: int) -> None:
         """Complete the pending host call with an errno. The next poll resumes the guest."""
         self.attempt = self.waiting_for = None
-        if self.results:
-            ctypes.memmove(self.results, _PACKED_RESULT_BY_ERRNO[errno], 12)
-        self._native[_CALL_DONE_FLAG_OFFSET] = 1
+        assert self.store is not None
+        self.store.complete_host_call(errno)
 
     def count_short_write(self) -> None:
         """Count a short write. After several short writes, the guest starts buffering its output."""
         self.short_writes += 1
         if self.short_writes == SHORT_WRITES_BEFORE_BUFFERING and self.program.gathers:
+            assert self.store is not None
             self.for_host = True  # or the output buffer would count against the guest's limit
-            address = self.program.start_output_buffering(
-                self, self.block + _INSTANCE_OFFSET, self.block + _WASM_VALUE_OFFSET
-            )
+            buffer = self.program.start_output_buffering(self, self.store)
             self.for_host = False
-            if address:
-                self.gathered = BufferedGuestOutput(self, address, self.output_watch)
+            if buffer is not None:
+                self.gathered = BufferedGuestOutput(self, *buffer, self.output_watch)
 
     # --- lifecycle ---
-    def new_store(self, table_cap: int) -> None:
-        """Create the wasmtime store and the host's native state. `table_cap` limits each table's size."""
-        program = self.program
-        self._native = native = _Block()
-        self.block = block = ctypes.addressof(native)
-        self.continuation = block + _CONTINUATION_OFFSET
-        _ADDRESS_STRUCT.pack_into(native, _CONTINUATION_OFFSET, PENDING)
-        _ADDRESS_STRUCT.pack_into(native, _CONTINUATION_OFFSET + 8, block + _CALL_DONE_FLAG_OFFSET)
-        self.store = store = capi.store_new(program.engine.address, 0, 0)
-        self.context = context = capi.store_context(store)
-        # Without this, the engine would trap the guest at the epoch deadline instead of ending its slice.
-        capi.context_set_epoch_deadline(context, 1)
-        capi.context_epoch_yield_and_update(context, 1)
-        capi.store_limiter(store, -1, table_cap, *program.counts)  # `charge_memory` limits memories
+    def new_store(self, table_cap: int) -> Store:
+        """Create the wasmtime store. `table_cap` limits each table's size."""
+        self.store = store = Store(self.program.engine, table_cap, self.program.counts)
+        return store
 
-    def instance_and_error_addresses(self) -> tuple[int, int]:
-        """Return the addresses at which wasmtime writes the new instance and the future's error."""
-        return self.block + _INSTANCE_OFFSET, self.block + _ERROR_OFFSET
-
-    def _create_store_and_instantiate(self) -> None:
+    def _create_store_and_instantiate(self) -> Store:
         program = self.program
         budget = program.budget(self.limits.memory)
         self.max_memory = budget.memory_bytes
         table_cap = budget.table_elements
         if program.uses_descriptor_router(self):
             table_cap = max(table_cap, len(ROUTED_FUNCTIONS))  # its trampolines have a table of their own
-        self.new_store(table_cap)
-        block = self.block
+        store = self.new_store(table_cap)
         if self.wasi is not None:
             self.clock_base = time.monotonic_ns()
-        program.prepare(self)
-        self.future = program.begin_instance(
-            self, block + _INSTANCE_OFFSET, block + _TRAP_OFFSET, block + _ERROR_OFFSET
-        )
+        program.begin_instance(self, store)
+        return store
 
     def run_time_slice(self) -> int:
         """Run the process, and return why it stopped: `ENDED`, `SLICE_EXPIRED` or `BLOCKED` (must wait)."""
@@ -338,13 +325,14 @@ class Fiber(FiberStreams):
         self._slice_start = time.pthread_getcpuclockid(thread), begun
         CURRENT_FIBERS[thread] = self  # the engine's callbacks have no other way to find their process
         try:
-            if not self.store:
-                self._create_store_and_instantiate()
-            elif self.interrupt is not None and self.future:  # an idle guest is about to read that input
+            store = self.store
+            if store is None:
+                store = self._create_store_and_instantiate()
+            elif self.interrupt is not None and store.is_calling:  # an idle guest is about to read that input
                 self.interrupt_if_requested()
             if self.attempt is not None:
                 # The epoch may have advanced while the guest waited, which would end this slice at its start.
-                capi.context_set_epoch_deadline(self.context, 1)
+                store.renew_time_slice()
             threads = self.threads
             if threads is not None:
                 return threads.run_time_slice(until)
@@ -358,9 +346,6 @@ class Fiber(FiberStreams):
                         errno = attempt(self, *self.arguments)
                     except MemoryFaultError:
                         errno = abi.EFAULT
-                    except EndOfProcess as end:
-                        self.reason = end.reason
-                        return ENDED
                     if errno is None:
                         if self.threads is not None:  # this call has created them
                             return self.threads.run_time_slice(until)
@@ -376,11 +361,14 @@ class Fiber(FiberStreams):
                         return SLICE_EXPIRED
                     if time.monotonic_ns() > until:
                         return SLICE_EXPIRED
-                if capi.call_future_poll(self.future):
-                    if self.next_phase():
+                if store.poll():
+                    if self.next_phase(store):
                         return ENDED
                 elif self.attempt is None:
                     return SLICE_EXPIRED
+        except EndOfProcess as end:
+            self.reason = end.reason
+            return ENDED
         finally:
             if self.gathered is not None:
                 self.gathered.forward_buffered_bytes()
@@ -395,51 +383,19 @@ class Fiber(FiberStreams):
             if self.stacks is not None and self.cpu_ns >= self.stacks.due_ns:
                 self.over = self.stacks.charge(self) or self.over
 
-    def finish_future(self) -> ExitReason | None:
-        """Delete the finished future. If it failed, return its trap or error as an exit reason."""
-        capi.call_future_delete(self.future)
-        self.future = 0
-        trap, error = struct.unpack_from("<QQ", self._native, _TRAP_OFFSET)
-        return trap_reason(trap, error) if trap or error else None
-
-    def next_phase(self) -> bool:
+    def next_phase(self, store: Store) -> bool:
         """Collect the result of the phase that has just finished, such as instantiation, and start the next.
 
         Return True if no phase is left.
         """
-        if (failure := self.finish_future()) is not None:
-            self.reason = failure
+        if (failure := store.finish()) is not None:
+            self.reason = trap_reason(*failure)
             return True
-        block = self.block
         phase, self._phase = self._phase, self._phase + 1
-        following = self.program.start_next_phase(
-            self, phase, block + _INSTANCE_OFFSET, block + _TRAP_OFFSET, block + _ERROR_OFFSET
-        )
-        if following is None:
-            self.reason = self.program.outcome(self)
-            return True
-        self.future = following
-        return False
-
-    def call(self, name: bytes) -> int:
-        """Start calling an export that has no parameters or results, and return the call's future."""
-        block = self.block
-        if self._look_up_export(None, name) != capi.EXTERN_FUNC:
-            raise RuntimeError(f"the instance has no export named {name.decode()}")
-        function = block + _EXTERN_OFFSET + 8
-        return capi.func_call_async(
-            self.context, function, 0, 0, 0, 0, block + _TRAP_OFFSET, block + _ERROR_OFFSET
-        )
-
-    def _look_up_export(self, instance: int | None, name: bytes) -> int:
-        """Look up an export, and return its kind, or -1 if it does not exist.
-
-        The export's handle is stored in the fiber's native state (`self.block`).
-        """
-        block = self.block
-        at = instance or block + _INSTANCE_OFFSET
-        found = capi.instance_export_get(self.context, at, name, len(name), block + _EXTERN_OFFSET)
-        return self._native[_EXTERN_OFFSET] if found else -1
+        if self.program.start_next_phase(self, store, phase):
+            return False
+        self.reason = self.program.outcome(self, store)
+        return True
 
     def close(self, reason: ExitReason, *, later: bool = False) -> ExitReason:
         """Release the store and the streams. With `later`, the store is deleted after the exit is reported.
@@ -449,31 +405,26 @@ class Fiber(FiberStreams):
         if self.threads is not None:  # before the main thread's store, which owns their memory
             self.threads.close()
             self.threads = None
-        if self.future:  # before the store, which the future borrows from
-            capi.call_future_delete(self.future)
-            self.future = 0
+        store, self.store = self.store, None
+        if store is not None and store.is_calling:
+            store.finish()
         if self.gathered is not None:
             if self.gathered.lost is not None and isinstance(reason, Exited):
                 reason = Trapped(f"its output cannot be written: {self.gathered.lost.strerror}")
             self.gathered.close()  # before the store, or the watch thread would read freed memory
-        if self.store:
-            abnormal = isinstance(reason, Trapped) or (isinstance(reason, Exited) and reason.code)
-            if abnormal:
+        if store is not None:
+            if isinstance(reason, Trapped) or (isinstance(reason, Exited) and reason.code):
                 reason = self.program.abnormal_exit_reason(self, reason)
-            ready = self.program.is_guest_instantiated(self, self._phase)
-            if ready and abnormal and isinstance(reason, Trapped | Exited):
-                reason = self._exit_reason_from_limit(reason)
             if later:
-                self.program.engine.defer_store_deletion(self.store, self._native)
+                self.program.engine.defer_store_deletion(store)
             else:
-                capi.store_delete(self.store)
-            self.store = 0
+                store.close()
         if self.gathered is not None:
             self.gathered = None
             self.program.end_output_buffering()
         self.program.release_instance(self)
-        self.network = None
-        self.attempt = self.waiting_for = None
+        self.network = self.keep = self.attempt = self.waiting_for = None
+        self.arguments = ()
         self.close_streams()
         return reason
 
@@ -499,16 +450,5 @@ class Fiber(FiberStreams):
     def recount_dirty_pages(self) -> Limit | None:
         """Recount the dirty pages of the image. Return the memory limit that is now exceeded, if any."""
         self.recount_at = self.cpu_ns + DIRTY_PAGE_COUNT_INTERVAL_NS
-        self.unchanged = self.program.engine.memories.unmodified_bytes(self)
+        self.unchanged = 0 if self.image_memory is None else self.image_memory.unmodified_bytes()
         return None if self.owner is None else self._scheduler.charge_memory_growth(self)
-
-    def _exit_reason_from_limit(self, reason: Trapped | Exited) -> ExitReason:
-        """Return a `Limit` exit reason if a limit denied a request of the failed process, else `reason`."""
-        for instance, export, which in self.program.refusal_counters(self):
-            if self._look_up_export(instance, export) == capi.EXTERN_GLOBAL:
-                capi.global_get(
-                    self.context, self.block + _EXTERN_OFFSET + 8, self.block + _WASM_VALUE_OFFSET
-                )
-                if struct.unpack_from("<i", self._native, _WASM_VALUE_OFFSET + capi.VAL_PAYLOAD_OFFSET)[0]:
-                    return Limit(which, None, getattr(self.limits, which), str(reason))
-        return reason

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from wetware.wasm.streams.channel import Channel, Reader
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output
+    from wetware.wasm.unsafe.store import Store
 
 __all__ = ["FiberStreams"]
 
@@ -45,7 +46,7 @@ class FiberStreams:
         self.calls: ObjectCalls | None = None
         self.nonblocking = _NO_STREAMS
         self.application = ""  # the ASGI application to serve, `MODULE:NAME` or `NAME`; empty for none
-        self.store = 0  # the wasmtime store, which is set up for the streams that exist at its creation
+        self.store: Store | None = None  # it is set up for the streams that exist at its creation
 
     def connect(self, channel: Channel, *, listening: bool, late: bool = False) -> None:
         """Attach the channel to the host as descriptor 3, either directly or behind a listening socket.

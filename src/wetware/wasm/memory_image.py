@@ -13,15 +13,13 @@ Invariants:
 
 from __future__ import annotations
 
-import ctypes
-import mmap
 import os
 from collections import Counter
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.base.linux import memfd_create
 from wetware.wasm.dirty_pages import PAGE_BYTES, OwnedFile
-from wetware.wasm.memories import ANONYMOUS_MAP_FLAGS, PROT_READ_WRITE, map_pages, protect, unmap
+from wetware.wasm.unsafe.memory import CopyPlan, FilePart, Mapping, Region, write_to_file
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Iterator
@@ -34,6 +32,7 @@ __all__ = [
     "differing_ranges",
     "merge_nearby_page_ranges",
     "visible_page_runs",
+    "write_ranges",
 ]
 
 MAX_MAPPED_RUNS: Final = 8
@@ -43,22 +42,9 @@ MIN_MAPPED_BYTES: Final = 64 * PAGE_BYTES
 """The minimum size of a run for which mapping is faster than copying."""
 MAX_GAP_BYTES: Final = 4 * PAGE_BYTES
 """Changed pages that are at most this far apart are merged into one run."""
-_IOV_MAX: Final = 1024
-"""The maximum number of buffers in one `pwritev` call."""
-
-_MAP_FIXED: Final = 0x10
-_HUGE_PAGE_BYTES: Final = 2 << 20
-_MISALIGNMENT_BYTES: Final = 64 << 10
 
 _COMPARISON_BLOCK_BYTES: Final = 8 * PAGE_BYTES
 """The block size for the first, coarse comparison."""
-
-_size = ctypes.c_size_t
-_libc: Final = ctypes.PyDLL(None)
-_memmove: Final = _libc.memmove
-_memmove.restype, _memmove.argtypes = None, (_size, _size, _size)
-_memcmp: Final = _libc.memcmp
-_memcmp.argtypes = (_size, _size, _size)
 
 
 class PageRun(NamedTuple):
@@ -87,17 +73,18 @@ class PageRun(NamedTuple):
 
 
 class MemoryRange(NamedTuple):
-    """A contiguous range of a memory's pages, with the host address of their current content.
+    """A contiguous range of a memory's pages, with the location of their current content.
 
     Attributes:
         begin: The offset of the first byte in the memory.
         size: The number of bytes.
-        address: The address of the content.
+        region, at: The region that holds the content, and its offset there.
     """
 
     begin: int
     size: int
-    address: int
+    region: Region
+    at: int
 
 
 def visible_page_runs(below: Iterable[PageRun], above: list[PageRun]) -> list[PageRun]:
@@ -122,20 +109,6 @@ def visible_page_runs(below: Iterable[PageRun], above: list[PageRun]) -> list[Pa
     return sorted(seen, key=lambda run: run.begin)
 
 
-def reserve_address_space(size: int) -> int:
-    """Reserve address space for a file mapping, misaligned so that the kernel cannot use huge pages.
-
-    With huge pages, reading one byte would make 2 MiB resident, and the scan for dirty pages would have to
-    cover all of those 2 MiB.
-    """
-    start = map_pages(0, size + _HUGE_PAGE_BYTES, 0, ANONYMOUS_MAP_FLAGS)
-    address = start + (_MISALIGNMENT_BYTES - start) % _HUGE_PAGE_BYTES
-    for begin, end in ((start, address), (address + size, start + size + _HUGE_PAGE_BYTES)):
-        if begin < end:
-            unmap(begin, end - begin)
-    return address
-
-
 class MemoryImage:
     """The initial content of linear memories.
 
@@ -146,7 +119,7 @@ class MemoryImage:
 
     Attributes:
         size: The size in bytes.
-        address: The address at which the content can be read.
+        content: The bytes.
         file: The base file.
         runs: The overlay pages.
         maps: The number of memory maps that a process needs for the image.
@@ -156,30 +129,25 @@ class MemoryImage:
         self, path: str | os.PathLike[str] | OwnedFile, runs: list[PageRun] | None = None, size: int = 0
     ) -> None:
         self.file = path if isinstance(path, OwnedFile) else OwnedFile(path)
-        self._base = os.fstat(self.file.descriptor).st_size
-        self.size = max(size, self._base)
+        self._base = FilePart(self.file.descriptor, 0, os.fstat(self.file.descriptor).st_size)
+        self.size = max(size, self._base.length)
         self.runs = runs or []
         largest = sorted(
             (run for run in self.runs if run.size >= MIN_MAPPED_BYTES), key=lambda run: -run.size
         )
-        self._mapped_runs = largest[:MAX_MAPPED_RUNS]
-        mapped = {run.begin for run in self._mapped_runs}
-        self._copied_runs = [run for run in self.runs if run.begin not in mapped]
+        self._mapped_runs = {
+            run.begin: FilePart(run.file.descriptor, run.offset, run.size)
+            for run in largest[:MAX_MAPPED_RUNS]
+        }
+        self._copied_runs = [run for run in self.runs if run.begin not in self._mapped_runs]
         self.maps = 1 + 2 * len(self._mapped_runs)
-        self.address = reserve_address_space(self.size)
-        if not self.runs:
-            flags = mmap.MAP_SHARED | _MAP_FIXED
-            map_pages(self.address, self._base, mmap.PROT_READ, flags, self.file.descriptor)
+        self.content = content = Mapping(self.size, misaligned=True)
+        if not self.runs and self.size == self._base.length:
+            content.map_file(0, self._base, shared=True)
             return
-        self._map_files(self.address)
+        self._map_files(content)
         for run in self._copied_runs:
-            content = (ctypes.c_char * run.size).from_address(self.address + run.begin)
-            if os.preadv(run.file.descriptor, [content], run.offset) != run.size:
-                raise OSError(0, "a file of the memory image is truncated")
-
-    def __del__(self) -> None:
-        if getattr(self, "address", 0):
-            unmap(self.address, self.size)
+            content.fill_from_file(run.begin, run.size, run.file.descriptor, run.offset)
 
     def fileno(self) -> int:
         """Return the descriptor of the base file."""
@@ -199,7 +167,7 @@ class MemoryImage:
     def overlay_ranges(self, files: Collection[OwnedFile] | None = None) -> list[MemoryRange]:
         """Return the page ranges that overlay the base file: all of them, or only those stored in `files`."""
         return [
-            MemoryRange(run.begin, run.size, self.address + run.begin)
+            MemoryRange(run.begin, run.size, self.content, run.begin)
             for run in self.runs
             if files is None or run.file in files
         ]
@@ -214,51 +182,49 @@ class MemoryImage:
         small = {file for file, _ in sizes.most_common()[MAX_OVERLAY_FILES // 2 :]}
         return visible_page_runs(self.runs, _store_in_new_file(self.overlay_ranges(small)))
 
-    def _map_files(self, address: int) -> None:
-        """Map the image's files copy-on-write at an address. `copy_overlay_pages` adds the other ranges."""
-        flags = mmap.MAP_PRIVATE | _MAP_FIXED
-        map_pages(address, self._base, PROT_READ_WRITE, flags, self.file.descriptor)
-        if self.size > self._base:
-            protect(address + self._base, self.size - self._base, PROT_READ_WRITE)
-        for run in self._mapped_runs:
-            map_pages(address + run.begin, run.size, PROT_READ_WRITE, flags, run.file.descriptor, run.offset)
+    def _map_files(self, target: Mapping) -> None:
+        """Map the image's files copy-on-write. `copy_overlay_pages` adds the other ranges."""
+        target.map_file(0, self._base)
+        target.resize(self.size)
+        for begin, part in self._mapped_runs.items():
+            target.map_file(begin, part)
 
-    def map_at(self, address: int) -> None:
-        """Map the image copy-on-write at an address."""
-        self._map_files(address)
-        self.copy_overlay_pages(address)
+    def map_into(self, target: Mapping) -> None:
+        """Map the image copy-on-write at the start of an empty mapping."""
+        self._map_files(target)
+        self.copy_overlay_pages(target)
 
-    def copy_overlay_pages(self, address: int, since: int = 0) -> None:
-        """Copy the overlay pages that are not memory-mapped into the memory at `address`.
+    def copy_overlay_pages(self, target: Mapping, since: int = 0) -> None:
+        """Copy the overlay pages that are not memory-mapped into a memory.
 
         Ranges that lie entirely before the offset `since` are skipped.
         """
-        for run in self._copied_runs:
-            if run.end > since:
-                _memmove(address + run.begin, self.address + run.begin, run.size)
+        copies = [(run.begin, run.begin, run.size) for run in self._copied_runs if run.end > since]
+        CopyPlan(target, self.content, copies).run()
 
 
-def differing_ranges(one: int, other: int, size: int) -> Iterator[tuple[int, int]]:
-    """Yield the (offset, size) of the page ranges that differ between two host addresses.
+def differing_ranges(part: MemoryRange, other: Region, other_at: int) -> Iterator[MemoryRange]:
+    """Yield the pages of `part` that differ from those at an offset in another region.
 
     If the first and last page of a block both differ, the whole block is yielded: comparing each page would
     take longer than copying it.
     """
-    last = _COMPARISON_BLOCK_BYTES - PAGE_BYTES
+    begin, size, region, at = part
+    differs, last = region.differs, _COMPARISON_BLOCK_BYTES - PAGE_BYTES
     for block in range(0, size, _COMPARISON_BLOCK_BYTES):
         count = min(_COMPARISON_BLOCK_BYTES, size - block)
-        if not _memcmp(one + block, other + block, count):
+        if not differs(at + block, other, other_at + block, count):
             continue
         if (
             count == _COMPARISON_BLOCK_BYTES
-            and _memcmp(one + block, other + block, PAGE_BYTES)
-            and _memcmp(one + block + last, other + block + last, PAGE_BYTES)
+            and differs(at + block, other, other_at + block, PAGE_BYTES)
+            and differs(at + block + last, other, other_at + block + last, PAGE_BYTES)
         ):
-            yield block, count
+            yield MemoryRange(begin + block, count, region, at + block)
             continue
         for page in range(block, block + count, PAGE_BYTES):
-            if _memcmp(one + page, other + page, PAGE_BYTES):
-                yield page, PAGE_BYTES
+            if differs(at + page, other, other_at + page, PAGE_BYTES):
+                yield MemoryRange(begin + page, PAGE_BYTES, region, at + page)
 
 
 def merge_nearby_page_ranges(parts: Iterable[MemoryRange]) -> Iterator[MemoryRange]:
@@ -269,7 +235,8 @@ def merge_nearby_page_ranges(parts: Iterable[MemoryRange]) -> Iterator[MemoryRan
             size = part.begin + part.size - last.begin
             if (
                 part.begin <= last.begin + last.size + MAX_GAP_BYTES
-                and part.address - last.address == part.begin - last.begin
+                and part.region is last.region
+                and part.at - last.at == part.begin - last.begin
             ):
                 last = last._replace(size=max(size, last.size))
                 continue
@@ -282,24 +249,15 @@ def merge_nearby_page_ranges(parts: Iterable[MemoryRange]) -> Iterator[MemoryRan
 def _store_in_new_file(parts: Iterable[MemoryRange]) -> list[PageRun]:
     """Write page ranges to a new in-memory file, and return their locations as `PageRun` objects."""
     file = OwnedFile(memfd_create("ww-memory"))
-    found = list(merge_nearby_page_ranges(parts))
     runs, offset = [], 0
-    for first in range(0, len(found), _IOV_MAX):
-        block, start = found[first : first + _IOV_MAX], offset
-        for part in block:
-            runs.append(PageRun(part.begin, part.size, file, offset))
-            offset += part.size
-        _write_memory_ranges(file.descriptor, [(part.address, part.size) for part in block], start)
+    for begin, size in write_ranges(file.descriptor, parts):
+        runs.append(PageRun(begin, size, file, offset))
+        offset += size
     return runs
 
 
-def _write_memory_ranges(file: int, parts: list[tuple[int, int]], offset: int) -> None:
-    """Write ranges of host memory, given as (address, size), to a file."""
-    while parts:
-        written = os.pwritev(file, [(ctypes.c_char * size).from_address(at) for at, size in parts], offset)
-        offset += written
-        while parts and written >= parts[0][1]:
-            written -= parts.pop(0)[1]
-        if written:
-            address, size = parts[0]
-            parts[0] = address + written, size - written
+def write_ranges(file: int, parts: Iterable[MemoryRange]) -> list[tuple[int, int]]:
+    """Write page ranges to a file, one directly after another. Return the (begin, size) of each."""
+    found = list(merge_nearby_page_ranges(parts))
+    write_to_file(file, 0, [(part.region, part.at, part.size) for part in found])
+    return [(part.begin, part.size) for part in found]

@@ -12,14 +12,12 @@ Invariants:
 from __future__ import annotations
 
 import contextlib
-import ctypes
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Protocol
 
 from wetware.base.records import record
 from wetware.errors import LimitError
 from wetware.process.reasons import Exited, ExitReason, Limit
-from wetware.wasm import capi
 from wetware.wasm.linkage import FileCallRouting, Linkage
 from wetware.wasm.loading.bytecode import BytecodeCache, NotCachedError
 from wetware.wasm.loading.output_buffering import BUFFER_MEMORY_EXPORT
@@ -34,6 +32,8 @@ if TYPE_CHECKING:
     from wetware.wasm.loading.cid import Cid
     from wetware.wasm.memory_budget import MemoryBudget
     from wetware.wasm.streams.waker import Waker
+    from wetware.wasm.unsafe.memory import Region
+    from wetware.wasm.unsafe.store import Store
     from wetware.wasm.wasi2.file_tree import FileTree
 
 __all__ = ["BudgetFunction", "CoreModuleProgram", "CoreModuleProperties", "ModuleSource", "Program"]
@@ -259,9 +259,9 @@ class Program:
         """
         return None
 
-    def start_output_buffering(self, _fiber: Guest, _instance: int, _scratch: int) -> int:
-        """Enable output buffering, and return the buffer's address, or 0 if that is not possible."""
-        return 0
+    def start_output_buffering(self, _fiber: Guest, _store: Store) -> tuple[Region, int] | None:
+        """Enable output buffering if that is possible, and return the buffer's memory and offset."""
+        return None
 
     def end_output_buffering(self) -> None:
         """Release the memory maps of an ended process's output buffer."""
@@ -281,25 +281,17 @@ class Program:
     def precompile_helpers(self, fiber: Guest) -> None:
         """Compile the helper modules that a process needs now, so that starting it compiles nothing."""
 
-    def prepare(self, fiber: Guest) -> None:
-        """Set up a process's new store with the state that its host calls need. Raises `LocalError`."""
+    def begin_instance(self, fiber: Guest, store: Store) -> None:
+        """Set up a process's new store, and start the first instantiation. Raises `LocalError`."""
         raise NotImplementedError
 
-    def begin_instance(self, fiber: Guest, instance: int, trap: int, error: int) -> int:
-        """Start the first instantiation, and return its future. The other arguments are out-pointers."""
+    def start_next_phase(self, fiber: Guest, store: Store, phase: int) -> bool:
+        """Start the startup phase that follows `phase`. Return False if there is none."""
         raise NotImplementedError
 
-    def start_next_phase(self, fiber: Guest, phase: int, instance: int, trap: int, error: int) -> int | None:
-        """Start the startup phase that follows `phase`, and return its future, or None if there is none."""
-        raise NotImplementedError
-
-    def outcome(self, _fiber: Guest) -> ExitReason:
+    def outcome(self, _fiber: Guest, _store: Store) -> ExitReason:
         """Return the exit reason of a process whose last phase has finished."""
         return Exited(0)
-
-    def is_guest_instantiated(self, fiber: Guest, phase: int) -> bool:
-        """Return whether the guest's own instance exists after the first `phase` phases of its startup."""
-        raise NotImplementedError
 
     def abnormal_exit_reason(self, fiber: Guest, reason: ExitReason) -> ExitReason:
         """Return the reason for an abnormal exit.
@@ -318,22 +310,14 @@ class Program:
         """
         return None
 
-    def refusal_counters(self, _fiber: Guest) -> list[tuple[int | None, bytes, str]]:
-        """Return the guest's exported counters of requests that were denied because of a limit.
-
-        Each counter is given as (instance, export name, limit name). If the instance is None, the guest's own
-        instance exports the counter.
-        """
-        return []
-
     def release_instance(self, fiber: Guest) -> None:
-        """Free the per-process state of a process whose store has been deleted."""
+        """Free the per-process state of a process that has ended."""
 
 
 class CoreModuleProgram(Program):
     """A compiled core module with its imports resolved."""
 
-    __slots__ = ("_calls", "_linkage", "_module", "_pre", "needs")
+    __slots__ = ("_calls", "_linkage", "_linked", "_module", "needs")
 
     def __init__(
         self,
@@ -355,12 +339,7 @@ class CoreModuleProgram(Program):
         self._calls = (START_EXPORT.encode(), b"_start") if needs.defers_start else (b"_start",)
         self._linkage = linkage
         self._module = module
-        self._pre = linkage.pre_instantiate(module)
-
-    def __del__(self, delete: Callable[[int], int] = capi.instance_pre_delete) -> None:
-        if getattr(self, "_pre", 0):
-            delete(self._pre)
-            self._module.close()
+        self._linked = linkage.link(module)
 
     def uses_descriptor_router(self, fiber: Guest) -> bool:
         return fiber.has_files and self.needs.exports_memory and bool(self.needs.wasi & FILE_FUNCTIONS)
@@ -373,61 +352,51 @@ class CoreModuleProgram(Program):
 
     def precompile_helpers(self, fiber: Guest) -> None:
         if self.uses_descriptor_router(fiber):
-            # The linkage caches the compiled modules.
-            FileCallRouting(self._linkage, self._module, self.needs.wasi, fiber).close()
+            # The linkage caches the modules and the callbacks, which need executable memory too.
+            self._linkage.router_modules(self.needs.wasi, fiber)
+            self._linkage.file_linkers()
 
-    def prepare(self, fiber: Guest) -> None:
+    def begin_instance(self, fiber: Guest, store: Store) -> None:
         if fiber.wasi is not None:
-            fiber.wasi.apply(fiber.context, reserved=fiber.streams - abi.CHANNEL_DESCRIPTOR)
-
-    def begin_instance(self, fiber: Guest, instance: int, trap: int, error: int) -> int:
+            fiber.wasi.apply(store, reserved=fiber.streams - abi.CHANNEL_DESCRIPTOR)
+        elif self.uses_native_wasi:  # or wasmtime's functions would abort the node
+            store.set_wasi()
         if self.uses_descriptor_router(fiber):
-            fiber.keep = routing = FileCallRouting(self._linkage, self._module, self.needs.wasi, fiber)
-            return routing.begin_instantiation(fiber, 0, instance, trap, error)
-        return capi.instance_pre_instantiate_async(self._pre, fiber.context, instance, trap, error)
+            fiber.keep = routing = FileCallRouting(self._linkage, self._module, self.needs.wasi, fiber, store)
+            routing.begin_instantiation(fiber, store, 0)
+        else:
+            self._linked.begin_instance(store)
 
-    def start_next_phase(self, fiber: Guest, phase: int, instance: int, trap: int, error: int) -> int | None:
+    def start_next_phase(self, fiber: Guest, store: Store, phase: int) -> bool:
         routing: FileCallRouting | None = fiber.keep
-        call = (
-            phase
-            + 1
-            - (_SETUP_PHASES_WITHOUT_DIRECTORIES if routing is None else _SETUP_PHASES_WITH_DIRECTORIES)
+        setup_phases = (
+            _SETUP_PHASES_WITHOUT_DIRECTORIES if routing is None else _SETUP_PHASES_WITH_DIRECTORIES
         )
+        call = phase + 1 - setup_phases
+        if call >= len(self._calls):
+            return False
         if call < 0 and routing is not None:
-            return routing.begin_instantiation(fiber, phase + 1, instance, trap, error)
-        return fiber.call(self._calls[call]) if call < len(self._calls) else None
+            routing.begin_instantiation(fiber, store, phase + 1)
+        else:
+            store.instance.begin_call(self._calls[call])
+        return True
 
-    def is_guest_instantiated(self, fiber: Guest, phase: int) -> bool:
-        return phase > (0 if fiber.keep is None else 1)
-
-    def start_output_buffering(self, fiber: Guest, instance: int, scratch: int) -> int:
-        context = fiber.context
-        if not capi.instance_export_get(
-            context, instance, _BUFFER_EXPORT_NAME, len(_BUFFER_EXPORT_NAME), scratch
-        ):
-            return 0
+    def start_output_buffering(self, _fiber: Guest, store: Store) -> tuple[Region, int] | None:
         try:
             MEMORY_MAP_BUDGET.acquire(MAPS_PER_MEMORY)
         except LimitError:
-            return 0
-        before = ctypes.c_uint64()
-        if error := capi.memory_grow(context, scratch + 8, 1, ctypes.addressof(before)):
-            capi.take_error_message(error)
+            return None
+        memory = store.instance.memory(_BUFFER_EXPORT_NAME, grow_by=1)
+        if not memory.size:
             self.end_output_buffering()
-            return 0
-        return int(capi.memory_data(context, scratch + 8))
+            return None
+        return memory, 0
 
     def end_output_buffering(self) -> None:
         MEMORY_MAP_BUDGET.release(MAPS_PER_MEMORY)
 
-    def refusal_counters(self, fiber: Guest) -> list[tuple[int | None, bytes, str]]:
-        return (
-            []
-            if fiber.keep is None
-            else [(fiber.keep.router_address, REFUSED_DESCRIPTOR_COUNT_EXPORT, "descriptors")]
-        )
-
-    def release_instance(self, fiber: Guest) -> None:
-        if fiber.keep is not None:
-            fiber.keep.close()
-            fiber.keep = None
+    def abnormal_exit_reason(self, fiber: Guest, reason: ExitReason) -> ExitReason:
+        routing: FileCallRouting | None = fiber.keep
+        if not fiber.refused_memory and routing and routing.router.counter(REFUSED_DESCRIPTOR_COUNT_EXPORT):
+            return Limit("descriptors", None, fiber.limits.descriptors, str(reason))
+        return super().abnormal_exit_reason(fiber, reason)

@@ -4,7 +4,7 @@ The guest's half is `component/pthreads.py`, and the host functions are in `wasi
 
 Invariants:
 
-1. One thread at a time is *loaded*: its store, future and pending host call are in the fiber's attributes
+1. One thread at a time is *loaded*: its store and pending host call are in the fiber's attributes
    (`_PER_THREAD_ATTRIBUTES`). Only that one is polled, so the stores never run concurrently.
 2. A thread stops running only in a host call, never at an epoch, because libc has no locks. A thread that
    computes is asked to release the GIL (`request_yield`), and then calls the host.
@@ -12,12 +12,12 @@ Invariants:
 4. A thread is charged for its tables, its own memories, its native stack and its memory maps.
 5. The main thread's store owns the memory, and is deleted last.
 6. While the process is idle between snippets, no thread runs.
-7. The guest is untrusted: every address that it passes is checked against the memory's size.
+7. The guest is untrusted: an address that it passes is only an offset into its memory's region.
 """
 
 from __future__ import annotations
 
-import ctypes
+import contextlib
 import threading
 import time
 from collections import deque
@@ -26,11 +26,11 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import LimitError
 from wetware.process.reasons import Trapped
-from wetware.wasm import capi
 from wetware.wasm.memory_budget import TABLE_ELEMENT_BYTES
 from wetware.wasm.memory_maps import MEMORY_MAP_BUDGET, memory_map_count
 from wetware.wasm.slices import BLOCKED, ENDED, SLICE_EXPIRED
-from wetware.wasm.wasi.functions import EndOfProcess
+from wetware.wasm.traps import EndOfProcess, trap_reason
+from wetware.wasm.unsafe.memory import MemoryFaultError, Region
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -52,8 +52,7 @@ DEADLOCK_MESSAGE: Final = (
 _DROP_GIL_REQUEST: Final = 1
 """The bit of CPython's `eval_breaker` that makes a thread release the GIL."""
 _PER_THREAD_ATTRIBUTES: Final = {
-    **dict.fromkeys(("store", "context", "future", "block", "continuation", "results"), 0),
-    **dict.fromkeys(("_native", "attempt", "waiting_for", "keep"), None),
+    **dict.fromkeys(("store", "attempt", "waiting_for"), None),
     "arguments": (),
 }
 """The attributes of a fiber that belong to its loaded thread, with their values for a new thread."""
@@ -112,7 +111,7 @@ class Threads:
     def __init__(self, fiber: Any, wake_at: Callable[[Any, int], object]) -> None:
         self._fiber = fiber
         self._wake_at = wake_at
-        self.memory: Any = fiber.program.engine.memories.memory_of(fiber)
+        self.memory: Region = Region() if fiber.image_memory is None else fiber.image_memory.loan
         self.main = self.current = Thread(0)
         self.exclusive: Thread | None = None
         self.names = ""
@@ -151,7 +150,7 @@ class Threads:
         size = INSTANCE_BYTES + fiber.program.counts[1] * elements * TABLE_ELEMENT_BYTES
         if (
             self.count >= MAX_THREADS
-            or self.memory is None
+            or not self.memory.size
             or MEMORY_MAP_BUDGET.used + self._maps_per_thread
             > MEMORY_MAP_BUDGET.allowed * MAX_MEMORY_MAP_FRACTION
             or fiber.memory_bytes + size + HEADROOM_BYTES > fiber.max_memory
@@ -233,40 +232,27 @@ class Threads:
 
         A worker's watch thread calls this while the guest runs.
         """
-        with self._yield_lock:
+        with self._yield_lock, contextlib.suppress(MemoryFaultError):
             if self._yield_addresses is None:
                 return
             flag, state_pointer, breaker_offset = self._yield_addresses
             # The flag comes first. A thread that is about to free its thread state then calls the host and
             # waits for the lock, so the write below cannot land in freed memory.
-            self._guest_memory_word(flag).value = 1
-            if state := self._guest_memory_word(state_pointer).value:
-                # Write only one byte: the running guest may be changing the others.
-                self._guest_memory_word(state + breaker_offset, ctypes.c_uint8).value |= _DROP_GIL_REQUEST
+            self.memory.write_u32(flag, 1)
+            if state := self.memory.read_u32(state_pointer):
+                self.memory.set_bits(state + breaker_offset, _DROP_GIL_REQUEST)
 
     def _cancel_yield(self) -> None:
         with self._yield_lock:
-            if self._yield_addresses is not None:
-                self._guest_memory_word(self._yield_addresses[0]).value = 0
-
-    def _guest_memory_word(self, address: int, kind: Any = ctypes.c_uint32) -> Any:
-        """Return a view of a word in the guest's memory, or a dummy if the address is out of bounds.
-
-        See invariant 7 in the module docstring.
-        """
-        inside = address + ctypes.sizeof(kind) <= self.memory.size
-        return kind.from_address(self.memory.address + address) if inside else kind()
+            if self._yield_addresses is not None and self._yield_addresses[0] + 4 <= self.memory.size:
+                self.memory.write_u32(self._yield_addresses[0], 0)
 
     # --- for the fiber
     def run_time_slice(self, until: int) -> int:
-        """Run threads until the process ends, the time `until` has passed, or all threads are waiting."""
-        try:
-            return self._run_threads(until)
-        except EndOfProcess as end:
-            self._fiber.reason = end.reason
-            return ENDED
+        """Run threads until the process ends, the time `until` has passed, or all threads are waiting.
 
-    def _run_threads(self, until: int) -> int:
+        Raises `EndOfProcess`.
+        """
         fiber = self._fiber
         if fiber.ending is None:
             self._retry_blocked_calls()
@@ -282,7 +268,7 @@ class Threads:
                 self._retry_blocked_calls()
                 continue
             has_run = True
-            if not fiber.store:
+            if fiber.store is None:
                 self._begin_instance()
             elif fiber.attempt is not None:
                 if not self._attempt_host_call():
@@ -292,13 +278,13 @@ class Threads:
                     self._retry_blocked_calls()
                     self._ready.append(self.current)
                     self._is_running = self._is_yielding = False
-            elif capi.call_future_poll(fiber.future):
+            elif fiber.store.poll():
                 if self.current is not self.main:
                     self._next_phase()
-                elif fiber.next_phase():
+                elif fiber.next_phase(fiber.store):
                     return ENDED
                 else:
-                    self._is_idle = not fiber.future
+                    self._is_idle = not fiber.store.is_calling
             elif fiber.attempt is None:  # an epoch
                 break
             if fiber.yield_now or time.monotonic_ns() > until:
@@ -400,8 +386,7 @@ class Threads:
     def _begin_instance(self) -> None:
         fiber = self._fiber
         (table_elements,) = fiber.arguments
-        fiber.new_store(table_elements)
-        fiber.future = fiber.program.begin_thread_instance(fiber, *fiber.instance_and_error_addresses())
+        fiber.program.begin_thread_instance(fiber, fiber.new_store(table_elements))
 
     def _next_phase(self) -> None:
         """Start the current thread's next phase, because its future has finished.
@@ -409,11 +394,11 @@ class Threads:
         Raises `EndOfProcess` if the thread trapped.
         """
         fiber, thread = self._fiber, self.current
-        failure = fiber.finish_future()
+        failure = fiber.store.finish()
         self._is_running = False
         if thread.started:
             if failure is not None:
-                raise EndOfProcess(failure)
+                raise EndOfProcess(trap_reason(*failure))
             self._delete_current_thread()
             return
         thread.started = failure is None
@@ -421,9 +406,7 @@ class Threads:
         self._make_ready(thread.creator)
         thread.creator = None
         if thread.started:
-            fiber.future = fiber.program.begin_thread(
-                fiber, thread.identifier, *fiber.instance_and_error_addresses()
-            )
+            fiber.program.begin_thread(fiber.store, thread.identifier)
             self._ready.append(thread)
         else:
             self._delete_current_thread()
@@ -431,12 +414,8 @@ class Threads:
     def _delete_current_thread(self) -> None:
         """Delete the current thread, and make the main thread current instead."""
         fiber, thread = self._fiber, self.current
-        if fiber.future:  # before the store, which the future borrows from
-            capi.call_future_delete(fiber.future)
-        if fiber.store:
-            capi.store_delete(fiber.store)
-        if fiber.keep is not None:
-            fiber.keep.close()
+        if fiber.store is not None:
+            fiber.store.close()
         self._others.remove(thread)
         if self.exclusive is thread:
             self.exclusive = None

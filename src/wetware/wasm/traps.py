@@ -1,14 +1,13 @@
-"""Converts the engine's traps to exit reasons."""
+"""Exit reasons for the engine's traps, and the exception with which the host ends a process."""
 
 from __future__ import annotations
 
 import re
 from typing import Final
 
-from wetware.process.reasons import Trapped
-from wetware.wasm import capi
+from wetware.process.reasons import ExitReason, Trapped
 
-__all__ = ["UNCAUGHT_EXCEPTION", "trap_reason"]
+__all__ = ["UNCAUGHT_EXCEPTION", "EndOfProcess", "trap", "trap_reason"]
 
 UNCAUGHT_EXCEPTION: Final = "uncaught exception"
 """The start of the message for a WebAssembly exception that nothing caught."""
@@ -47,17 +46,23 @@ _NATIVE_MODULE_PATTERN: Final = re.compile(r" - /([\w./-]{1,200}\.so)!")
 """Matches the innermost native Python module in the engine's backtrace (`linking/shared_library.py`)."""
 
 
-def trap_reason(trap: int, error: int) -> Trapped:
-    """Convert a wasmtime trap to an exit reason, and free the trap.
+class EndOfProcess(Exception):  # noqa: N818 - control flow, internal to this package
+    """Raised by a host call to end its process with an exit reason."""
 
-    If there is no trap, convert and free the wasmtime error instead.
-    """
-    if trap:
-        code, text = capi.take_trap(trap)
-        if code is not None and code in _TRAP_MESSAGES:
-            return Trapped(_TRAP_MESSAGES[code])
-    else:
-        text = capi.take_error_message(error)
+    def __init__(self, reason: ExitReason) -> None:
+        super().__init__(reason)
+        self.reason = reason
+
+
+def trap(problem: str) -> EndOfProcess:
+    """Return the exception that ends a process for violating an interface's contract."""
+    return EndOfProcess(Trapped(problem))
+
+
+def trap_reason(code: int | None, text: str) -> Trapped:
+    """Convert a failed call's trap code, if it has one, and wasmtime's message to an exit reason."""
+    if code is not None and code in _TRAP_MESSAGES:
+        return Trapped(_TRAP_MESSAGES[code])
     last = text.strip().splitlines()[-1].strip() if text.strip() else "unknown trap"
     description = last.partition("wasm trap: ")[2]
     found = _TRAP_MESSAGES[_TRAP_CODES[description]] if description in _TRAP_CODES else last

@@ -286,8 +286,9 @@ class SessionStore:
         below = self._imported.get(image.file)
         if below is None:  # the process started from an image with preloaded modules
             base, same = MemoryImage(image.file), interpreter.size
-            changed = [*differing_ranges(base.address, interpreter.address, same), (same, base.size - same)]
-            parts = [MemoryRange(begin, size, base.address + begin) for begin, size in changed if size]
+            parts = list(differing_ranges(MemoryRange(0, same, base.content, 0), interpreter.content, 0))
+            if base.size > same:
+                parts.append(MemoryRange(same, base.size - same, base.content, same))
             below = interpreter.with_changed_pages(base.size, parts).runs
             self._imported[image.file] = below
         return visible_page_runs(below, image.runs)

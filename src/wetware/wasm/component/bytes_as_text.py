@@ -10,6 +10,8 @@ from __future__ import annotations
 from binascii import Error, a2b_hex, b2a_hex
 from typing import Final
 
+from wetware.wasm.traps import trap
+
 __all__ = [
     "ASCII_PREFIX",
     "HEX_PREFIX",
@@ -30,11 +32,11 @@ def text_of(content: bytes) -> bytes:
 
 
 def bytes_of(text: bytes) -> bytes:
-    """Decode text from `text_of`. Raises `ValueError` for any other text."""
+    """Decode text from `text_of`. Raises `EndOfProcess` for other digits."""
     try:
         return a2b_hex(text[:-1]) if text.endswith(HEX_PREFIX) else text[:-1]
     except Error:
-        raise ValueError("the encoded bytes are not valid hexadecimal digits") from None
+        raise trap("the program passed bytes in an unknown encoding") from None
 
 
 def decoded_byte_count(text: bytes) -> int:

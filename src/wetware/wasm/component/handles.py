@@ -2,9 +2,9 @@
 
 Invariants:
 
-1. A component refers to a resource by a number that it was given, and the engine rejects any other number.
-   Each number maps to one object here. An interpreter with threads passes these numbers directly
-   (`numbered_handles.py`), so `get_of_type` verifies each number and its type instead.
+1. Each number maps to one object and its resource type. `get` checks both, because an interpreter with
+   threads passes these numbers directly (`numbered_handles.py`). For other components, the engine checks them
+   first.
 2. A process holds at most `MAX_HANDLES` resources. One more ends it with `limit(handles)`.
 3. A component drops a resource while its own code is running. So the number is only recorded, and the object
    is closed at the next host call, or at exit.
@@ -15,8 +15,8 @@ from __future__ import annotations
 import contextlib
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.process.reasons import Limit, Trapped
-from wetware.wasm.wasi.functions import EndOfProcess
+from wetware.process.reasons import Limit
+from wetware.wasm.traps import EndOfProcess, trap
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -38,23 +38,21 @@ class Handles:
         files: The file store of the granted directories; None if there are none.
         tree: The process's in-memory files; None until it first accesses a file.
         changed_content: The content of the tree's changed files, while the process is printing it.
-        numbered: Whether the guest passes plain numbers instead of the engine's handles.
     """
 
-    __slots__ = ("_dropped", "_next", "_objects", "_types", "changed_content", "files", "numbered", "tree")
+    __slots__ = ("_dropped", "_next", "_objects", "_types", "changed_content", "files", "tree")
 
     def __init__(self, files: FileStore | None = None) -> None:
         self.files = files
         self.tree: FileTree | None = None
         self.changed_content = b""
-        self.numbered = False
         self._objects: dict[int, Any] = {}
-        self._types: dict[int, int] = {}  # of the numbers that the guest may use, if `numbered`
+        self._types: dict[int, str] = {}  # of the numbers that the guest may still use
         self._next = 1
         self._dropped: list[int] = []
 
-    def add(self, resource: Any) -> int:
-        """Store an object, and return its new resource number.
+    def add(self, resource: object, kind: str) -> int:
+        """Store an object of a resource type, and return its new resource number.
 
         Raises `EndOfProcess` if the process would exceed its limit on resources.
         """
@@ -66,36 +64,19 @@ class Handles:
         self._next = number % MAX_HANDLE_NUMBER + 1
         while self._next in self._objects:
             self._next = self._next % MAX_HANDLE_NUMBER + 1
-        self._objects[number] = resource
+        self._objects[number], self._types[number] = resource, kind
         return number
 
-    def add_with_plain_handle(self, resource: Any, kind: int) -> int:
-        """Like `add`, for a resource that the guest receives as a plain number.
-
-        `kind` is the resource type.
-        """
-        number = self.add(resource)
-        self._types[number] = kind
-        return number
-
-    def get_of_type(self, number: Any, kind: int) -> Any:
-        """Return the object for a resource number from the guest.
-
-        Raises `EndOfProcess` unless the object has the resource type `kind`.
-        """
-        if type(number) is not int or self._types.get(number) != kind:
-            raise EndOfProcess(
-                Trapped("the program used a handle that is unknown, closed or of another type")
-            )
+    def get(self, number: int, kind: str) -> object:
+        """Return the object for a resource number. Raises `EndOfProcess` unless it has the type `kind`."""
+        if self._types.get(number) != kind:
+            raise trap("the program used a handle that is unknown, closed or of another type")
         return self._objects[number]
 
-    def drop_plain_handle(self, number: int) -> None:
-        """Like `drop`, for a resource number that the guest has passed.
-
-        Raises `EndOfProcess` if the guest does not hold that resource.
-        """
+    def drop(self, number: int) -> None:
+        """Record that the guest has dropped a resource. Raises `EndOfProcess` unless the guest holds it."""
         if self._types.pop(number, None) is None:
-            raise EndOfProcess(Trapped("the program closed a handle that is unknown or already closed"))
+            raise trap("the program closed a handle that is unknown or already closed")
         self._dropped.append(number)
 
     @property
@@ -103,20 +84,10 @@ class Handles:
         """Whether the process has ever held a resource."""
         return self._next != 1
 
-    def get(self, number: int) -> Any:
-        return self._objects[number]
-
     def __iter__(self) -> Iterator[Any]:
         """Yield the objects of the resources that the guest has not dropped."""
         self.close_dropped_resources()
         return iter(self._objects.values())
-
-    def drop(self, number: int) -> None:
-        """Record that the guest has dropped a resource.
-
-        This runs on the guest's stack (invariant 3 in the module docstring).
-        """
-        self._dropped.append(number)
 
     def __len__(self) -> int:
         """The number of resources that the guest has not dropped."""

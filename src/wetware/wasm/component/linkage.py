@@ -2,49 +2,53 @@
 
 Invariants:
 
-1. Everything comes from the interface table (`wasi2/interfaces.py`). A component that imports any other
-   interface has already been rejected (`check_component`).
+1. Everything comes from the table of host functions (`wasi2/signatures.py`). A component that imports any
+   other interface is refused before it is compiled (`check_component`). One that imports a function with
+   another type is refused afterwards (`check_import_types`).
 2. Calling a function that has no entry in the table ends the process.
-3. Linkers hold the addresses of callbacks, so the callbacks live as long as this object, which is closed
-   before the engine.
 """
 
 from __future__ import annotations
 
-import ctypes
 import threading
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LocalError
-from wetware.wasm import capi
 from wetware.wasm.component.handles import Handles
-from wetware.wasm.component.hostcall import ComponentFunction, destructor
+from wetware.wasm.loading.runnable import ImportTypeError
+from wetware.wasm.unsafe.component import ComponentImports, ComponentLinker
 from wetware.wasm.wasi2.file_store import FileStores
 from wetware.wasm.wasi2.interfaces import (
     INTERFACES,
     PROVIDED_BY_WASMTIME,
-    RESOURCES,
     THREADS_INTERFACE,
     base_name,
-    handle_parameters_of,
     import_name_for_plain_handles,
 )
-from wetware.wasm.wasi2.io import trap
-from wetware.wasm.wasi2.resources import UNOBTAINABLE_RESOURCE
-from wetware.wasm.wasi2.threads import THREAD_FUNCTIONS
+from wetware.wasm.wasi2.signatures import RESOURCES, SIGNATURES
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
     from wetware.wasm.caller import Guest
     from wetware.wasm.component.reader import ComponentInfo
-    from wetware.wasm.engine import Engine, Module
+    from wetware.wasm.engine import Component, Engine, Module
+    from wetware.wasm.unsafe.component import ImportedInterface
 
-__all__ = ["RUN_INTERFACE", "ComponentLinkage", "UnknownInterfaceError", "WrongWorldError", "check_component"]
+__all__ = [
+    "RUN_INTERFACE",
+    "ComponentLinkage",
+    "UnknownInterfaceError",
+    "WrongWorldError",
+    "check_component",
+    "check_import_types",
+]
 
 RUN_INTERFACE: Final = "wasi:cli/run"
 
+MAX_IMPORTED_ITEMS: Final = 500
+"""The maximum number of a component's imports, and of the functions and types in each."""
 _MAX_LISTED_EXPORTS: Final = 8
 
 
@@ -66,7 +70,7 @@ def check_component(
         runs: The interface that the component must export.
         threads: Whether the component may import `THREADS_INTERFACE`, as interpreters do.
     """
-    provided = {*INTERFACES, *([THREADS_INTERFACE] if threads else [])}
+    provided = SIGNATURES.keys() - (() if threads else {THREADS_INTERFACE})
     problems: list[LocalError] = [
         UnknownInterfaceError(_missing_import_message(name, kind))
         for name, kind in info.imports.items()
@@ -85,7 +89,7 @@ def check_component(
 
 def _missing_import_message(name: str, kind: str) -> str:
     package = name.partition("@")[0]
-    if package in INTERFACES:
+    if package in SIGNATURES and package.startswith("wasi:"):
         return (
             f"the component imports {name}, but this host provides version 0.2 of {package}; "
             "build it for WASI 0.2"
@@ -97,6 +101,42 @@ def _missing_import_message(name: str, kind: str) -> str:
     return f"the component imports {thing}{name}, which this host does not provide; {advice}"
 
 
+def check_import_types(engine: Engine, component: Component) -> list[LocalError]:
+    """Return an error for each function that a component imports with another type than the host's."""
+    try:
+        with ComponentImports(engine, component, MAX_IMPORTED_ITEMS) as imports:
+            numbered = _has_threads(imports)
+            problems: list[LocalError] = []
+            for interface in imports.interfaces:
+                table = SIGNATURES.get(base_name(interface.name))
+                if table is None:  # `check_component` has read the name with our parser, not with wasmtime's
+                    return [UnknownInterfaceError(_missing_import_message(interface.name, "instance"))]
+                problems += [
+                    ImportTypeError(
+                        f"the component imports {interface.name}.{imported} with the wrong type: its type is "
+                        f"{table[name]}; generate the program's bindings from that interface's WIT file"
+                    )
+                    for imported, name in _known_functions(interface, numbered=numbered)
+                    if not imports.has_type(interface.functions[imported], table[name], numbered=numbered)
+                ]
+            return problems
+    except OverflowError as error:
+        problem = f"the component imports {error} items in one place, but the limit is {MAX_IMPORTED_ITEMS}"
+        return [UnknownInterfaceError(f"{problem}; build it for the world wasi:cli/command")]
+
+
+def _has_threads(imports: ComponentImports) -> bool:
+    """Return whether a component imports `THREADS_INTERFACE`, and so passes its handles as plain numbers."""
+    return any(interface.name == THREADS_INTERFACE for interface in imports.interfaces)
+
+
+def _known_functions(interface: ImportedInterface, *, numbered: bool) -> Iterator[tuple[str, str]]:
+    """Yield the imported name and the table's name of each function that has an entry in the table."""
+    for name in SIGNATURES[base_name(interface.name)]:
+        if (imported := import_name_for_plain_handles(name) if numbered else name) in interface.functions:
+            yield imported, name
+
+
 class ComponentLinkage:
     """Creates the linkers for one engine's components, and the file stores for their processes.
 
@@ -106,7 +146,6 @@ class ComponentLinkage:
     def __init__(self, engine: Engine, for_files: Engine | None = None) -> None:
         self.engine = engine
         self._for_files = for_files or engine
-        self._unreachable: dict[str, ComponentFunction] = {}
         self._files: FileStores | None = None
         self._lock = threading.Lock()
 
@@ -132,125 +171,27 @@ class ComponentLinkage:
                 self._files = FileStores(self._for_files)
             return self._files
 
-    def has_threads(self, component: int) -> bool:
-        """Return whether a component imports `THREADS_INTERFACE`.
-
-        Such a component passes its resource handles as plain numbers.
-        """
-        kind = capi.component_type(component)
-        try:
-            imports = self._imports_or_exports(
-                kind, capi.component_type_import_count, capi.component_type_import_nth
-            )
-            return THREADS_INTERFACE in [name for name, _ in imports]
-        finally:
-            capi.component_type_delete(kind)
-
     def linker(
-        self,
-        component: int,
-        *,
-        native: bool,
-        modules: Mapping[str, Module] = MappingProxyType({}),
-        numbered: bool = False,
-    ) -> int:
-        """Create a linker for a component's imports. The caller must delete the linker.
+        self, component: Component, modules: Mapping[str, Module] = MappingProxyType({})
+    ) -> ComponentLinker:
+        """Create a linker for a component that has passed `check_import_types`.
 
-        `modules` are the core modules that the component imports, by name. `numbered` says whether the
-        component passes its handles as numbers. With `native`, the linker also has the `PROVIDED_BY_WASMTIME`
-        interfaces. The engine aborts the OS process if a store without WASI state calls a
-        `PROVIDED_BY_WASMTIME` interface.
+        `modules` are the core modules that the component imports, by name.
         """
-        linker = capi.component_linker_new(self.engine.address)
-        if native:
-            capi.component_linker_allow_shadowing(linker, True)
-            # The functions defined below replace all of wasmtime's except the `PROVIDED_BY_WASMTIME` ones.
-            capi.raise_if_error(capi.component_linker_add_wasip2(linker))
-        kind = capi.component_type(component)
-        root = capi.component_linker_root(linker)
-        try:
-            for name, module in modules.items():
-                encoded = name.encode()
-                capi.raise_if_error(
-                    capi.component_linker_instance_add_module(root, encoded, len(encoded), module.address)
-                )
-            for name, item in self._imports_or_exports(
-                kind, capi.component_type_import_count, capi.component_type_import_nth
-            ):
-                if item.raw[0] == capi.COMPONENT_ITEM_INSTANCE:
-                    self._define_interface(root, name, _type_pointer_of_item(item), numbered=numbered)
-        finally:
-            capi.component_linker_instance_delete(root)
-            capi.component_type_delete(kind)
+        with ComponentImports(self.engine, component, MAX_IMPORTED_ITEMS) as imports:
+            interfaces, numbered = imports.interfaces, _has_threads(imports)
+        ours = [each for each in interfaces if base_name(each.name) not in PROVIDED_BY_WASMTIME]
+        linker = ComponentLinker(self.engine, component, modules, wasi=len(ours) < len(interfaces))
+        # Every function of these interfaces is defined here, so none of wasmtime's own is within reach.
+        for interface in ours:
+            base = base_name(interface.name)
+            known = {
+                imported: INTERFACES[base][name].callback(SIGNATURES[base][name], numbered=numbered)
+                for imported, name in _known_functions(interface, numbered=numbered)
+            }
+            linker.define_interface(
+                interface.name,
+                {name: name if name in RESOURCES else "unobtainable" for name in interface.resources},
+                {name: known.get(name) for name in interface.functions},
+            )
         return linker
-
-    def _imports_or_exports(
-        self, of: int, count: Any, nth: Any
-    ) -> Iterator[tuple[str, ctypes.Array[ctypes.c_char]]]:
-        """Yield the name and type of each import or export of a type.
-
-        An item is freed when the next is yielded.
-        """
-        engine = self.engine.address
-        name, size, extern = ctypes.c_size_t(), ctypes.c_size_t(), ctypes.c_size_t()
-        outs = [ctypes.addressof(out) for out in (name, size, extern)]
-        for index in range(count(of, engine)):
-            if not nth(of, engine, index, *outs):
-                break
-            item = ctypes.create_string_buffer(capi.COMPONENT_ITEM_SIZE)
-            capi.component_extern_type(extern.value, ctypes.addressof(item))
-            try:
-                yield ctypes.string_at(name.value, size.value).decode(), item
-            finally:
-                capi.component_item_delete(ctypes.addressof(item))
-                capi.component_extern_delete(extern.value)
-
-    def _define_interface(self, root: int, interface: str, kind: int, *, numbered: bool) -> None:
-        base = base_name(interface)
-        functions = THREAD_FUNCTIONS if interface == THREADS_INTERFACE else INTERFACES[base]
-        if functions is PROVIDED_BY_WASMTIME:
-            return
-        names = {import_name_for_plain_handles(name) if numbered else name: name for name in functions}
-        out = ctypes.c_size_t()
-        encoded = interface.encode()
-        capi.raise_if_error(
-            capi.component_linker_instance_add_instance(root, encoded, len(encoded), ctypes.addressof(out))
-        )
-        instance = out.value
-        try:
-            for name, item in self._imports_or_exports(
-                kind,
-                capi.component_instance_type_export_count,
-                capi.component_instance_type_export_nth,
-            ):
-                encoded = name.encode()
-                if item.raw[0] == capi.COMPONENT_ITEM_RESOURCE:
-                    resource = capi.component_resource_type_new_host(
-                        RESOURCES.get(name, UNOBTAINABLE_RESOURCE)
-                    )
-                    error = capi.component_linker_instance_add_resource(
-                        instance, encoded, len(encoded), resource, destructor, 0, 0
-                    )
-                    capi.component_resource_type_delete(resource)
-                    capi.raise_if_error(error)
-                elif item.raw[0] == capi.COMPONENT_ITEM_FUNC and name in names:
-                    handles = handle_parameters_of(base, names[name]) if numbered else ()
-                    functions[names[name]].define(instance, encoded, handles)
-                elif item.raw[0] == capi.COMPONENT_ITEM_FUNC:
-                    self._unreachable_function(f"{interface}.{name}").define(instance, encoded)
-        finally:
-            capi.component_linker_instance_delete(instance)
-
-    def _unreachable_function(self, name: str) -> ComponentFunction:
-        known = self._unreachable.get(name)
-        if known is None:
-
-            def attempt(_fiber: Guest, *_arguments: Any) -> Any:
-                raise trap(f"the component called {name}, which this host does not provide")
-
-            known = self._unreachable[name] = ComponentFunction(attempt)
-        return known
-
-
-def _type_pointer_of_item(item: ctypes.Array[ctypes.c_char]) -> int:
-    return int.from_bytes(item.raw[8:16], "little")

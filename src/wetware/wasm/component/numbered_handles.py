@@ -8,7 +8,7 @@ Invariants:
 
 1. No index in the component changes, and its core modules stay the same.
 2. The host checks each number and its type instead of the engine (`handles.py`). It takes the expected types
-   from its own table (`wasi2/interfaces.py`), never from the component.
+   from its own table (`wasi2/signatures.py`), never from the component.
 
 Source: see `index_spaces.py`.
 """
@@ -17,18 +17,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from wetware.errors import BrokenError
 from wetware.wasm.component.index_spaces import ALIAS, CANON, TYPE, Alias, IndexSpaces, section
-from wetware.wasm.component.instance_types import InstanceType, read_type
+from wetware.wasm.component.instance_types import read_type
 from wetware.wasm.component.reader import MAX_NAME_BYTES, read_description, read_name
 from wetware.wasm.loading.binary import Buffer, Cursor, byte_view, leb, name_bytes
-from wetware.wasm.wasi2.interfaces import (
-    INTERFACES,
-    THREADS_INTERFACE,
-    base_name,
-    handle_parameters_of,
-    import_name_for_plain_handles,
-)
+from wetware.wasm.wasi2.interfaces import THREADS_INTERFACE, import_name_for_plain_handles
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -49,12 +42,10 @@ def rewrite_handles_as_numbers(component: bytes) -> bytes:
     The component must import `THREADS_INTERFACE`.
 
     Raises:
-        BrokenError: The component passes a handle that the host would not validate.
         UnknownDefinitionError, ValueError: The component has an unknown structure.
     """
     data = byte_view(component)
     spaces = IndexSpaces(data)
-    _check_parameters(spaces)
     interface = [each and each[0] for each in spaces.instances].index(THREADS_INTERFACE)
     drop = b"\1\0" + leb(spaces.functions.index(Alias(interface, "drop-handle"))) + b"\0"
     rewriters: dict[int, Callable[[Cursor], bytes]] = {
@@ -130,24 +121,3 @@ def _rewrite_canonical_definition(cursor: Cursor, drop: bytes) -> bytes:
     if not kind:  # a lifted function has a type
         cursor.read_unsigned()
     return _bytes_since(cursor, start)
-
-
-def _check_parameters(spaces: IndexSpaces) -> None:
-    """Check that the host's table of handle parameters matches the component's imported functions.
-
-    Raises `BrokenError` if the component's types differ from `handle_parameters_of`.
-    """
-    types = {}
-    for first, place in spaces.type_sections.items():
-        cursor = Cursor(spaces.data, place.start, place.end)
-        types.update({first + at: read_type(cursor, top=True) for at in range(cursor.read_unsigned())})
-    for interface, index in filter(None, spaces.instances):
-        instance: InstanceType = types[index]
-        for name in instance.functions.keys() & INTERFACES.get(base_name(interface), {}).keys():
-            taken = [
-                instance.resolve_value_type(kind) for _, kind in instance.types[instance.functions[name]][1]
-            ]
-            items = [instance.resolve_value_type(each[1]) if each[0] == "list" else each for each in taken]
-            found = [at for at, each in enumerate(items) if each[0] in ("own", "borrow")]
-            if found != [at for at, _ in handle_parameters_of(base_name(interface), name)]:
-                raise BrokenError(f"the handles that {interface}.{name} takes are not in the host's table")

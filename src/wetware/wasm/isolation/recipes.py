@@ -14,7 +14,6 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, ClassVar
 
 from wetware.wasm.engine import Engine
-from wetware.wasm.fast_fd_write import FdWriteWithFastPath
 from wetware.wasm.loading.bytecode import BytecodeCache
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.program import CoreModuleProgram
@@ -46,11 +45,7 @@ class Engines:
 
         self._interpreted = interpreted
         self.core = Engine(worker=True, interpreted=interpreted, threads=False)
-        self.linkage: Linkage = Linkage(
-            self.core,
-            inline=True,
-            instead={} if interpreted else {"fd_write": FdWriteWithFastPath(inline=True, moves=True)},
-        )
+        self.linkage: Linkage = Linkage(self.core, inline=True)
         self._components: dict[bool, tuple[Engine, ComponentLinkage]] = {}
 
     def interpreters(self, *, worker: bool, command: bool) -> ComponentLinkage:

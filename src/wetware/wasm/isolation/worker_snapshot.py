@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.base.linux import memfd_create, seal_size
 from wetware.errors import LocalError, WetwareError
 from wetware.wasm.dirty_pages import PAGE_BYTES, OwnedFile
+from wetware.wasm.image_memory import idle_memory_of
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.messages import U64, MessageError
 from wetware.wasm.memory_image import MemoryImage, MemoryRange, PageRun, visible_page_runs
@@ -64,7 +65,8 @@ def _write_snapshot(fiber: Guest, file: int) -> tuple[int, int, int]:
     """Write a guest's snapshot. Return the sizes of its three parts: memory pages, description and files."""
     check_no_threads(fiber)
     program: Any = fiber.program
-    size, runs = program.engine.memories.write_changes(fiber, file)
+    memory = idle_memory_of(fiber)
+    size, runs = memory.size, memory.write_changes(file)
     pages = sum(count for _, count in runs)
     placed, at = [], 0
     for begin, count in runs:
@@ -135,7 +137,7 @@ class WorkerSnapshot:
             program=self._program if start is None else start.program,
             name=found.name,
             image=image.with_changed_pages(
-                found.memory, [MemoryRange(run.begin, run.size, theirs.address + run.begin) for run in runs]
+                found.memory, [MemoryRange(run.begin, run.size, theirs.content, run.begin) for run in runs]
             ),
             files=found.files,
             clock=found.clock,

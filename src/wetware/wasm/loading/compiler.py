@@ -23,8 +23,7 @@ from typing import IO, TYPE_CHECKING, Final, TypeVar
 
 from wetware.base.private_directory import UnsafeDirectoryError
 from wetware.base.uninterrupted import uninterrupted
-from wetware.wasm import capi
-from wetware.wasm.engine import Component, Engine, InvalidModuleError, Module, configuration
+from wetware.wasm.engine import WASMTIME_VERSION, Component, Engine, InvalidModuleError, Module, configuration
 from wetware.wasm.loading.compiled_cache import CompiledCache, entry_key
 from wetware.wasm.loading.output_buffering import OUTPUT_BUFFERING_VERSION
 from wetware.wasm.loading.preparation import REWRITE_VERSION, UNROLLING_VERSION, prepare
@@ -225,7 +224,7 @@ class Compiler:
             )
         return entry_key(
             cid.digest,
-            engine=f"wasmtime {capi.VERSION}",
+            engine=f"wasmtime {WASMTIME_VERSION}",
             configuration=f"{configured} {REWRITE_VERSION}",
             target=self._engine.target,
         )

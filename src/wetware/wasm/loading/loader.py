@@ -274,7 +274,7 @@ class Loader:
 
     async def _load_component(self, cid: Cid, source: bytes) -> Program:
         from wetware.wasm.component.fast_calls import rewrite_with_fast_calls
-        from wetware.wasm.component.linkage import check_component
+        from wetware.wasm.component.linkage import check_component, check_import_types
         from wetware.wasm.component.program import ComponentProgram
         from wetware.wasm.component.reader import read_component
 
@@ -289,6 +289,9 @@ class Loader:
         if ready is not source:
             info = await asyncio.to_thread(read_component, ready)
         component = await self.compiler.compile_component(cid, ready)
+        problems += await asyncio.to_thread(check_import_types, self._engine, component)
+        if problems:
+            raise NotRunnableError(problems)
         linkage = self._linkage_of_components()
         return ComponentProgram(self._engine, linkage, self._bytecode, component, cid, len(source), info)
 

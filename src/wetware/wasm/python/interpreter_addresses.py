@@ -7,8 +7,8 @@
 
 Invariants:
 
-1. The addresses are read from the interpreter's original image, never from a process's memory. A guest could
-   change them there, and make the host write to any address.
+1. The addresses are read from the interpreter's original image, never from a process's memory. They are
+   offsets into the process's own memory, and each access checks them.
 2. Building an interpreter with a different layout fails (`runner.write_interpreter_files`).
 
 Source: CPython 3.14, `Include/internal/pycore_debug_offsets.h` (how debuggers find `eval_breaker`), and
@@ -17,10 +17,12 @@ Source: CPython 3.14, `Include/internal/pycore_debug_offsets.h` (how debuggers f
 
 from __future__ import annotations
 
-import ctypes
 import re
 import struct
-from typing import Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+if TYPE_CHECKING:
+    from wetware.wasm.unsafe.memory import Region
 
 __all__ = ["InterpreterAddresses", "find_gil", "find_interpreter_addresses"]
 
@@ -70,29 +72,23 @@ class InterpreterAddresses(NamedTuple):
         marker = image.find(_EXCEPTION_MARKER, 0, len(image) - 4)
         return self._replace(thrown=0 if marker < 0 else marker + len(_EXCEPTION_MARKER))
 
-    def last_exception(self, memory: int, size: int) -> str:
-        """Return the mangled type name of the last C++ exception in a process's memory, or "".
-
-        `memory` is the host address of the memory, which has at least `size` bytes.
-        """
-        name = ctypes.c_uint32.from_address(memory + self.thrown).value if self.thrown else 0
-        # The guest controls this pointer. Without the check, it could make the host read outside the memory.
-        if not 0 < name < size:
+    def last_exception(self, memory: Region) -> str:
+        """Return the mangled type name of the last C++ exception in a process's memory, or ""."""
+        name = memory.read_u32(self.thrown) if self.thrown else 0
+        if not 0 < name < memory.size:
             return ""
-        found = re.match(rb"\w*", ctypes.string_at(memory + name, min(_MAX_TYPE_NAME_BYTES, size - name)))
+        found = re.match(rb"\w*", memory.read(name, min(_MAX_TYPE_NAME_BYTES, memory.size - name)))
         return found[0].decode() if found else ""
 
-    def raise_signal(self, memory: int, signal: int) -> None:
-        """Trigger a signal's handler in the process whose memory starts at the host address `memory`."""
+    def raise_signal(self, memory: Region, signal: int) -> None:
+        """Trigger a signal's handler in a process."""
         if not 0 < signal < _SIGNAL_COUNT:
             return
-        word = ctypes.c_uint32.from_address
-        word(memory + self.handlers + _SIGNAL_TABLE_ENTRY.size * signal).value = 1
-        word(
-            memory + self.handlers + _SIGNAL_TABLE_ENTRY.size * _SIGNAL_COUNT + _ANY_SIGNAL_PENDING_OFFSET
-        ).value = 1
-        # Write only one byte: the upper ones hold a version that the running guest may be changing.
-        ctypes.c_uint8.from_address(memory + self.breaker).value |= _SIGNALS_PENDING_BIT
+        memory.write_u32(self.handlers + _SIGNAL_TABLE_ENTRY.size * signal, 1)
+        memory.write_u32(
+            self.handlers + _SIGNAL_TABLE_ENTRY.size * _SIGNAL_COUNT + _ANY_SIGNAL_PENDING_OFFSET, 1
+        )
+        memory.set_bits(self.breaker, _SIGNALS_PENDING_BIT)
 
 
 def find_gil(image: bytes | bytearray) -> tuple[int, int, int]:

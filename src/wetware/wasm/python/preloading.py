@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 from wetware.base.private_directory import UnsafeDirectoryError, cache_root, private_directory
 from wetware.errors import LimitError, LocalError
 from wetware.process.reasons import Exited, ExitReason
-from wetware.wasm.image_memory import MemoryImage
+from wetware.wasm.image_memory import MemoryImage, idle_memory_of
 from wetware.wasm.loading.compiler import from_elsewhere
 from wetware.wasm.python.bundle import BundleError
 from wetware.wasm.python.linked_interpreter import prune
@@ -37,6 +37,7 @@ if TYPE_CHECKING:
     from wetware.wasm.caller import Guest
     from wetware.wasm.loading.bytecode import BytecodeCache
     from wetware.wasm.program import Program
+    from wetware.wasm.unsafe.store import Store
 
 __all__ = [
     "IMPORTS_FILE",
@@ -157,15 +158,13 @@ class _PreloaderProgram(PythonProgram):
             self.set_module_source(program.modules)
         self._path = path
 
-    def start_next_phase(self, fiber: Guest, phase: int, instance: int, _trap: int, error: int) -> int | None:
+    def start_next_phase(self, fiber: Guest, store: Store, phase: int) -> bool:
         if phase == 0:
-            return self.begin_call(fiber, instance, error)
-        memories = self.engine.memories
-        assert memories is not None  # the engine of interpreters has one
+            self.begin_load(fiber, store)
         # Otherwise the image would refer to handles or threads that later processes lack.
-        if not fiber.handles and not (fiber.threads is not None and fiber.threads.count):
-            memories.write_memory_to_file(fiber, self._path)
-        return None
+        elif not fiber.handles and not (fiber.threads is not None and fiber.threads.count):
+            idle_memory_of(fiber).write_to_path(self._path)
+        return phase == 0
 
-    def outcome(self, _fiber: Guest) -> ExitReason:
+    def outcome(self, _fiber: Guest, _store: Store) -> ExitReason:
         return Exited(0 if self._path.exists() else 1)

@@ -21,22 +21,21 @@ Invariants:
 
 from __future__ import annotations
 
-import ctypes
 import os
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, cast
 
 from wetware.base.snippet_request import MAX_FILE_BYTES
 from wetware.process.reasons import Exited, ExitReason, Limit, Trapped
-from wetware.wasm import capi
-from wetware.wasm.component.program import Call, ComponentProgramBase
-from wetware.wasm.component.values import decode, encoded_text, list_of, text, tuple_of, u32
-from wetware.wasm.image_memory import ESTIMATED_DIRTY_BYTES
+from wetware.wasm.component.program import ComponentProgramBase
+from wetware.wasm.image_memory import ESTIMATED_DIRTY_BYTES, MemoryCopy, idle_memory_of
 from wetware.wasm.memory_maps import MAPS_PER_MEMORY
 from wetware.wasm.python.bundle import MAIN_FILE_NAME
 from wetware.wasm.streams.inputs import CLOSED_INPUT
 from wetware.wasm.traps import UNCAUGHT_EXCEPTION
+from wetware.wasm.unsafe.component import Export
+from wetware.wasm.value_types import BOOL, U32, Signature, list_of, option, string, tuple_of
 from wetware.wasm.wasi2.file_nodes import (
     DEVICES,
     PROGRAM_FILES_SPACE,
@@ -58,6 +57,8 @@ if TYPE_CHECKING:
     from wetware.wasm.python.module_code import ModuleBytecodeCache
     from wetware.wasm.python.runner import Runner
     from wetware.wasm.streams.waker import Waker
+    from wetware.wasm.unsafe.memory import Region
+    from wetware.wasm.unsafe.store import Store
 
 __all__ = ["SNIPPET_RUNNER_SOURCE", "PythonProgram"]
 
@@ -83,13 +84,14 @@ _NULL_POINTER_WRITE_MESSAGE: Final = "was ended because native code ignored a fa
 _IMPORTS_FILE_NAME: Final = b".imports"
 _SOURCE_PLACEHOLDER: Final = b"\0"
 """Stands for a source that the guest must request, by its path with a leading slash (`guest.wit`)."""
-_files = list_of(tuple_of(encoded_text, encoded_text))
-_arguments = list_of(text)
-_environment = list_of(tuple_of(text, text))
-_LOAD_EXPORT: Final = [b"load"]
-_RUN_EXPORT: Final = [b"run"]
-_RESUME_EXPORT: Final = [b"go-on"]
-_RUN_THREAD_EXPORT: Final = [b"run-thread"]
+_TEXT, _UTF_8 = string(), string(form="utf-8")
+_STATUS: Final = option(tuple_of(U32, BOOL))
+_LOAD: Final = Export(["load"], Signature((list_of(tuple_of(_UTF_8, _UTF_8)), _TEXT, _TEXT)))
+_RUN: Final = Export(
+    ["run"], Signature((_TEXT, list_of(_TEXT), list_of(tuple_of(_TEXT, _TEXT)), _TEXT), _STATUS)
+)
+_RESUME: Final = Export(["go-on"], Signature(result=_STATUS))
+_RUN_THREAD: Final = Export(["run-thread"], Signature((U32,)))
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,9 +101,6 @@ class _StartState:
     name: str
     image: MemoryImage
     skips: int
-
-    def close(self) -> None:
-        """Do nothing: all processes share this object."""
 
 
 def _is_snippet_runner(main: bytes) -> bool:
@@ -130,10 +129,9 @@ def _files_to_load(files: Sequence[tuple[bytes, bytes]]) -> list[tuple[bytes, by
     return [(name, passed.get(name, b"")) for name, _ in files]
 
 
-def _read_exit_status(fiber: Guest) -> tuple[int, bool] | None:
+def _read_exit_status(store: Store) -> tuple[int, bool] | None:
     """Return a process's exit code and whether it ran out of memory, or None if it is idle."""
-    result: tuple[int, bool] | None = decode(ctypes.addressof(fiber.keep.result), fiber, fiber.context)
-    return result
+    return cast("tuple[int, bool] | None", (_RUN if _RUN.was_called_last(store) else _RESUME).result(store))
 
 
 class PythonProgram(ComponentProgramBase):
@@ -165,13 +163,13 @@ class PythonProgram(ComponentProgramBase):
     ) -> None:
         super().__init__(
             *(runner.linkage.engine, bytecode, cid, size, runner.parts.memories, runner.parts.tables),
-            *(runner.linkage, runner.linker, runner.address),
-            native=True,
+            *(runner.linkage, runner.linker),
         )
         self.gathers = True
+        self.maps += 1  # the guard before the image, which cannot merge with it
         if runner.parts.landmarks.thrown:
             self.maps += MAPS_PER_MEMORY  # the engine's exception heap
-        self.runner = runner  # keeps the linker and the component alive
+        self.runner = runner
         self._image = runner.parts.image
         self._loaded: _StartState | None = None
         self._preloaded: _StartState | None = None
@@ -238,34 +236,21 @@ class PythonProgram(ComponentProgramBase):
         return arguments[0] if arguments and arguments[0] != self._cid_text else MAIN_FILE_NAME
 
     def interrupt(self, fiber: Caller, signal: int) -> Callable[[], None] | None:
-        address = self._memory_of(fiber)
-        return partial(self.runner.parts.landmarks.raise_signal, address, signal) if address else None
+        memory = fiber.image_memory
+        return (
+            None if memory is None else partial(self.runner.parts.landmarks.raise_signal, memory.loan, signal)
+        )
 
-    def start_output_buffering(self, fiber: Guest, _instance: int, _scratch: int) -> int:
-        address = self._memory_of(fiber)
-        return address + self.runner.parts.landmarks.printed if address else 0
+    def start_output_buffering(self, fiber: Guest, _store: Store) -> tuple[Region, int] | None:
+        memory = fiber.image_memory
+        return None if memory is None else (memory.loan, self.runner.parts.landmarks.printed)
 
-    def _memory_of(self, fiber: Caller) -> int:
-        address: int = self.engine.memories.address_of(fiber)
-        return address
-
-    # --- a thread: another instance, and a call of `run-thread` (`wasm/threads.py`) ---
-    def begin_thread_instance(self, fiber: Guest, instance: int, error: int) -> int:
-        """Start instantiating the interpreter in a thread's store, and return the future."""
-        capi.raise_if_error(capi.context_set_wasi(fiber.context, capi.wasi_config_new()))  # for `NATIVE`
-        return super().begin_instance(fiber, instance, 0, error)
-
-    def begin_thread(self, fiber: Guest, identifier: int, instance: int, error: int) -> int:
-        """Start calling a new thread's entry point, and return the call's future."""
-        fiber.keep = call = Call([u32(identifier, fiber, fiber.context)], returns=False)
-        return call.begin(fiber.context, instance, _RUN_THREAD_EXPORT, error)
-
-    def prepare(self, fiber: Guest) -> None:
-        super().prepare(fiber)
-        fiber.handles.numbered = self.runner.has_threads
+    def begin_thread(self, store: Store, identifier: int) -> None:
+        """Start calling a new thread's entry point, in the thread's own instance (`wasm/threads.py`)."""
+        _RUN_THREAD.begin(store, identifier)
 
     # --- a process: an instance; `load`, unless the image was taken after one; and `run` ---
-    def begin_instance(self, fiber: Guest, instance: int, _trap: int, error: int) -> int:
+    def begin_instance(self, fiber: Guest, store: Store) -> None:
         loaded, name = self._loaded, self.traceback_name(fiber)
         preloaded = self._preloaded
         if (
@@ -278,7 +263,7 @@ class PythonProgram(ComponentProgramBase):
             fiber.keep = loaded
         else:
             fiber.keep = _StartState(name, self._image, 0)
-        return super().begin_instance(fiber, instance, _trap, error)
+        super().begin_instance(fiber, store)
 
     def _image_fits_memory_limit(self, image: MemoryImage, fiber: Guest) -> bool:
         """Return whether an image fits within a process's memory limit."""
@@ -296,50 +281,39 @@ class PythonProgram(ComponentProgramBase):
         start: _StartState = fiber.keep
         return start.image
 
-    def begin_call(self, fiber: Guest, instance: int, error: int) -> int:
-        context = fiber.context
+    def begin_load(self, fiber: Guest, store: Store) -> None:
+        """Start passing the program's files to the interpreter."""
         if self._to_load is None:
             self._to_load = _files_to_load(self.encoded)
-        fiber.keep = call = Call(
-            [
-                _files(self._to_load, fiber, context),
-                text(MAIN_FILE_NAME, fiber, context),
-                text(self.traceback_name(fiber), fiber, context),
-            ],
-            returns=False,
-        )
-        return call.begin(context, instance, _LOAD_EXPORT, error)
+        _LOAD.begin(store, self._to_load, MAIN_FILE_NAME, self.traceback_name(fiber))
 
-    def start_next_phase(self, fiber: Guest, phase: int, instance: int, _trap: int, error: int) -> int | None:
+    def start_next_phase(self, fiber: Guest, store: Store, phase: int) -> bool:
         if phase == 0 and not fiber.keep.skips:
-            return self.begin_call(fiber, instance, error)
-        if phase == 1 and isinstance(fiber.keep, Call) and not fiber.keep.returns:
-            self._snapshot_after_load(fiber)
-        elif phase:
-            return self.wait_for_request(fiber, instance, error) if _read_exit_status(fiber) is None else None
-        return self._begin_run(fiber, instance, error)
+            self.begin_load(fiber, store)
+        elif phase == 0 or _LOAD.was_called_last(store):
+            if phase:
+                self._snapshot_after_load(fiber)
+            self._begin_run(fiber, store)
+        elif _read_exit_status(store) is None:
+            self.wait_for_request(fiber, store)
+        else:
+            return False
+        return True
 
-    def wait_for_request(self, fiber: Guest, instance: int, error: int) -> int:
+    def wait_for_request(self, fiber: Guest, store: Store) -> None:
         """Make a process idle: it waits for its next request, with no call on its stack."""
-        fiber.keep.close()
         if fiber.stacks is not None:
             fiber.stacks.trim_main_stack(fiber)
         if fiber.on_rest is not None and fiber.on_rest.prepared:
             take, fiber.on_rest = fiber.on_rest, None
             take(fiber)
-        fiber.results, fiber.arguments = 0, (instance, error)
-        fiber.attempt = self._resume_if_input
-        return 0
+        fiber.attempt, fiber.arguments = self._resume_if_input, (store,)
 
-    def _resume_if_input(self, fiber: Guest, instance: int, error: int) -> int | None:
+    def _resume_if_input(self, fiber: Guest, store: Store) -> int | None:
         """Resume an idle process if it has input to read. Return None if there is no input yet."""
         if fiber.inputs[0].available(fiber) is None:
             return None
-        if isinstance(fiber.keep, Call) and fiber.keep.path is _RESUME_EXPORT:
-            fiber.future = fiber.keep.repeat(fiber.context, error)
-        else:
-            fiber.keep = call = Call([])
-            fiber.future = call.begin(fiber.context, instance, _RESUME_EXPORT, error)
+        _RESUME.begin(store)
         return 0
 
     def _snapshot_after_load(self, fiber: Guest) -> None:
@@ -357,30 +331,21 @@ class PythonProgram(ComponentProgramBase):
             # The image would refer to resources or threads that later processes lack.
             if fiber.handles.has_ever_held_a_resource or fiber.threads is not None:
                 return
-            image = self.engine.memories.copy_idle_memory(fiber).image()
+            image = MemoryCopy(idle_memory_of(fiber)).image()
             if image.size == self._image.size:  # a larger one might not fit later processes' limits
                 self._loaded = _StartState(name, image, 1)
         elif len(self._loads) > MAX_LOAD_COUNTERS:
             self._loads.clear()
 
-    def _begin_run(self, fiber: Guest, instance: int, error: int) -> int:
-        fiber.keep.close()
-        context, wasi = fiber.context, fiber.wasi
-        fiber.keep = call = Call(
-            [
-                text(fiber.application, fiber, context),
-                _arguments([] if wasi is None else wasi.arguments, fiber, context),
-                _environment([] if wasi is None else wasi.environment, fiber, context),
-                text(
-                    _ERROR_HINT_AUDIENCE
-                    if fiber.inputs.get(0) is not CLOSED_INPUT
-                    else f"{_ERROR_HINT_AUDIENCE}, no input",
-                    fiber,
-                    context,
-                ),
-            ]
+    def _begin_run(self, fiber: Guest, store: Store) -> None:
+        wasi, has_input = fiber.wasi, fiber.inputs.get(0) is not CLOSED_INPUT
+        _RUN.begin(
+            store,
+            fiber.application,
+            [] if wasi is None else wasi.arguments,
+            [] if wasi is None else wasi.environment,
+            _ERROR_HINT_AUDIENCE if has_input else f"{_ERROR_HINT_AUDIENCE}, no input",
         )
-        return call.begin(context, instance, _RUN_EXPORT, error)
 
     def abnormal_exit_reason(self, fiber: Guest, reason: ExitReason) -> ExitReason:
         """Return the final exit reason of a process.
@@ -394,21 +359,21 @@ class PythonProgram(ComponentProgramBase):
         return super().abnormal_exit_reason(fiber, reason)
 
     def memory_corruption_reason(self, fiber: Caller) -> Limit | None:
-        address = self._memory_of(fiber)
-        if not address or ctypes.string_at(address, len(_NULL_PAGE)) == _NULL_PAGE:
+        memory = fiber.image_memory
+        if memory is None or memory.loan.read(0, len(_NULL_PAGE)) == _NULL_PAGE:
             return None
         return Limit("memory", None, fiber.limits.memory, _NULL_POINTER_WRITE_MESSAGE)
 
     def _with_exception_type(self, fiber: Guest, reason: Trapped) -> Trapped:
         """Add the type of an uncaught C++ exception to the exit reason."""
-        address = self._memory_of(fiber)
-        name = self.runner.parts.landmarks.last_exception(address, self._image.size) if address else ""
+        memory = fiber.image_memory
+        name = "" if memory is None else self.runner.parts.landmarks.last_exception(memory.loan)
         if not name:
             return reason
         return Trapped(reason.message.replace(UNCAUGHT_EXCEPTION, f"uncaught C++ exception {name}", 1))
 
-    def outcome(self, fiber: Guest) -> ExitReason:
-        code, starved = _read_exit_status(fiber) or (0, False)
+    def outcome(self, fiber: Guest, store: Store) -> ExitReason:
+        code, starved = _read_exit_status(store) or (0, False)
         if starved:
             return Limit("memory", None, fiber.limits.memory, str(Exited(code)))
         return Exited(code)

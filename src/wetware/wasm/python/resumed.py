@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from wetware.errors import LocalError
+from wetware.wasm.image_memory import MemoryCopy, idle_memory_of
 from wetware.wasm.python.program import PythonProgram
 from wetware.wasm.python.session_format import PROTOCOL_VERSION
 
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
     from wetware.wasm.caller import Caller, Guest
     from wetware.wasm.dirty_pages import OwnedFile
     from wetware.wasm.memory_image import MemoryImage
+    from wetware.wasm.unsafe.store import Store
     from wetware.wasm.wasi2.file_tree import FileTree, SavedFile
 
 __all__ = [
@@ -119,7 +121,7 @@ class IdleProcessCapture:
         self._program, self._name = program, program.traceback_name(fiber)
         self._files, self._clock = capture_files_and_clock(fiber)
         self._cpu_ns = fiber.cpu_now_ns()
-        self._memory = program.engine.memories.copy_idle_memory(fiber)
+        self._memory = MemoryCopy(idle_memory_of(fiber))
 
     def state(self) -> ProcessSnapshot:
         """Build the state. May run on any thread. Raises `OSError`."""
@@ -162,13 +164,12 @@ class ResumedProgram(PythonProgram):
         tree.restore(self.state.files)
         return tree
 
-    def prepare(self, fiber: Guest) -> None:
-        super().prepare(fiber)
+    def begin_instance(self, fiber: Guest, store: Store) -> None:
+        super().begin_instance(fiber, store)
         fiber.clock_base -= self.state.clock
 
-    def start_next_phase(self, fiber: Guest, phase: int, instance: int, trap: int, error: int) -> int | None:
-        return (
-            super().start_next_phase(fiber, phase, instance, trap, error)
-            if phase
-            else self.wait_for_request(fiber, instance, error)
-        )
+    def start_next_phase(self, fiber: Guest, store: Store, phase: int) -> bool:
+        if phase:
+            return super().start_next_phase(fiber, store, phase)
+        self.wait_for_request(fiber, store)
+        return True

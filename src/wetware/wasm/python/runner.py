@@ -31,7 +31,7 @@ from wetware.base.locks import lock
 from wetware.base.private_directory import UnsafeDirectoryError, cache_root, private_directory
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, LimitError, LocalError
-from wetware.wasm import capi
+from wetware.wasm.component.linkage import check_import_types
 from wetware.wasm.installation import check_installation_unchanged
 from wetware.wasm.linking.units import split_into_compilation_units
 from wetware.wasm.loading.cid import Cid
@@ -118,15 +118,13 @@ class Runner:
 
     Attributes:
         cid: The CID of the runner's sources.
-        address: The address of the compiled component.
         linkage: Creates the linker, and the resources of each process.
         linker: The linker that resolves the component's imports.
-        has_threads: Whether it can run threads. Interpreters of older saved sessions cannot.
         modules: The core modules that the component imports, by import name.
         parts: The parts other than the native code.
     """
 
-    __slots__ = ("address", "cid", "component", "has_threads", "linkage", "linker", "modules", "parts")
+    __slots__ = ("cid", "component", "linkage", "linker", "modules", "parts")
 
     def __init__(
         self,
@@ -138,21 +136,23 @@ class Runner:
     ) -> None:
         self.cid = cid
         self.parts = parts
-        self.address = component.address
         self.component = component
         self.modules = modules
-        self.linkage = linkage  # keeps alive the callbacks that the linker points to
-        self.has_threads = linkage.has_threads(component.address)
-        self.linker = linkage.linker(
-            component.address, native=True, modules=modules, numbered=self.has_threads
-        )
+        self.linkage = linkage
+        self.linker = linkage.linker(component, modules)
 
-    def __del__(self, delete: Callable[[int], int] = capi.component_linker_delete) -> None:
-        if getattr(self, "linker", 0):
-            delete(self.linker)
-            self.component.close()
-            for module in self.modules.values():
-                module.close()
+
+def _checked_runner(
+    cid: Cid,
+    linkage: ComponentLinkage,
+    component: Component,
+    modules: Mapping[str, Module],
+    parts: InterpreterParts,
+) -> Runner:
+    """Link an interpreter, which may come from a saved session. Raises `LocalError` for a wrong import."""
+    if problems := check_import_types(linkage.engine, component):
+        raise problems[0]
+    return Runner(cid, linkage, component, modules, parts)
 
 
 def is_interpreter_cached() -> bool:
@@ -282,12 +282,9 @@ async def load_cached(compiler: Compiler, linkage: ComponentLinkage, cid: Cid, p
     for name, code in parts.modules.items():
         module = await _cached_module(compiler, code)
         if module is None:
-            component.close()
-            for other in modules.values():
-                other.close()
             return None
         modules[name] = module
-    return Runner(cid, linkage, component, modules, parts)
+    return _checked_runner(cid, linkage, component, modules, parts)
 
 
 def _packaged_code_path(code: Cid) -> Path | None:
@@ -323,7 +320,7 @@ async def load_or_compile(
         if module is None:
             module = await compiler.compile(code, source, await asyncio.to_thread(read_module, source))
         modules[name] = module
-    return Runner(cid, linkage, component, modules, parts)
+    return _checked_runner(cid, linkage, component, modules, parts)
 
 
 async def _write_runner_files(files: Mapping[str, bytes], path: Path) -> CompilationUnits:

@@ -79,55 +79,68 @@ CLOCK_REALTIME: Final = 0
 CLOCK_MONOTONIC: Final = 1
 EVENT_HANGUP: Final = 1
 
-# name -> parameters, "i" for i32 and "l" for i64; all functions but proc_exit return an errno
-SIGNATURES: Final = {
-    "args_get": "ii",
-    "args_sizes_get": "ii",
-    "environ_get": "ii",
-    "environ_sizes_get": "ii",
-    "clock_res_get": "ii",
-    "clock_time_get": "ili",
-    "fd_advise": "illi",
-    "fd_allocate": "ill",
-    "fd_close": "i",
-    "fd_datasync": "i",
-    "fd_fdstat_get": "ii",
-    "fd_fdstat_set_flags": "ii",
-    "fd_fdstat_set_rights": "ill",
-    "fd_filestat_get": "ii",
-    "fd_filestat_set_size": "il",
-    "fd_filestat_set_times": "illi",
-    "fd_pread": "iiili",
-    "fd_prestat_get": "ii",
-    "fd_prestat_dir_name": "iii",
-    "fd_pwrite": "iiili",
-    "fd_read": "iiii",
-    "fd_readdir": "iiili",
-    "fd_renumber": "ii",
-    "fd_seek": "ilii",
-    "fd_sync": "i",
-    "fd_tell": "ii",
-    "fd_write": "iiii",
-    "path_create_directory": "iii",
-    "path_filestat_get": "iiiii",
-    "path_filestat_set_times": "iiiilli",
-    "path_link": "iiiiiii",
-    "path_open": "iiiiillii",
-    "path_readlink": "iiiiii",
-    "path_remove_directory": "iii",
-    "path_rename": "iiiiii",
-    "path_symlink": "iiiii",
-    "path_unlink_file": "iii",
-    "poll_oneoff": "iiii",
-    "proc_exit": "i",
-    "proc_raise": "i",
-    "random_get": "ii",
+# The table of host functions for core modules. "wide" is an i64, and every other kind of parameter an i32.
+# All functions but proc_exit return an errno. A pointer and a length are checked against the memory at each
+# access.
+_TABLE: Final = {
+    "args_get": "pointer pointer",
+    "args_sizes_get": "pointer pointer",
+    "environ_get": "pointer pointer",
+    "environ_sizes_get": "pointer pointer",
+    "clock_res_get": "number pointer",
+    "clock_time_get": "number wide pointer",
+    "fd_advise": "fd wide wide number",
+    "fd_allocate": "fd wide wide",
+    "fd_close": "fd",
+    "fd_datasync": "fd",
+    "fd_fdstat_get": "fd pointer",
+    "fd_fdstat_set_flags": "fd number",
+    "fd_fdstat_set_rights": "fd wide wide",
+    "fd_filestat_get": "fd pointer",
+    "fd_filestat_set_size": "fd wide",
+    "fd_filestat_set_times": "fd wide wide number",
+    "fd_pread": "fd vectors vector_count wide pointer",
+    "fd_prestat_get": "fd pointer",
+    "fd_prestat_dir_name": "fd pointer length",
+    "fd_pwrite": "fd vectors vector_count wide pointer",
+    "fd_read": "fd vectors vector_count pointer",
+    "fd_readdir": "fd pointer length wide pointer",
+    "fd_renumber": "fd fd",
+    "fd_seek": "fd wide number pointer",
+    "fd_sync": "fd",
+    "fd_tell": "fd pointer",
+    "fd_write": "fd vectors vector_count pointer",
+    "path_create_directory": "fd path length",
+    "path_filestat_get": "fd number path length pointer",
+    "path_filestat_set_times": "fd number path length wide wide number",
+    "path_link": "fd number path length fd path length",
+    "path_open": "fd number path length number wide wide number pointer",
+    "path_readlink": "fd path length pointer length pointer",
+    "path_remove_directory": "fd path length",
+    "path_rename": "fd path length fd path length",
+    "path_symlink": "path length fd path length",
+    "path_unlink_file": "fd path length",
+    "poll_oneoff": "subscriptions pointer subscription_count pointer",
+    "proc_exit": "number",
+    "proc_raise": "number",
+    "random_get": "pointer length",
     "sched_yield": "",
-    "sock_accept": "iii",
-    "sock_recv": "iiiiii",
-    "sock_send": "iiiii",
-    "sock_shutdown": "ii",
+    "sock_accept": "fd number pointer",
+    "sock_recv": "fd vectors vector_count number pointer pointer",
+    "sock_send": "fd vectors vector_count number pointer",
+    "sock_shutdown": "fd number",
 }
+PARAMETERS: Final = {name: tuple(kinds.split()) for name, kinds in _TABLE.items()}
+SIGNATURES: Final = {
+    name: "".join("l" if kind == "wide" else "i" for kind in kinds) for name, kinds in PARAMETERS.items()
+}
+"""The WebAssembly type of each parameter: "i" for i32 and "l" for i64."""
+
+MAX_TRANSFER_BYTES: Final = 256 * 1024
+"""The maximum number of bytes per read or write of a stream. The guest's libc calls again for the rest."""
+MAX_SUBSCRIPTIONS: Final = 1024
+LIMITS: Final = {"vector_count": 1024, "subscription_count": MAX_SUBSCRIPTIONS + 1}
+"""The value to which a larger argument of a kind is reduced. `poll_oneoff` refuses the reduced count."""
 
 # descriptors: the standard streams, then the channel to the host, if any, and the connection accepted there
 CHANNEL_DESCRIPTOR: Final = 3

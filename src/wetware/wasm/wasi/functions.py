@@ -7,30 +7,34 @@ Invariants:
 2. The descriptors here are the standard streams and the channel to the host. A process without a granted
    directory has no others, so any other descriptor gives EBADF. A process with directories reaches wasmtime's
    functions through the router, and these functions only for streams.
-3. Addresses, counts and lengths from a guest are checked before use. Lengths are capped, as POSIX allows.
+3. Counts and lengths are capped (`abi.py`), as POSIX allows.
 """
 
 from __future__ import annotations
 
 import errno as host_errno
 import struct
+from functools import cache
 from typing import TYPE_CHECKING, Final
 
-from wetware.process.reasons import Exited, ExitReason, Limit
-from wetware.wasm.hostcall import Attempt, HostFunction, read_memory, write_memory
+from wetware.process.reasons import Exited, Limit
+from wetware.wasm.hostcall import Attempt, host_function
 from wetware.wasm.streams.channel import Listener, Writer
+from wetware.wasm.traps import EndOfProcess
 from wetware.wasm.wasi import abi
+from wetware.wasm.wasi.abi import MAX_TRANSFER_BYTES
 from wetware.wasm.wasi.poll import poll_oneoff
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
     from wetware.wasm.streams.outputs import Output
+    from wetware.wasm.unsafe.store import CoreCallback
 
-__all__ = ["EndOfProcess", "copy_entries_to_guest", "errno_of", "host_functions", "write_within_output_limit"]
+__all__ = ["copy_entries_to_guest", "errno_of", "host_functions", "write_within_output_limit"]
 
-MAX_VECTORS: Final = 1024
-MAX_TRANSFER_BYTES: Final = 256 * 1024
-"""The maximum number of bytes per read or write. The guest's libc calls again for the rest."""
+MAX_SHORT_WRITE_BYTES: Final = 4096
+"""The size of the longest write that is made without suspending the fiber."""
+_VECTOR: Final = struct.Struct("<II")
 
 CHANNEL_NAME: Final = b"ww:host"
 """The name reported to programs that mistake the channel for a preopened directory."""
@@ -49,14 +53,6 @@ def errno_of(error: OSError) -> int:
     return _WASI_ERRNO_BY_HOST_ERRNO.get(error.errno or 0, abi.EIO)
 
 
-class EndOfProcess(Exception):  # noqa: N818 - control flow, internal to this package
-    """Raised by a host call to end its process with an exit reason."""
-
-    def __init__(self, reason: ExitReason) -> None:
-        super().__init__(reason)
-        self.reason = reason
-
-
 def proc_exit(_caller: Caller, code: int) -> int | None:
     raise EndOfProcess(Exited(code))
 
@@ -71,8 +67,7 @@ def sched_yield(caller: Caller) -> int | None:
 
 
 def _read_io_vectors(caller: Caller, pointer: int, count: int) -> list[tuple[int, int]]:
-    raw = read_memory(caller, pointer, 8 * min(count, MAX_VECTORS))
-    return list(struct.iter_unpack("<II", raw))
+    return list(_VECTOR.iter_unpack(caller.memory.read(pointer, 8 * count)))
 
 
 def write_within_output_limit(caller: Caller, output: Output, content: bytes) -> int | None:
@@ -105,12 +100,12 @@ def fd_write(caller: Caller, fd: int, vectors: int, count: int, written: int) ->
         error, caller.gathered.lost = caller.gathered.lost, None
         return errno_of(error)
     if count == 1:  # the usual case, which needs no list
-        pointer, length = struct.unpack("<II", read_memory(caller, vectors, 8))
-        content = read_memory(caller, pointer, min(length, MAX_TRANSFER_BYTES))
+        pointer, length = _VECTOR.unpack(caller.memory.read(vectors, 8))
+        content = caller.memory.read(pointer, min(length, MAX_TRANSFER_BYTES))
     else:
         parts, left = [], MAX_TRANSFER_BYTES
         for pointer, length in _read_io_vectors(caller, vectors, count):
-            parts.append(read_memory(caller, pointer, min(length, left)))
+            parts.append(caller.memory.read(pointer, min(length, left)))
             left -= len(parts[-1])
             if not left:
                 break
@@ -121,8 +116,29 @@ def fd_write(caller: Caller, fd: int, vectors: int, count: int, written: int) ->
         return errno_of(error)
     if taken is None:
         return abi.EAGAIN if fd in caller.nonblocking else None
-    write_memory(caller, written, taken.to_bytes(4, "little"))
+    caller.memory.write_u32(written, taken)
     return abi.SUCCESS
+
+
+def _short_write(caller: Caller, fd: int, vectors: int, count: int, written: int) -> int | None:
+    """Call `fd_write` at once for one short buffer to stdout or stderr, the most frequent call."""
+    output = caller.outputs.get(fd)
+    if (
+        count != 1
+        or not 0 < fd < abi.CHANNEL_DESCRIPTOR
+        or output is None
+        or caller.limits.output is not None
+        or caller.ending is not None
+        or caller.memory.read_u32(vectors + 4) > MAX_SHORT_WRITE_BYTES
+    ):
+        return None
+    errno = fd_write(caller, fd, vectors, count, written)
+    if errno == abi.SUCCESS:
+        if caller.gathered is None:
+            caller.count_short_write()
+        else:
+            caller.gathered.allow_buffering(fd, output)
+    return errno
 
 
 def fd_read(caller: Caller, fd: int, vectors: int, count: int, taken: int) -> int | None:
@@ -134,8 +150,7 @@ def fd_read(caller: Caller, fd: int, vectors: int, count: int, taken: int) -> in
     buffers = _read_io_vectors(caller, vectors, count)
     wanted = min(sum(length for _, length in buffers), MAX_TRANSFER_BYTES)
     for pointer, length in buffers:
-        if pointer + length > caller.size:
-            return abi.EFAULT
+        caller.memory.check(pointer, length)  # before the bytes are taken from the stream
     if wanted:
         try:
             content = source.read(caller, wanted)
@@ -145,12 +160,12 @@ def fd_read(caller: Caller, fd: int, vectors: int, count: int, taken: int) -> in
             return abi.EAGAIN if fd in caller.nonblocking else None
     else:
         content = b""
-    write_memory(caller, taken, len(content).to_bytes(4, "little"))
+    caller.memory.write_u32(taken, len(content))
     view = memoryview(content)
     for pointer, length in buffers:
         if not view:
             break
-        write_memory(caller, pointer, bytes(view[:length]))
+        caller.memory.write(pointer, bytes(view[:length]))
         view = view[length:]
     return abi.SUCCESS
 
@@ -199,7 +214,7 @@ def fd_fdstat_get(caller: Caller, fd: int, pointer: int) -> int | None:
     if stream.filetype == abi.FILETYPE_SOCKET_STREAM:
         rights |= abi.RIGHT_SOCK_ACCEPT if type(stream) is Listener else abi.RIGHT_SOCK_SHUTDOWN
     flags = abi.FDFLAGS_NONBLOCK if fd in caller.nonblocking else 0
-    write_memory(caller, pointer, struct.pack("<BxHxxxxQQ", stream.filetype, flags, rights, rights))
+    caller.memory.write(pointer, struct.pack("<BxHxxxxQQ", stream.filetype, flags, rights, rights))
     return abi.SUCCESS
 
 
@@ -217,7 +232,7 @@ def fd_filestat_get(caller: Caller, fd: int, pointer: int) -> int | None:
     stream = caller.inputs.get(fd) or caller.outputs.get(fd)
     if stream is None:
         return abi.EBADF
-    write_memory(caller, pointer, struct.pack("<QQBxxxxxxxQQQQQ", 0, fd, stream.filetype, 1, 0, 0, 0, 0))
+    caller.memory.write(pointer, struct.pack("<QQBxxxxxxxQQQQQ", 0, fd, stream.filetype, 1, 0, 0, 0, 0))
     return abi.SUCCESS
 
 
@@ -226,7 +241,7 @@ def fd_prestat_get(caller: Caller, fd: int, pointer: int) -> int | None:
         return abi.EBADF
     # EBADF would end the guest's search for granted directories, which have higher numbers. C and Go see from
     # the type that the channel is not a directory, but Zig ignores the type and asks for a name.
-    write_memory(caller, pointer, struct.pack("<B3xI", abi.PREOPENTYPE_DIR + 1, len(CHANNEL_NAME)))
+    caller.memory.write(pointer, struct.pack("<B3xI", abi.PREOPENTYPE_DIR + 1, len(CHANNEL_NAME)))
     return abi.SUCCESS
 
 
@@ -235,7 +250,7 @@ def fd_prestat_dir_name(caller: Caller, fd: int, pointer: int, length: int) -> i
         return abi.EBADF
     if length < len(CHANNEL_NAME):
         return abi.ENAMETOOLONG
-    write_memory(caller, pointer, CHANNEL_NAME)
+    caller.memory.write(pointer, CHANNEL_NAME)
     return abi.SUCCESS
 
 
@@ -259,13 +274,12 @@ def copy_entries_to_guest(
     caller: Caller, fd: int, pointer: int, length: int, cookie: int, used: int
 ) -> int | None:
     """Copy entries from a cached listing to the guest. Return `ERRNO_LISTING_MISSING` if there is none."""
-    if pointer + length > caller.size:
-        return abi.EFAULT
+    caller.memory.check(pointer, length)
     chunk = caller.keep.listings.read_chunk(fd, cookie, length)
     if chunk is None:
         return abi.ERRNO_LISTING_MISSING
-    write_memory(caller, pointer, chunk)
-    write_memory(caller, used, len(chunk).to_bytes(4, "little"))
+    caller.memory.write(pointer, chunk)
+    caller.memory.write_u32(used, len(chunk))
     return abi.SUCCESS
 
 
@@ -275,8 +289,7 @@ def sock_accept(caller: Caller, fd: int, flags: int, accepted: int) -> int | Non
     listener = caller.inputs.get(fd)
     if type(listener) is not Listener:
         return abi.EINVAL if fd in caller.inputs or fd in caller.outputs else abi.EBADF
-    if accepted + 4 > caller.size:
-        return abi.EFAULT
+    caller.memory.check(accepted, 4)
     channel = listener.accept()
     if channel is None:  # there is only one connection, so nothing will wake the fiber
         return abi.EAGAIN if fd in caller.nonblocking else None
@@ -284,7 +297,7 @@ def sock_accept(caller: Caller, fd: int, flags: int, accepted: int) -> int | Non
     caller.outputs[abi.ACCEPTED_CONNECTION] = channel.writer
     if flags & abi.FDFLAGS_NONBLOCK:
         caller.nonblocking |= {abi.ACCEPTED_CONNECTION}
-    write_memory(caller, accepted, abi.ACCEPTED_CONNECTION.to_bytes(4, "little"))
+    caller.memory.write_u32(accepted, abi.ACCEPTED_CONNECTION)
     return abi.SUCCESS
 
 
@@ -299,7 +312,7 @@ def sock_recv(
         return abi.ENOTSUP
     errno = fd_read(caller, fd, vectors, count, taken)
     if errno == abi.SUCCESS:
-        write_memory(caller, flags_out, bytes(2))
+        caller.memory.write(flags_out, bytes(2))
     return errno
 
 
@@ -373,18 +386,20 @@ _IMPLEMENTATIONS: Final[dict[str, Attempt]] = {
 }
 
 
-def host_functions(*, inline: bool = False) -> dict[str, HostFunction]:
-    """Create a host function for each preview 1 function that wasmtime does not handle natively."""
+@cache
+def host_functions(*, inline: bool, routed: bool = False) -> dict[str, CoreCallback]:
+    """Return a host function for each preview 1 function that wasmtime does not handle natively.
+
+    The functions for the descriptor router (`routed`) do not start output buffering.
+    """
     other = _unsupported_on_streams(abi.ENOTSUP)
     return {
-        name: HostFunction(
-            abi.MODULE_NAME,
+        name: host_function(
             name,
-            parameters,
-            returns=name != "proc_exit",
-            attempt=_IMPLEMENTATIONS.get(name, other),
+            _IMPLEMENTATIONS.get(name, other),
             inline=inline,
+            shortcut=_short_write if name == "fd_write" and not routed else None,
         )
-        for name, parameters in abi.SIGNATURES.items()
+        for name in abi.SIGNATURES
         if name not in abi.FUNCTIONS_PROVIDED_BY_WASMTIME
     }

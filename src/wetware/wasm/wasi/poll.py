@@ -10,7 +10,6 @@ import struct
 import time
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.hostcall import read_memory, write_memory
 from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
@@ -18,7 +17,6 @@ if TYPE_CHECKING:
 
 __all__ = ["poll_oneoff"]
 
-MAX_SUBSCRIPTIONS: Final = 1024
 REPORTED_WRITABLE_BYTES: Final = 4096
 """The size that is reported for a writable stream. A write may still accept fewer bytes."""
 
@@ -36,7 +34,7 @@ _Subscription = tuple[int, int, int]
 def _parse_subscriptions(caller: Caller, pointer: int, count: int) -> list[_Subscription]:
     now = time.monotonic_ns()
     subscriptions = []
-    raw = read_memory(caller, pointer, 48 * count)
+    raw = caller.memory.read(pointer, 48 * count)
     for offset in range(0, len(raw), 48):
         userdata, tag = _SUBSCRIPTION_HEADER.unpack_from(raw, offset)
         if tag == abi.EVENTTYPE_CLOCK:
@@ -92,7 +90,7 @@ def _encode_ready_events(caller: Caller, subscriptions: list[_Subscription]) -> 
 
 def poll_oneoff(caller: Caller, pointer: int, events_pointer: int, count: int, done: int) -> int | None:
     """Report the subscriptions that are ready. If none is ready, arrange a wake-up and return None."""
-    if not 0 < count <= MAX_SUBSCRIPTIONS:
+    if not 0 < count <= abi.MAX_SUBSCRIPTIONS:
         return abi.EINVAL
     subscriptions = caller.waiting_for
     if subscriptions is None:  # the first attempt converts relative times to absolute ones
@@ -107,6 +105,6 @@ def poll_oneoff(caller: Caller, pointer: int, events_pointer: int, count: int, d
         if deadlines:
             caller.wake_at(min(deadlines))
         return None
-    write_memory(caller, events_pointer, b"".join(events))
-    write_memory(caller, done, len(events).to_bytes(4, "little"))
+    caller.memory.write(events_pointer, b"".join(events))
+    caller.memory.write_u32(done, len(events))
     return abi.SUCCESS

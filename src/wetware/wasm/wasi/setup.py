@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-import ctypes
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from wetware.base.records import record
 from wetware.errors import LocalError
-from wetware.wasm import capi
+
+if TYPE_CHECKING:
+    from wetware.wasm.unsafe.store import Store
 
 __all__ = ["Directory", "WasiSetup", "normalize_granted_directories"]
 
@@ -106,35 +107,22 @@ class WasiSetup:
         """The names and values of the environment variables."""
         return [(name.decode(), value.decode()) for name, value in self._env]
 
-    def apply(self, context: int, *, reserved: int = 0) -> None:
+    def apply(self, store: Store, *, reserved: int = 0) -> None:
         """Set a store's WASI state. Raises `LocalError` if a directory cannot be opened.
 
         Args:
-            context: The store's context.
+            store: The store.
             reserved: The number of descriptors, starting at 3, that belong to host streams. Wasmtime also
                 assigns descriptors to directories starting at 3, so the first directory is opened that many
                 extra times. If a call with a reserved descriptor reaches wasmtime, it then accesses only a
                 directory that the guest was granted anyway.
         """
-        config = capi.wasi_config_new()
-        if self._argv:
-            argv = (ctypes.c_char_p * len(self._argv))(*self._argv)
-            capi.wasi_config_set_argv(config, len(self._argv), ctypes.addressof(argv))
-        if self._env:
-            count = len(self._env)
-            names = (ctypes.c_char_p * count)(*[name for name, _ in self._env])
-            values = (ctypes.c_char_p * count)(*[value for _, value in self._env])
-            capi.wasi_config_set_env(config, count, ctypes.addressof(names), ctypes.addressof(values))
-        for directory in (*self.directories[:1] * reserved, *self.directories):
-            opened = capi.wasi_config_preopen_dir(
-                config, str(directory.host).encode(), directory.guest.encode(), directory.writable
+        opened = (*self.directories[:1] * reserved, *self.directories)
+        paths = [(str(each.host).encode(), each.guest.encode(), each.writable) for each in opened]
+        if (failed := store.set_wasi(self._argv, self._env, paths)) is not None:
+            raise LocalError(
+                f"{opened[failed].host} cannot be opened; it was moved or became inaccessible after the grant"
             )
-            if not opened:
-                capi.wasi_config_delete(config)
-                raise LocalError(
-                    f"{directory.host} cannot be opened; it was moved or became inaccessible after the grant"
-                )
-        capi.raise_if_error(capi.context_set_wasi(context, config))
 
 
 def _check_wasi_text(value: str, what: str) -> bytes:

@@ -9,11 +9,9 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.process.reasons import Exited
 from wetware.wasm.component.hostcall import ComponentFunction
-from wetware.wasm.component.values import list_of, option, owned_resource_encoder, text, tuple_of
+from wetware.wasm.traps import EndOfProcess
 from wetware.wasm.wasi.abi import FILETYPE_CHARACTER_DEVICE
-from wetware.wasm.wasi.functions import EndOfProcess
 from wetware.wasm.wasi2.io import InputStream, OutputStream
-from wetware.wasm.wasi2.resources import INPUT_STREAM, OUTPUT_STREAM, TERMINAL_INPUT, TERMINAL_OUTPUT
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -72,27 +70,19 @@ def _terminal_output(descriptor: int) -> Callable[[Caller], _Terminal | None]:
 
 
 ENVIRONMENT: Final = {
-    "get-environment": ComponentFunction(_environment, list_of(tuple_of(text, text))),
-    "get-arguments": ComponentFunction(_arguments, list_of(text)),
-    "initial-cwd": ComponentFunction(_initial_directory, option(text)),
+    "get-environment": ComponentFunction(_environment),
+    "get-arguments": ComponentFunction(_arguments),
+    "initial-cwd": ComponentFunction(_initial_directory),
 }
 EXIT_FUNCTIONS: Final = {
     "exit": ComponentFunction(_exit),
     "exit-with-code": ComponentFunction(_exit_with_code),
 }
-STDIN: Final = {"get-stdin": ComponentFunction(_stdin, owned_resource_encoder(INPUT_STREAM))}
-STDOUT: Final = {
-    "get-stdout": ComponentFunction(_output_stream_getter(1), owned_resource_encoder(OUTPUT_STREAM))
-}
-STDERR: Final = {
-    "get-stderr": ComponentFunction(_output_stream_getter(2), owned_resource_encoder(OUTPUT_STREAM))
-}
+STDIN: Final = {"get-stdin": ComponentFunction(_stdin)}
+STDOUT: Final = {"get-stdout": ComponentFunction(_output_stream_getter(1))}
+STDERR: Final = {"get-stderr": ComponentFunction(_output_stream_getter(2))}
 TERMINAL_FUNCTIONS: Final = {
-    "get-terminal-stdin": ComponentFunction(_terminal_input, option(owned_resource_encoder(TERMINAL_INPUT))),
-    "get-terminal-stdout": ComponentFunction(
-        _terminal_output(1), option(owned_resource_encoder(TERMINAL_OUTPUT))
-    ),
-    "get-terminal-stderr": ComponentFunction(
-        _terminal_output(2), option(owned_resource_encoder(TERMINAL_OUTPUT))
-    ),
+    "get-terminal-stdin": ComponentFunction(_terminal_input),
+    "get-terminal-stdout": ComponentFunction(_terminal_output(1)),
+    "get-terminal-stderr": ComponentFunction(_terminal_output(2)),
 }

@@ -9,9 +9,7 @@ import time
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.component.hostcall import ComponentFunction, NoArgumentFunction
-from wetware.wasm.component.values import owned_resource_encoder, record, u32, u64
 from wetware.wasm.wasi2.io import Deadline
-from wetware.wasm.wasi2.resources import POLLABLE
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
@@ -48,15 +46,13 @@ def _wall_resolution(_caller: Caller) -> tuple[int, int]:
     return 0, 1
 
 
-_datetime_shape = record(seconds=u64, nanoseconds=u32)
-
 MONOTONIC_CLOCK_FUNCTIONS: Final[dict[str, ComponentFunction | NoArgumentFunction]] = {
-    "now": NoArgumentFunction(_now, u64),
-    "resolution": NoArgumentFunction(_resolution, u64),
-    "subscribe-instant": ComponentFunction(_subscribe_instant, owned_resource_encoder(POLLABLE)),
-    "subscribe-duration": ComponentFunction(_subscribe_duration, owned_resource_encoder(POLLABLE)),
+    "now": NoArgumentFunction(_now),
+    "resolution": NoArgumentFunction(_resolution),
+    "subscribe-instant": ComponentFunction(_subscribe_instant),
+    "subscribe-duration": ComponentFunction(_subscribe_duration),
 }
 WALL_CLOCK_FUNCTIONS: Final = {
-    "now": ComponentFunction(_wall_clock_now, _datetime_shape),
-    "resolution": ComponentFunction(_wall_resolution, _datetime_shape),
+    "now": ComponentFunction(_wall_clock_now),
+    "resolution": ComponentFunction(_wall_resolution),
 }

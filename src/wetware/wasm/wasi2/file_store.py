@@ -17,25 +17,22 @@ Invariants:
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import struct
 import time
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.errors import InternalError
-from wetware.wasm import capi
-from wetware.wasm.component.bytes_as_text import bytes_of, decoded_byte_count
 from wetware.wasm.engine import Engine, wat_to_wasm
+from wetware.wasm.unsafe.store import HelperFunction, LinkedModule, Linker, Store
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import MAX_LISTING_BYTES
 from wetware.wasm.wasi2.file_store_wrappers import (
-    ARGUMENT_LAYOUTS,
     DATA_ADDRESS,
     IO_VECTOR_ADDRESS,
     PATH_ADDRESS,
     RESULT_ADDRESS,
     SECOND_PATH_ADDRESS,
     TEXT_ADDRESS,
+    WRAPPER_PARAMETERS,
     build_wasi_wrapper_module,
 )
 from wetware.wasm.wasi2.file_types import (
@@ -52,9 +49,10 @@ from wetware.wasm.wasi2.host_files import HostFiles
 from wetware.wasm.wasi2.kernel_stat import KernelStatLookup
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Iterator, Sequence
 
     from wetware.wasm.caller import Caller
+    from wetware.wasm.unsafe.store import Instance
     from wetware.wasm.wasi.setup import Directory, WasiSetup
 
 __all__ = ["FileStore", "FileStores"]
@@ -70,51 +68,27 @@ _FIRST_DIRECTORY_FD: Final = 3  # the descriptor of the first granted directory
 _STAT_LAYOUT: Final = struct.Struct("<QQBxxxxxxxQQQQQ")
 _STAT_REUSE_NS: Final = 1_000_000
 """How long `stat_for_identity` may reuse the metadata from the previous call."""
-_ERRNO_LAYOUT: Final = struct.Struct("<I")
-_NO_DEADLINE: Final = 1 << 62
 
 
 class FileStores:
-    """Creates the file stores of one engine. Must be deleted before the engine."""
+    """Creates the file stores of one engine."""
 
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
-        self._module = engine.compile(wat_to_wasm(build_wasi_wrapper_module()))
-        linker = capi.linker_new(engine.address)
-        capi.raise_if_error(capi.linker_define_wasi(linker))
-        out = ctypes.c_size_t()
-        capi.raise_if_error(capi.linker_instantiate_pre(linker, self._module.address, ctypes.addressof(out)))
-        self._pre = out.value
-        capi.linker_delete(linker)
-
-    def __del__(self, delete: Callable[[int], int] = capi.instance_pre_delete) -> None:
-        if getattr(self, "_pre", 0):
-            delete(self._pre)
-            self._module.close()
+        self._module = LinkedModule(Linker(engine), engine.compile(wat_to_wasm(build_wasi_wrapper_module())))
 
     def open(self, caller: Caller, setup: WasiSetup) -> FileStore:
         """Create a store with a process's directories. Raises `LocalError` if one cannot be opened."""
-        store = capi.store_new(self._engine.address, 0, 0)
+        store = Store(self._engine, preempted=False)
+        caller.for_host = True  # or the store's memory would count against the guest's limit
         try:
-            context = capi.store_context(store)
-            # The engine's epoch advances for guests' time slices. Without a far deadline, this store would
-            # trap.
-            capi.context_set_epoch_deadline(context, _NO_DEADLINE)
-            setup.apply(context)
-            instance = ctypes.create_string_buffer(capi.INSTANCE_SIZE)
-            trap = ctypes.c_size_t()
-            caller.for_host = True  # or the store's memory would count against the guest's limit
-            error = capi.instance_pre_instantiate(
-                self._pre, context, ctypes.addressof(instance), ctypes.addressof(trap)
-            )
-            caller.for_host = False
-            capi.raise_if_error(error)
-            if trap.value:
-                raise InternalError(f"wasmtime: {capi.take_trap(trap.value)[1]}")
-            return FileStore(store, context, instance, caller.limits.descriptors, setup.directories)
+            setup.apply(store)
+            return FileStore(self._module.instantiate(store), caller.limits.descriptors, setup.directories)
         except BaseException:
-            capi.store_delete(store)
+            store.close()
             raise
+        finally:
+            caller.for_host = False
 
 
 class FileStore:
@@ -128,39 +102,28 @@ class FileStore:
     """
 
     __slots__ = (
-        "_at",
-        "_base",
-        "_context",
         "_created",
-        "_exports",
         "_free",
         "_functions",
         "_host",
         "_inodes_verified",
+        "_instance",
         "_kernel_stat",
         "_last_stat",
         "_locks",
+        "_memory",
         "_paths",
-        "_store",
-        "_trap",
         "_uses_lock_directories",
-        "_values",
         "folders",
         "refused",
         "roots",
         "umask",
     )
 
-    def __init__(
-        self,
-        store: int,
-        context: int,
-        instance: ctypes.Array[ctypes.c_char],
-        limit: int,
-        directories: Sequence[Directory],
-    ) -> None:
-        self._store = store
-        self._context = context
+    def __init__(self, instance: Instance, limit: int, directories: Sequence[Directory]) -> None:
+        self._instance = instance
+        self._memory = instance.memory(b"memory")
+        self._functions: dict[str, HelperFunction] = {}
         self._free = limit - _FIRST_DIRECTORY_FD - len(directories)
         self._kernel_stat: KernelStatLookup | None = KernelStatLookup(
             [directory.host for directory in directories]
@@ -175,49 +138,27 @@ class FileStore:
         self.refused = 0
         self.roots = range(_FIRST_DIRECTORY_FD, _FIRST_DIRECTORY_FD + len(directories))
         self._host = HostFiles(dict(zip(self.roots, directories, strict=True)))
-        self._values = ctypes.create_string_buffer(16 * 9)
-        self._at = ctypes.addressof(self._values)
-        self._trap = ctypes.c_size_t()
         self._last_stat: tuple[int, tuple[int, int | None, str | None], Stat] | None = None
-        self._exports = {name: self._look_up_export(instance, name) for name in ARGUMENT_LAYOUTS}
-        self._functions = {name: ctypes.addressof(export) + 8 for name, export in self._exports.items()}
-        memory = self._look_up_export(instance, "memory")
-        self._base = capi.memory_data(context, ctypes.addressof(memory) + 8)
-
-    def _look_up_export(
-        self, instance: ctypes.Array[ctypes.c_char], name: str
-    ) -> ctypes.Array[ctypes.c_char]:
-        extern = ctypes.create_string_buffer(capi.EXTERN_SIZE)
-        encoded = name.encode()
-        capi.instance_export_get(
-            self._context, ctypes.addressof(instance), encoded, len(encoded), ctypes.addressof(extern)
-        )
-        return extern
 
     def _call(self, name: str, *arguments: int) -> None:
         self._last_stat = None
-        values = self._values
-        ARGUMENT_LAYOUTS[name].pack_into(values, 0, *arguments)
-        trap = self._trap
-        error = capi.func_call_unchecked(
-            self._context, self._functions[name], self._at, len(arguments), ctypes.addressof(trap)
-        )
-        capi.raise_if_error(error)
-        if trap.value:
-            raise InternalError(f"wasmtime: {capi.take_trap(trap.value)[1]}")
-        (errno,) = _ERRNO_LAYOUT.unpack_from(values)
-        if errno:
+        function = self._functions.get(name)
+        if function is None:
+            function = self._functions[name] = HelperFunction(
+                self._instance, name.encode(), WRAPPER_PARAMETERS[name]
+            )
+        if errno := function(*arguments):
             raise FileError(errno)
 
     def _copy_path_in(self, path: str, at: int = PATH_ADDRESS) -> tuple[int, int]:
         encoded = path.encode(errors="replace")
         if len(encoded) > MAX_PATH_BYTES:
             raise FileError(37)
-        ctypes.memmove(self._base + at, encoded, len(encoded))
+        self._memory.write(at, encoded)
         return at, len(encoded)
 
-    def _read_integer_result(self, size: int = 4) -> int:
-        return int.from_bytes(ctypes.string_at(self._base + RESULT_ADDRESS, size), "little")
+    def _read_integer_result(self) -> int:
+        return self._memory.read_u32(RESULT_ADDRESS)
 
     # --- descriptors ---
     def open(self, directory: int, lookup: int, path: str, flags: int, *, read: bool, write: bool) -> int:
@@ -297,7 +238,7 @@ class FileStore:
         return self._read_stat_result(directory, lookup, path)
 
     def _read_stat_result(self, descriptor: int, lookup: int, path: str | None) -> Stat:
-        fields = _STAT_LAYOUT.unpack(ctypes.string_at(self._base + RESULT_ADDRESS, 64))
+        fields = _STAT_LAYOUT.unpack(self._memory.read(RESULT_ADDRESS, 64))
         if path is None:
             mode = self._host.verify_same_file(descriptor, fields[1])
         else:
@@ -328,7 +269,7 @@ class FileStore:
 
     # --- content ---
     def _write_io_vector(self, length: int) -> tuple[int, int]:
-        ctypes.memmove(self._base + IO_VECTOR_ADDRESS, struct.pack("<II", DATA_ADDRESS, length), 8)
+        self._memory.write(IO_VECTOR_ADDRESS, struct.pack("<II", DATA_ADDRESS, length))
         return IO_VECTOR_ADDRESS, 1
 
     def read(self, descriptor: int, length: int, offset: int) -> bytes:
@@ -340,26 +281,24 @@ class FileStore:
             offset,
             RESULT_ADDRESS,
         )
-        return ctypes.string_at(self._base + DATA_ADDRESS, self._read_integer_result())
+        return self._memory.read(DATA_ADDRESS, self._read_integer_result())
 
     def write(self, descriptor: int, content: bytes, offset: int) -> int:
         """Write at an offset, and return the number of bytes written."""
         length = min(len(content), MAX_TRANSFER_BYTES)
-        ctypes.memmove(self._base + DATA_ADDRESS, content, length)
+        self._memory.write(DATA_ADDRESS, content[:length])
         self._call("fd_pwrite", descriptor, *self._write_io_vector(length), offset, RESULT_ADDRESS)
         return self._read_integer_result()
 
     def read_text(self, descriptor: int, length: int, offset: int) -> bytes:
         """Like `read`, but return the bytes encoded as text."""
         self._call("read_text", descriptor, min(length, MAX_TRANSFER_BYTES), offset)
-        length = int.from_bytes(ctypes.string_at(self._base + RESULT_ADDRESS + 4, 4), "little")
-        return ctypes.string_at(self._base + TEXT_ADDRESS, length)
+        length = self._memory.read_u32(RESULT_ADDRESS + 4)
+        return self._memory.read(TEXT_ADDRESS, length)
 
     def write_text(self, descriptor: int, text: bytes, offset: int) -> int:
         """Like `write`, for bytes encoded as text."""
-        if decoded_byte_count(text) not in range(MAX_TRANSFER_BYTES + 1):
-            return self.write(descriptor, bytes_of(text), offset)
-        ctypes.memmove(self._base + TEXT_ADDRESS, text, len(text))
+        self._memory.write(TEXT_ADDRESS, text)
         self._call("write_text", descriptor, len(text), offset)
         return self._read_integer_result()
 
@@ -442,7 +381,7 @@ class FileStore:
         Also return whether the entries reach the end of the directory.
         """
         self._call("fd_readdir", descriptor, DATA_ADDRESS, MAX_LISTING_BYTES, cookie, RESULT_ADDRESS)
-        raw = ctypes.string_at(self._base + DATA_ADDRESS, self._read_integer_result())
+        raw = self._memory.read(DATA_ADDRESS, self._read_integer_result())
         return raw, len(raw) < MAX_LISTING_BYTES
 
     def set_times_at(
@@ -501,9 +440,7 @@ class FileStore:
             MAX_PATH_BYTES,
             RESULT_ADDRESS,
         )
-        return ctypes.string_at(self._base + DATA_ADDRESS, self._read_integer_result()).decode(
-            errors="replace"
-        )
+        return self._memory.read(DATA_ADDRESS, self._read_integer_result()).decode(errors="replace")
 
     def link(self, directory: int, lookup: int, path: str, other: int, new: str) -> None:
         self._call(
@@ -540,6 +477,4 @@ class FileStore:
         self._host.release()
         if self._kernel_stat is not None:
             self._kernel_stat.close()
-        if self._store:
-            capi.store_delete(self._store)
-            self._store = 0
+        self._instance.store.close()

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import struct
 from typing import Final
 
 from wetware.wasm.component.bytes_as_text import decoder_wat, encoder_wat
@@ -11,13 +10,13 @@ from wetware.wasm.wasi.listing import MAX_LISTING_BYTES
 from wetware.wasm.wasi2.file_types import MAX_PATH_BYTES
 
 __all__ = [
-    "ARGUMENT_LAYOUTS",
     "DATA_ADDRESS",
     "IO_VECTOR_ADDRESS",
     "PATH_ADDRESS",
     "RESULT_ADDRESS",
     "SECOND_PATH_ADDRESS",
     "TEXT_ADDRESS",
+    "WRAPPER_PARAMETERS",
     "build_wasi_wrapper_module",
 ]
 
@@ -45,15 +44,12 @@ _WASI_FUNCTIONS: Final = (
     *("path_rename", "path_symlink", "path_unlink_file"),
 )
 _TYPE_BY_LETTER: Final = {"i": "i32", "l": "i64"}
-ARGUMENT_LAYOUTS: Final = {
-    name: struct.Struct("<" + "".join("I12x" if kind == "i" else "Q8x" for kind in kinds))
-    for name, kinds in {
-        **{name: abi.SIGNATURES[name] for name in _WASI_FUNCTIONS},
-        "read_text": "iil",
-        "write_text": "iil",
-    }.items()
+WRAPPER_PARAMETERS: Final = {
+    **{name: abi.SIGNATURES[name] for name in _WASI_FUNCTIONS},
+    "read_text": "iil",
+    "write_text": "iil",
 }
-"""The layout of each function's parameters, as an array of `wasmtime_val_raw_t`."""
+"""The parameters of each exported function. They must match the module: the calls are not type-checked."""
 
 
 def build_wasi_wrapper_module() -> bytes:

@@ -22,36 +22,11 @@ from typing import TYPE_CHECKING, Any, Final
 from blake3 import blake3
 
 from wetware.wasm.component.hostcall import ComponentFunction
-from wetware.wasm.component.values import (
-    Parameters,
-    Shape,
-    boolean,
-    byte_list,
-    encoded_text,
-    enumeration,
-    flags,
-    list_of,
-    option,
-    owned_resource_encoder,
-    parameters,
-    record,
-    result,
-    text,
-    tuple_of,
-    u32,
-    u64,
-    u64_tuple_encoder,
-)
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2 import file_control
 from wetware.wasm.wasi2.descriptors import TYPE_NAMES, Cursor, Descriptor, Entries, tree_of
 from wetware.wasm.wasi2.file_types import FILETYPE_FIFO, FileError, Stat
-from wetware.wasm.wasi2.resources import (
-    DESCRIPTOR,
-    DIRECTORY_ENTRY_STREAM,
-    INPUT_STREAM,
-    OUTPUT_STREAM,
-)
+from wetware.wasm.wasi2.signatures import FILE_ERROR
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
@@ -62,15 +37,6 @@ __all__ = ["FILESYSTEM_TYPES_FUNCTIONS", "PREOPENS", "Descriptor", "file_identit
 
 _TYPE_NUMBERS: Final = {1: 1, 2: 2, 3: 3, 4: 6, 5: 7, 6: 7, 7: 5}
 """The `descriptor-type` enum value for each WASI preview 1 file type."""
-_ERROR_CODES: Final = (
-    *("access", "would-block", "already", "bad-descriptor", "busy", "deadlock", "quota", "exist"),
-    *("file-too-large", "illegal-byte-sequence", "in-progress", "interrupted", "invalid", "io"),
-    *("is-directory", "loop", "too-many-links", "message-size", "name-too-long", "no-device", "no-entry"),
-    *("no-lock", "insufficient-memory", "insufficient-space", "not-directory", "not-empty"),
-    *("not-recoverable", "unsupported", "no-tty", "no-such-device", "overflow", "not-permitted", "pipe"),
-    *("read-only", "invalid-seek", "text-file-busy", "cross-device"),
-)
-"""The error codes, in the order of the enum `error-code`."""
 _OPEN_FLAGS: Final = {"create": 1, "directory": 2, "exclusive": 4, "truncate": 8}
 _PATH_THAT_REOPENS_FILE: Final = "./."
 """The special path, relative to an open file, that reopens it. `os.dup` in older saved sessions uses it."""
@@ -92,9 +58,7 @@ def _retry_in_memory_tree(
     return attempt(caller, *behind)
 
 
-def _function_with_error_code(
-    attempt: Callable[..., Any], ok: Shape | None = None, takes: Parameters | None = None
-) -> ComponentFunction:
+def _function_with_error_code(attempt: Callable[..., Any]) -> ComponentFunction:
     @functools.wraps(attempt)
     def checked(caller: Caller, *arguments: Any) -> tuple[bool, Any]:
         try:
@@ -105,12 +69,10 @@ def _function_with_error_code(
         except FileError as error:
             return False, error.code
 
-    return ComponentFunction(checked, result(ok, enumeration), takes=takes, inline=True)
+    return ComponentFunction(checked, inline=True)
 
 
-def _function_returning_u64s(
-    attempt: Callable[..., tuple[int, ...]], count: int, *parameters_: str
-) -> ComponentFunction:
+def _function_returning_u64s(attempt: Callable[..., tuple[int, ...]], count: int) -> ComponentFunction:
     """Create a host function that returns `count` 64-bit words, laid out as its result is in memory."""
     rest = (0,) * (count - 2)
 
@@ -122,11 +84,9 @@ def _function_returning_u64s(
             except FileError as error:
                 return 0, *_retry_in_memory_tree(attempt, caller, arguments, error)
         except FileError as error:
-            return 1, _ERROR_CODES.index(error.code), *rest
+            return 1, FILE_ERROR.names.index(error.code), *rest
 
-    return ComponentFunction(
-        checked, u64_tuple_encoder(count), takes=parameters("resource", *parameters_), inline=True
-    )
+    return ComponentFunction(checked, inline=True)
 
 
 def _lookup_flag_bits(path_flags: Any) -> int:
@@ -402,75 +362,48 @@ def _directory_rights(writable: bool) -> frozenset[str]:
     return frozenset({"read", "mutate-directory"} if writable else {"read"})
 
 
-_datetime_shape = record(seconds=u64, nanoseconds=u32)
-_stat_record = record(
-    type=enumeration,
-    link_count=u64,
-    size=u64,
-    data_access_timestamp=option(_datetime_shape),
-    data_modification_timestamp=option(_datetime_shape),
-    status_change_timestamp=option(_datetime_shape),
-)
-_hash_record = record(lower=u64, upper=u64)
-
-PREOPENS: Final = {
-    "get-directories": ComponentFunction(
-        _preopened_directories, list_of(tuple_of(owned_resource_encoder(DESCRIPTOR), text))
-    )
-}
+PREOPENS: Final = {"get-directories": ComponentFunction(_preopened_directories)}
 _FAST_FUNCTIONS: Final = {  # the forms that rewritten components call (`component/fast_calls.py`)
-    "ww-read": _function_with_error_code(
-        _read_text, tuple_of(encoded_text, boolean), parameters("resource", "u64", "u64")
-    ),
-    "ww-write": _function_with_error_code(_write_text, u64, parameters("resource", "text", "u64")),
+    "ww-read": _function_with_error_code(_read_text),
+    "ww-write": _function_with_error_code(_write_text),
     "ww-stat": _function_returning_u64s(_stat_returning_u64s, 13),
-    "ww-stat-at": _function_returning_u64s(_stat_at_returning_u64s, 13, "u32", "string"),
+    "ww-stat-at": _function_returning_u64s(_stat_at_returning_u64s, 13),
     "ww-metadata-hash": _function_returning_u64s(_metadata_hash, 3),
-    "ww-metadata-hash-at": _function_returning_u64s(_metadata_hash_at_returning_u64s, 3, "u32", "string"),
+    "ww-metadata-hash-at": _function_returning_u64s(_metadata_hash_at_returning_u64s, 3),
 }
 FILESYSTEM_TYPES_FUNCTIONS: Final = {
     **_FAST_FUNCTIONS,
-    "filesystem-error-code": ComponentFunction(_error_code, option(enumeration)),
-    "[method]descriptor.read-via-stream": _function_with_error_code(
-        _read_via_stream, owned_resource_encoder(INPUT_STREAM)
-    ),
-    "[method]descriptor.write-via-stream": _function_with_error_code(
-        _write_via_stream, owned_resource_encoder(OUTPUT_STREAM)
-    ),
-    "[method]descriptor.append-via-stream": _function_with_error_code(
-        _append_via_stream, owned_resource_encoder(OUTPUT_STREAM)
-    ),
+    "filesystem-error-code": ComponentFunction(_error_code),
+    "[method]descriptor.read-via-stream": _function_with_error_code(_read_via_stream),
+    "[method]descriptor.write-via-stream": _function_with_error_code(_write_via_stream),
+    "[method]descriptor.append-via-stream": _function_with_error_code(_append_via_stream),
     "[method]descriptor.advise": _function_with_error_code(_advise),
     "[method]descriptor.sync-data": _function_with_error_code(_sync_data),
-    "[method]descriptor.get-flags": _function_with_error_code(_get_flags, flags),
-    "[method]descriptor.get-type": _function_with_error_code(_get_type, enumeration),
+    "[method]descriptor.get-flags": _function_with_error_code(_get_flags),
+    "[method]descriptor.get-type": _function_with_error_code(_get_type),
     "[method]descriptor.set-size": _function_with_error_code(_set_size),
     "[method]descriptor.set-times": _function_with_error_code(_set_times),
-    "[method]descriptor.read": _function_with_error_code(_read, tuple_of(byte_list, boolean)),
-    "[method]descriptor.write": _function_with_error_code(_write, u64),
-    "[method]descriptor.read-directory": _function_with_error_code(
-        _read_directory, owned_resource_encoder(DIRECTORY_ENTRY_STREAM)
-    ),
+    "[method]descriptor.read": _function_with_error_code(_read),
+    "[method]descriptor.write": _function_with_error_code(_write),
+    "[method]descriptor.read-directory": _function_with_error_code(_read_directory),
     "[method]descriptor.sync": _function_with_error_code(_sync),
     "[method]descriptor.create-directory-at": _function_with_error_code(
         _path_operation_handler("path_create_directory")
     ),
-    "[method]descriptor.stat": _function_with_error_code(_stat, _stat_record),
-    "[method]descriptor.stat-at": _function_with_error_code(_stat_at, _stat_record),
+    "[method]descriptor.stat": _function_with_error_code(_stat),
+    "[method]descriptor.stat-at": _function_with_error_code(_stat_at),
     "[method]descriptor.set-times-at": _function_with_error_code(_set_times_at),
     "[method]descriptor.link-at": _function_with_error_code(_link_at),
-    "[method]descriptor.open-at": _function_with_error_code(_open_at, owned_resource_encoder(DESCRIPTOR)),
-    "[method]descriptor.readlink-at": _function_with_error_code(_read_link_at, text),
+    "[method]descriptor.open-at": _function_with_error_code(_open_at),
+    "[method]descriptor.readlink-at": _function_with_error_code(_read_link_at),
     "[method]descriptor.remove-directory-at": _function_with_error_code(
         _path_operation_handler("path_remove_directory")
     ),
     "[method]descriptor.rename-at": _function_with_error_code(_rename_at),
     "[method]descriptor.symlink-at": _function_with_error_code(_symlink_at),
     "[method]descriptor.unlink-file-at": _function_with_error_code(_unlink_file_at),
-    "[method]descriptor.is-same-object": ComponentFunction(_is_same_file, boolean),
-    "[method]descriptor.metadata-hash": _function_with_error_code(_metadata_hash, _hash_record),
-    "[method]descriptor.metadata-hash-at": _function_with_error_code(_metadata_hash_at, _hash_record),
-    "[method]directory-entry-stream.read-directory-entry": _function_with_error_code(
-        _next_entry, option(record(type=enumeration, name=text))
-    ),
+    "[method]descriptor.is-same-object": ComponentFunction(_is_same_file),
+    "[method]descriptor.metadata-hash": _function_with_error_code(_metadata_hash),
+    "[method]descriptor.metadata-hash-at": _function_with_error_code(_metadata_hash_at),
+    "[method]directory-entry-stream.read-directory-entry": _function_with_error_code(_next_entry),
 }

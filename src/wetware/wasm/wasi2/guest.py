@@ -14,16 +14,16 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.process.reasons import Exited
 from wetware.wasm.component.hostcall import BLOCKED, ComponentFunction, NoArgumentFunction
-from wetware.wasm.component.values import option, parameters, s32, text, u32, u64
 from wetware.wasm.streams.channel import Writer
 from wetware.wasm.streams.inputs import BytesInput, PipeInput
 from wetware.wasm.streams.outputs import Capture
+from wetware.wasm.traps import EndOfProcess, trap
 from wetware.wasm.wasi.abi import CHANNEL_DESCRIPTOR, EBADF
-from wetware.wasm.wasi.functions import EndOfProcess, errno_of, write_within_output_limit
+from wetware.wasm.wasi.functions import errno_of, write_within_output_limit
 from wetware.wasm.wasi2.file_tree import FileTree
 from wetware.wasm.wasi2.file_types import FileError
 from wetware.wasm.wasi2.filesystem import Descriptor, file_identity_hash, tree_of
-from wetware.wasm.wasi2.io import MAX_READ_BYTES, trap
+from wetware.wasm.wasi2.signatures import MAX_READ_BYTES, WRITE_REFUSED
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
@@ -31,8 +31,6 @@ if TYPE_CHECKING:
 __all__ = [
     "CHARACTER_BY_FLAG_BITS",
     "HOST_FUNCTIONS",
-    "WRITE_REFUSED",
-    "as_bytes",
     "ready_events",
     "schedule_wake_up_unless_expired",
 ]
@@ -40,7 +38,6 @@ __all__ = [
 READABLE: Final = 1
 WRITABLE: Final = 2
 STDIN: Final = 4
-WRITE_REFUSED: Final = 8
 SOCKETS_READY: Final = 16
 CALL_REPLIES_READY: Final = 128
 
@@ -56,23 +53,14 @@ def _read_channel(caller: Caller, limit: int) -> str | None:
     source = caller.inputs.get(CHANNEL_DESCRIPTOR)
     if source is None:
         return ""
-    content = source.read(caller, min(limit, MAX_READ_BYTES))
+    content = source.read(caller, limit)
     return None if content is None else content.decode("latin-1")
 
 
-def as_bytes(content: str) -> bytes:
-    """Convert a guest's string to bytes. Raises `EndOfProcess` for characters above 255."""
-    try:
-        return content.encode("latin-1")
-    except UnicodeEncodeError:
-        raise trap("a character above U+00FF was written to the channel, which carries only bytes") from None
-
-
-def _write_channel(caller: Caller, content: str) -> int:
+def _write_channel(caller: Caller, data: bytes) -> int:
     output = caller.outputs.get(CHANNEL_DESCRIPTOR)
     if output is None:
         return CLOSED
-    data = as_bytes(content)
     try:
         return output.write(caller, data) or 0 if data else 0
     except OSError:
@@ -142,16 +130,16 @@ def _wait_for_events(caller: Caller, interest: int, timeout: int | None) -> Any:
     return BLOCKED if not ready and schedule_wake_up_unless_expired(caller, timeout) else ready
 
 
-def _send_and_receive(caller: Caller, content: str, interest: int, timeout: int) -> Any:
+def _send_and_receive(caller: Caller, content: bytes, interest: int, timeout: int) -> Any:
     if content:
         output = caller.outputs.get(CHANNEL_DESCRIPTOR)
-        if not (isinstance(output, Writer) and output.write_all_or_nothing(caller, as_bytes(content))):
+        if not (isinstance(output, Writer) and output.write_all_or_nothing(caller, content)):
             return CHARACTER_BY_FLAG_BITS[WRITE_REFUSED]
         caller.run_loop_callbacks()
     return _finish_send_and_receive(caller, content, interest, timeout)
 
 
-def _finish_send_and_receive(caller: Caller, _content: str, interest: int, timeout: int) -> Any:
+def _finish_send_and_receive(caller: Caller, _content: bytes, interest: int, timeout: int) -> Any:
     source = caller.inputs.get(CHANNEL_DESCRIPTOR) if interest & READABLE else None
     if source is None:
         ready = ready_events(caller, interest)
@@ -171,11 +159,11 @@ def _finish_send_and_receive(caller: Caller, _content: str, interest: int, timeo
     )
 
 
-def _write_output(caller: Caller, descriptor: int, content: str) -> Any:
+def _write_output(caller: Caller, descriptor: int, data: bytes) -> Any:
     output = caller.outputs.get(descriptor)
     if output is None or descriptor not in (1, 2):
         return -EBADF
-    data, gathered = as_bytes(content), caller.gathered
+    gathered = caller.gathered
     try:
         if gathered is not None and gathered.lost is not None:
             error, gathered.lost = gathered.lost, None
@@ -212,7 +200,7 @@ def _finish_snippet(caller: Caller, reply: bytes, marker: bytes) -> int:
 def _read_stdin(caller: Caller, limit: int) -> Any:
     source = caller.inputs.get(0)
     try:
-        content = b"" if source is None else source.read(caller, min(limit, MAX_READ_BYTES))
+        content = b"" if source is None else source.read(caller, limit)
     except OSError:  # a file that has become unreadable
         return ""
     return BLOCKED if content is None else content.decode("latin-1")
@@ -255,11 +243,11 @@ def _file_usage_flags(caller: Caller) -> int:
     )
 
 
-def _put_file(caller: Caller, path: str, content: str) -> None:
+def _put_file(caller: Caller, path: str, content: bytes) -> None:
     tree = tree_of(caller)
     if tree is not None:
         try:
-            tree.add_initial_file(path, content.encode("latin-1"))
+            tree.add_initial_file(path, content)
         except FileError as error:
             raise trap(f"{path} cannot be written: {error.code}") from None
 
@@ -333,30 +321,27 @@ def _forget_directories(_caller: Caller) -> None:
 
 HOST_FUNCTIONS: Final[dict[str, ComponentFunction | NoArgumentFunction]] = {
     "leave": ComponentFunction(_exit_process),
-    "reads": ComponentFunction(_read_channel, option(text)),
-    "writes": ComponentFunction(_write_channel, s32),
+    "reads": ComponentFunction(_read_channel),
+    "writes": ComponentFunction(_write_channel),
     "ends": ComponentFunction(_close_channel),
-    "wait": ComponentFunction(_wait_for_events, u32, cut=lambda *_: 0),
+    "wait": ComponentFunction(_wait_for_events, cut=lambda *_: 0),
     "exchange": ComponentFunction(
-        *(_send_and_receive, text),
-        again=_finish_send_and_receive,
-        takes=parameters("string", "u32", "s64"),
-        cut=lambda *_: CHARACTER_BY_FLAG_BITS[0],
+        _send_and_receive, again=_finish_send_and_receive, cut=lambda *_: CHARACTER_BY_FLAG_BITS[0]
     ),
-    "prints": ComponentFunction(_write_output, s32, takes=parameters("u32", "string"), inline=True),
-    "finish-snippet": ComponentFunction(_finish_snippet, u32, takes=parameters("text", "text"), inline=True),
-    "inputs": ComponentFunction(_read_stdin, text, takes=parameters("u32")),
-    "request": ComponentFunction(_read_framed_request, text, takes=parameters(), inline=True),
+    "prints": ComponentFunction(_write_output, inline=True),
+    "finish-snippet": ComponentFunction(_finish_snippet, inline=True),
+    "inputs": ComponentFunction(_read_stdin),
+    "request": ComponentFunction(_read_framed_request, inline=True),
     "interrupts": ComponentFunction(_enable_interrupts),
-    "code": ComponentFunction(_module_bytecode, text),
-    "files": NoArgumentFunction(_file_usage_flags, u32),
-    "put-file": ComponentFunction(_put_file, takes=parameters("string", "string")),
-    "changed-files": ComponentFunction(_changed_files, text, takes=parameters()),
-    "print-files": ComponentFunction(_print_changed_files, s32, takes=parameters("u32")),
+    "code": ComponentFunction(_module_bytecode),
+    "files": NoArgumentFunction(_file_usage_flags),
+    "put-file": ComponentFunction(_put_file),
+    "changed-files": ComponentFunction(_changed_files),
+    "print-files": ComponentFunction(_print_changed_files),
     "forget-directories": ComponentFunction(_forget_directories),
-    "prepare-rest": ComponentFunction(_prepare_snapshot, text, takes=parameters()),
+    "prepare-rest": ComponentFunction(_prepare_snapshot),
     "disown": ComponentFunction(_forget_inherited_handles),
-    "disk-space": ComponentFunction(_disk_space, text, takes=parameters("string")),
-    "process-cpu": NoArgumentFunction(lambda caller: caller.cpu_now_ns(), u64),
-    "thread-cpu": NoArgumentFunction(_thread_cpu_ns, u64),
+    "disk-space": ComponentFunction(_disk_space),
+    "process-cpu": NoArgumentFunction(lambda caller: caller.cpu_now_ns()),
+    "thread-cpu": NoArgumentFunction(_thread_cpu_ns),
 }

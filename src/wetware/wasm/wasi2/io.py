@@ -21,24 +21,11 @@ import errno
 import time
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
-from wetware.process.reasons import Trapped
 from wetware.wasm.component.bytes_as_text import bytes_of, decoded_byte_count, text_of
 from wetware.wasm.component.hostcall import BLOCKED, ComponentFunction
-from wetware.wasm.component.values import (
-    boolean,
-    byte_list,
-    encoded_text,
-    list_of,
-    owned_resource_encoder,
-    parameters,
-    result,
-    text,
-    u32,
-    u64,
-    variant,
-)
-from wetware.wasm.wasi.functions import EndOfProcess, write_within_output_limit
-from wetware.wasm.wasi2.resources import ERROR, POLLABLE
+from wetware.wasm.traps import trap
+from wetware.wasm.wasi.functions import write_within_output_limit
+from wetware.wasm.wasi2.signatures import WRITE_PERMIT_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -55,19 +42,7 @@ __all__ = [
     "InputStream",
     "OutputStream",
     "Pollable",
-    "trap",
 ]
-
-MAX_READ_BYTES: Final = 256 * 1024
-"""The maximum number of bytes per read. The guest reads again for the rest."""
-WRITE_PERMIT_BYTES: Final = 64 * 1024
-"""The maximum number of bytes that an output stream permits at once."""
-MAX_POLLABLES: Final = 1024
-
-
-def trap(problem: str) -> EndOfProcess:
-    """Return the exception that ends a process for violating an interface's contract."""
-    return EndOfProcess(Trapped(problem))
 
 
 # --- pollables ---
@@ -136,8 +111,8 @@ def _block(caller: Caller, pollable: Pollable) -> Any:
 
 
 def _poll(caller: Caller, pollables: list[Pollable]) -> Any:
-    if not 0 < len(pollables) <= MAX_POLLABLES:
-        raise trap(f"poll was given {len(pollables)} pollables; it takes 1 to {MAX_POLLABLES}")
+    if not pollables:
+        raise trap("poll was given no pollables; it needs at least one")
     ready = [index for index, pollable in enumerate(pollables) if pollable.ready(caller)]
     if ready:
         return ready
@@ -154,9 +129,9 @@ def _on_poll_interrupted(pollables: list[Pollable]) -> list[int]:
 
 
 POLL_FUNCTIONS: Final = {
-    "[method]pollable.ready": ComponentFunction(_ready, boolean),
+    "[method]pollable.ready": ComponentFunction(_ready),
     "[method]pollable.block": ComponentFunction(_block, cut=_on_block_interrupted),
-    "poll": ComponentFunction(_poll, list_of(u32), cut=_on_poll_interrupted),
+    "poll": ComponentFunction(_poll, cut=_on_poll_interrupted),
 }
 
 
@@ -165,9 +140,8 @@ def _debug_string(_caller: Caller, error: OSError) -> str:
     return error.strerror or "input/output error"
 
 
-ERROR_FUNCTIONS: Final = {"[method]error.to-debug-string": ComponentFunction(_debug_string, text)}
+ERROR_FUNCTIONS: Final = {"[method]error.to-debug-string": ComponentFunction(_debug_string)}
 
-_stream_error = variant(last_operation_failed=owned_resource_encoder(ERROR), closed=None)
 _CLOSED_RESULT: Final = (False, ("closed", None))
 
 
@@ -275,8 +249,6 @@ class OutputStream:
         write: Callable[[bytes], int] | None = getattr(self._output, "write_text", None)
         if self._pending or self._failed or write is None:
             return False
-        if decoded_byte_count(text) > WRITE_PERMIT_BYTES:
-            raise trap("the program wrote more bytes than check-write permitted")
         try:
             taken = write(text)
         except OSError:
@@ -336,7 +308,7 @@ def _blocking_read(caller: Caller, stream: InputStream, length: int) -> Any:
     if not length:
         return True, b""
     try:
-        content = stream.read(caller, min(length, MAX_READ_BYTES))
+        content = stream.read(caller, length)
     except OSError as error:
         return _failure_result(error)
     if content is None:
@@ -404,8 +376,6 @@ def _write_text_and_flush(caller: Caller, stream: OutputStream, text: bytes) -> 
 
 
 def _write_zeroes(caller: Caller, stream: OutputStream, length: int) -> Any:
-    if length > WRITE_PERMIT_BYTES:
-        raise trap("the program wrote more bytes than check-write permitted")
     return _write(caller, stream, bytes(length))
 
 
@@ -457,47 +427,34 @@ def _writable(_caller: Caller, stream: OutputStream) -> Pollable:
     return _OutputPollable(stream)
 
 
-_bytes_or_error = result(byte_list, _stream_error)
-_text_or_error = result(encoded_text, _stream_error)
-_count_or_error = result(u64, _stream_error)
-_done_or_error = result(None, _stream_error)
-
-_read_parameters = parameters("resource", "u64")
-_write_parameters = parameters("resource", "text")
 _FAST_FUNCTIONS: Final = {  # the variants that rewritten components call (`component/fast_calls.py`)
-    "ww-read": ComponentFunction(_read_text, _text_or_error, takes=_read_parameters, inline=True),
-    "ww-blocking-read": ComponentFunction(
-        _blocking_read_text, _text_or_error, takes=_read_parameters, inline=True
-    ),
-    "ww-write": ComponentFunction(_write_text, _done_or_error, takes=_write_parameters, inline=True),
+    "ww-read": ComponentFunction(_read_text, inline=True),
+    "ww-blocking-read": ComponentFunction(_blocking_read_text, inline=True),
+    "ww-write": ComponentFunction(_write_text, inline=True),
     "ww-blocking-write-and-flush": ComponentFunction(
-        _write_text_and_flush, _done_or_error, again=_blocking_flush, takes=_write_parameters, inline=True
+        _write_text_and_flush, again=_blocking_flush, inline=True
     ),
 }
 
 STREAM_FUNCTIONS: Final = {
     **_FAST_FUNCTIONS,
-    "[method]input-stream.read": ComponentFunction(_read, _bytes_or_error),
-    "[method]input-stream.blocking-read": ComponentFunction(_blocking_read, _bytes_or_error),
-    "[method]input-stream.skip": ComponentFunction(_skip, _count_or_error),
-    "[method]input-stream.blocking-skip": ComponentFunction(_blocking_skip, _count_or_error),
-    "[method]input-stream.subscribe": ComponentFunction(_readable, owned_resource_encoder(POLLABLE)),
-    "[method]output-stream.check-write": ComponentFunction(
-        _check_write, _count_or_error, takes=parameters("resource"), inline=True
-    ),
-    "[method]output-stream.write": ComponentFunction(_write, _done_or_error),
+    "[method]input-stream.read": ComponentFunction(_read),
+    "[method]input-stream.blocking-read": ComponentFunction(_blocking_read),
+    "[method]input-stream.skip": ComponentFunction(_skip),
+    "[method]input-stream.blocking-skip": ComponentFunction(_blocking_skip),
+    "[method]input-stream.subscribe": ComponentFunction(_readable),
+    "[method]output-stream.check-write": ComponentFunction(_check_write, inline=True),
+    "[method]output-stream.write": ComponentFunction(_write),
     "[method]output-stream.blocking-write-and-flush": ComponentFunction(
-        _write_and_flush, _done_or_error, again=_blocking_flush
+        _write_and_flush, again=_blocking_flush
     ),
-    "[method]output-stream.flush": ComponentFunction(_flush, _done_or_error),
-    "[method]output-stream.blocking-flush": ComponentFunction(
-        _blocking_flush, _done_or_error, takes=parameters("resource"), inline=True
-    ),
-    "[method]output-stream.subscribe": ComponentFunction(_writable, owned_resource_encoder(POLLABLE)),
-    "[method]output-stream.write-zeroes": ComponentFunction(_write_zeroes, _done_or_error),
+    "[method]output-stream.flush": ComponentFunction(_flush),
+    "[method]output-stream.blocking-flush": ComponentFunction(_blocking_flush, inline=True),
+    "[method]output-stream.subscribe": ComponentFunction(_writable),
+    "[method]output-stream.write-zeroes": ComponentFunction(_write_zeroes),
     "[method]output-stream.blocking-write-zeroes-and-flush": ComponentFunction(
-        _write_zeroes_and_flush, _done_or_error, again=_blocking_flush
+        _write_zeroes_and_flush, again=_blocking_flush
     ),
-    "[method]output-stream.splice": ComponentFunction(_splice, _count_or_error),
-    "[method]output-stream.blocking-splice": ComponentFunction(_blocking_splice, _count_or_error),
+    "[method]output-stream.splice": ComponentFunction(_splice),
+    "[method]output-stream.blocking-splice": ComponentFunction(_blocking_splice),
 }

@@ -9,7 +9,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.wasm.component.hostcall import BLOCKED, ComponentFunction
-from wetware.wasm.component.values import parameters, text
 from wetware.wasm.wasi2.guest import ready_events, schedule_wake_up_unless_expired
 
 if TYPE_CHECKING:
@@ -54,12 +53,7 @@ def _cancel(caller: Caller, number: int) -> None:
 
 
 OBJECT_CALLS: Final = {
-    "call-object": ComponentFunction(
-        *(_call, text),
-        again=_await_reply,
-        takes=parameters("u64", "string", "string", "text", "u32", "s64"),
-        cut=lambda *_: _NO_REPLY,
-    ),
-    "next-reply": ComponentFunction(_next_reply, text, takes=parameters(), inline=True),
-    "cancel-call": ComponentFunction(_cancel, takes=parameters("u64")),
+    "call-object": ComponentFunction(_call, again=_await_reply, cut=lambda *_: _NO_REPLY),
+    "next-reply": ComponentFunction(_next_reply, inline=True),
+    "cancel-call": ComponentFunction(_cancel),
 }

@@ -13,9 +13,10 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 
+from wetware.wasm.traps import trap
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.file_types import EINTR, FILETYPE_FIFO, FileError
-from wetware.wasm.wasi2.io import InputStream, OutputStream, trap
+from wetware.wasm.wasi2.io import InputStream, OutputStream
 
 if TYPE_CHECKING:
     from collections.abc import Callable

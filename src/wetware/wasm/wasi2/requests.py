@@ -8,17 +8,15 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.wasm.component.hostcall import BLOCKED, ComponentFunction
-from wetware.wasm.component.values import parameters, text
 from wetware.wasm.streams.channel import Writer
+from wetware.wasm.traps import trap
 from wetware.wasm.wasi.abi import REQUEST_STREAM_KEY
 from wetware.wasm.wasi2.guest import (
     CHARACTER_BY_FLAG_BITS,
-    WRITE_REFUSED,
-    as_bytes,
     ready_events,
     schedule_wake_up_unless_expired,
 )
-from wetware.wasm.wasi2.io import MAX_READ_BYTES, trap
+from wetware.wasm.wasi2.signatures import MAX_READ_BYTES, WRITE_REFUSED
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
@@ -27,19 +25,15 @@ __all__ = ["SERVE_FUNCTION"]
 
 READABLE: Final = 32
 WRITABLE: Final = 64
-MAX_WRITE_BYTES: Final = 1 << 20
-"""The maximum number of bytes that one call writes."""
 
 
-def _exchange_request_data(caller: Caller, content: str, interest: int, timeout: int) -> Any:
+def _exchange_request_data(caller: Caller, content: bytes, interest: int, timeout: int) -> Any:
     if content:
         output = caller.outputs.get(REQUEST_STREAM_KEY)
         if not isinstance(output, Writer):
             raise trap("this process was not started as a web application")
-        if len(content) > MAX_WRITE_BYTES:
-            raise trap(f"the application wrote more than {MAX_WRITE_BYTES} bytes in one call")
         try:
-            if output.write_beyond_capacity(caller, as_bytes(content)) is None:
+            if output.write_beyond_capacity(caller, content) is None:
                 return CHARACTER_BY_FLAG_BITS[WRITE_REFUSED]
         except OSError:  # the node has stopped serving, and will end this process
             pass
@@ -47,7 +41,7 @@ def _exchange_request_data(caller: Caller, content: str, interest: int, timeout:
     return _finish_request_exchange(caller, content, interest, timeout)
 
 
-def _finish_request_exchange(caller: Caller, _content: str, interest: int, timeout: int) -> Any:
+def _finish_request_exchange(caller: Caller, _content: bytes, interest: int, timeout: int) -> Any:
     source = caller.inputs.get(REQUEST_STREAM_KEY)
     if source is None:
         raise trap("this process was not started as a web application")
@@ -70,6 +64,4 @@ def _finish_request_exchange(caller: Caller, _content: str, interest: int, timeo
     )
 
 
-SERVE_FUNCTION: Final = ComponentFunction(
-    _exchange_request_data, text, again=_finish_request_exchange, takes=parameters("string", "u32", "s64")
-)
+SERVE_FUNCTION: Final = ComponentFunction(_exchange_request_data, again=_finish_request_exchange)

@@ -19,30 +19,8 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.wasm.component.hostcall import ComponentFunction
-from wetware.wasm.component.values import (
-    boolean,
-    enumeration,
-    option,
-    owned_resource_encoder,
-    record,
-    result,
-    tuple_of,
-    u8,
-    u16,
-    u32,
-    u64,
-    variant,
-)
 from wetware.wasm.wasi2.io import InputStream, OutputStream
 from wetware.wasm.wasi2.network import ConnectionAttempt, Network
-from wetware.wasm.wasi2.resources import (
-    INPUT_STREAM,
-    NETWORK,
-    OUTPUT_STREAM,
-    POLLABLE,
-    RESOLVE_ADDRESS_STREAM,
-    TCP_SOCKET,
-)
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
@@ -322,75 +300,44 @@ def _constant_getter(value: Any) -> Any:
     return lambda _caller, _socket: (True, value)
 
 
-_bool_or_error = result(boolean, enumeration)
-_done = result(None, enumeration)
-_size = result(u64, enumeration)
-_count = result(u32, enumeration)
-_u8_or_error = result(u8, enumeration)
-_ipv4 = tuple_of(*[u8] * 4)
-_ipv6 = tuple_of(*[u16] * 8)
-_socket_address = variant(
-    ipv4=record(port=u16, address=_ipv4),
-    ipv6=record(port=u16, flow_info=u32, address=_ipv6, scope_id=u32),
-)
-_address_or_error = result(_socket_address, enumeration)
-
-INSTANCE_NETWORK: Final = {
-    "instance-network": ComponentFunction(_get_instance_network, owned_resource_encoder(NETWORK))
-}
-TCP_CREATE_SOCKET_FUNCTIONS: Final = {
-    "create-tcp-socket": ComponentFunction(
-        _create_socket, result(owned_resource_encoder(TCP_SOCKET), enumeration)
-    )
-}
-UDP_CREATE_SOCKET_FUNCTIONS: Final = {"create-udp-socket": ComponentFunction(_deny_access, _done)}
+INSTANCE_NETWORK: Final = {"instance-network": ComponentFunction(_get_instance_network)}
+TCP_CREATE_SOCKET_FUNCTIONS: Final = {"create-tcp-socket": ComponentFunction(_create_socket)}
+UDP_CREATE_SOCKET_FUNCTIONS: Final = {"create-udp-socket": ComponentFunction(_deny_access)}
 NAME_LOOKUP_FUNCTIONS: Final = {
-    "resolve-addresses": ComponentFunction(
-        _resolve, result(owned_resource_encoder(RESOLVE_ADDRESS_STREAM), enumeration)
-    ),
-    "[method]resolve-address-stream.resolve-next-address": ComponentFunction(
-        _next_address, result(option(variant(ipv4=_ipv4, ipv6=_ipv6)), enumeration)
-    ),
-    "[method]resolve-address-stream.subscribe": ComponentFunction(
-        _subscribe, owned_resource_encoder(POLLABLE)
-    ),
+    "resolve-addresses": ComponentFunction(_resolve),
+    "[method]resolve-address-stream.resolve-next-address": ComponentFunction(_next_address),
+    "[method]resolve-address-stream.subscribe": ComponentFunction(_subscribe),
 }
 TCP_FUNCTIONS: Final = {
     f"[method]tcp-socket.{name}": function
     for name, function in {
-        "start-bind": ComponentFunction(_begin_bind, _done),
-        "finish-bind": ComponentFunction(_finish_bind, _done),
-        "start-connect": ComponentFunction(_start_connect, _done),
-        "finish-connect": ComponentFunction(
-            _finish_connect,
-            result(
-                tuple_of(owned_resource_encoder(INPUT_STREAM), owned_resource_encoder(OUTPUT_STREAM)),
-                enumeration,
-            ),
-        ),
-        "start-listen": ComponentFunction(_start_listen, _done),
-        "finish-listen": ComponentFunction(_finish_listen, _done),
-        "accept": ComponentFunction(_accept, _done),
-        "set-listen-backlog-size": ComponentFunction(_set_listen_backlog, _done),
-        "is-listening": ComponentFunction(lambda _caller, _socket: False, boolean),
-        "local-address": ComponentFunction(_local_address, _address_or_error),
-        "remote-address": ComponentFunction(_remote_address, _address_or_error),
-        "address-family": ComponentFunction(_family, enumeration),
-        "shutdown": ComponentFunction(_shutdown, _done),
-        "subscribe": ComponentFunction(_subscribe, owned_resource_encoder(POLLABLE)),
-        "keep-alive-enabled": ComponentFunction(_get_keep_alive, _bool_or_error),
-        "set-keep-alive-enabled": ComponentFunction(_set_keep_alive, _done),
-        "keep-alive-idle-time": ComponentFunction(_constant_getter(7200 * NANOSECONDS_PER_SECOND), _size),
-        "set-keep-alive-idle-time": ComponentFunction(_ignore_option, _done),
-        "keep-alive-interval": ComponentFunction(_constant_getter(75 * NANOSECONDS_PER_SECOND), _size),
-        "set-keep-alive-interval": ComponentFunction(_ignore_option, _done),
-        "keep-alive-count": ComponentFunction(_constant_getter(9), _count),
-        "set-keep-alive-count": ComponentFunction(_ignore_option, _done),
-        "hop-limit": ComponentFunction(_constant_getter(64), _u8_or_error),
-        "set-hop-limit": ComponentFunction(_ignore_option, _done),
-        "receive-buffer-size": ComponentFunction(_constant_getter(REPORTED_BUFFER_BYTES), _size),
-        "set-receive-buffer-size": ComponentFunction(_ignore_option, _done),
-        "send-buffer-size": ComponentFunction(_constant_getter(REPORTED_BUFFER_BYTES), _size),
-        "set-send-buffer-size": ComponentFunction(_ignore_option, _done),
+        "start-bind": ComponentFunction(_begin_bind),
+        "finish-bind": ComponentFunction(_finish_bind),
+        "start-connect": ComponentFunction(_start_connect),
+        "finish-connect": ComponentFunction(_finish_connect),
+        "start-listen": ComponentFunction(_start_listen),
+        "finish-listen": ComponentFunction(_finish_listen),
+        "accept": ComponentFunction(_accept),
+        "set-listen-backlog-size": ComponentFunction(_set_listen_backlog),
+        "is-listening": ComponentFunction(lambda _caller, _socket: False),
+        "local-address": ComponentFunction(_local_address),
+        "remote-address": ComponentFunction(_remote_address),
+        "address-family": ComponentFunction(_family),
+        "shutdown": ComponentFunction(_shutdown),
+        "subscribe": ComponentFunction(_subscribe),
+        "keep-alive-enabled": ComponentFunction(_get_keep_alive),
+        "set-keep-alive-enabled": ComponentFunction(_set_keep_alive),
+        "keep-alive-idle-time": ComponentFunction(_constant_getter(7200 * NANOSECONDS_PER_SECOND)),
+        "set-keep-alive-idle-time": ComponentFunction(_ignore_option),
+        "keep-alive-interval": ComponentFunction(_constant_getter(75 * NANOSECONDS_PER_SECOND)),
+        "set-keep-alive-interval": ComponentFunction(_ignore_option),
+        "keep-alive-count": ComponentFunction(_constant_getter(9)),
+        "set-keep-alive-count": ComponentFunction(_ignore_option),
+        "hop-limit": ComponentFunction(_constant_getter(64)),
+        "set-hop-limit": ComponentFunction(_ignore_option),
+        "receive-buffer-size": ComponentFunction(_constant_getter(REPORTED_BUFFER_BYTES)),
+        "set-receive-buffer-size": ComponentFunction(_ignore_option),
+        "send-buffer-size": ComponentFunction(_constant_getter(REPORTED_BUFFER_BYTES)),
+        "set-send-buffer-size": ComponentFunction(_ignore_option),
     }.items()
 }

@@ -9,7 +9,6 @@ import time
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.wasm.component.hostcall import BLOCKED, ComponentFunction, NoArgumentFunction
-from wetware.wasm.component.values import boolean, parameters, u32
 from wetware.wasm.wasi2.clocks import FAR_FUTURE_NS
 
 if TYPE_CHECKING:
@@ -80,7 +79,7 @@ def _yield_to_other_threads(caller: Caller) -> None:
 
 
 def _drop_handle(caller: Caller, number: int) -> None:
-    caller.handles.drop_plain_handle(number)
+    caller.handles.drop(number)
 
 
 def _wake_loop(caller: Caller, identifier: int) -> None:
@@ -103,13 +102,13 @@ def _set_thread_names(caller: Caller, names: str) -> None:
 
 
 THREAD_FUNCTIONS: Final[dict[str, ComponentFunction | NoArgumentFunction]] = {
-    "spawn": ComponentFunction(_spawn, boolean, again=_finish_spawn, takes=parameters(*["u32"] * 5)),
-    "park": ComponentFunction(_park, boolean, again=_finish_park, takes=parameters("u32", "s64", "bool")),
-    "unpark": ComponentFunction(_unpark, takes=parameters("u32", "u32"), inline=True),
-    "yield-turn": ComponentFunction(_yield_to_other_threads, takes=parameters()),
-    "drop-handle": ComponentFunction(_drop_handle, takes=parameters("u32"), inline=True),
-    "wake-loop": ComponentFunction(_wake_loop, takes=parameters("u32"), inline=True),
-    "run-alone": ComponentFunction(_set_exclusive_thread, takes=parameters("bool"), inline=True),
-    "count": NoArgumentFunction(_thread_count, u32),
-    "describe": ComponentFunction(_set_thread_names, takes=parameters("string"), inline=True),
+    "spawn": ComponentFunction(_spawn, again=_finish_spawn),
+    "park": ComponentFunction(_park, again=_finish_park),
+    "unpark": ComponentFunction(_unpark, inline=True),
+    "yield-turn": ComponentFunction(_yield_to_other_threads),
+    "drop-handle": ComponentFunction(_drop_handle, inline=True),
+    "wake-loop": ComponentFunction(_wake_loop, inline=True),
+    "run-alone": ComponentFunction(_set_exclusive_thread, inline=True),
+    "count": NoArgumentFunction(_thread_count),
+    "describe": ComponentFunction(_set_thread_names, inline=True),
 }

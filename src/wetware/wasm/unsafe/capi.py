@@ -2,15 +2,16 @@
 
 Invariants:
 
-1. Only `wasm/` imports this module, and only this module touches the shared library.
-2. Every pointer is a plain integer address (0 is null). An out-pointer is the address of a buffer that the
-   caller keeps alive. Code that registers a callback keeps it alive for the engine's lifetime.
+1. Only this module touches the shared library, and only its package calls these functions.
+2. Every pointer is a plain integer address (0 is null). An out-pointer is the address of a `Buffer` that the
+   caller keeps alive.
 3. `_bind_holding_gil` functions hold the GIL: they take well under a microsecond and make no callbacks, so
    releasing it would cost more than the call. `_bind_releasing_gil` functions release it: they run guest
    code, compile, or free.
 4. The library is loaded from the `wasmtime` wheel without importing that package, whose wrappers take 20 ms
    to import and do not cover the async API. The struct layouts below are those of one major version, so the
-   version is pinned, and checked at load time.
+   version is pinned, and checked at load time. `tests/wasm/test_unsafe_code.py` compares the layouts and the
+   functions' types with the declarations that the installed wheel has generated from its headers.
 
 Source: the headers of wasmtime 51 (`wasmtime.h`, `wasmtime/async.h`, `wasmtime/val.h`, `wasmtime/extern.h`).
 """
@@ -21,12 +22,17 @@ import ctypes
 import importlib.util
 import os
 import re
+import struct
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 from wetware.errors import InternalError, LocalError
+from wetware.wasm.unsafe.memory import Buffer, read_native
+
+if TYPE_CHECKING:
+    import _ctypes
 
 __all__ = ["VERSION"]
 
@@ -64,6 +70,7 @@ _library_holding_gil = ctypes.PyDLL(str(_path))
 
 _ptr = ctypes.c_size_t
 _int = ctypes.c_int64
+_strings = ctypes.POINTER(ctypes.c_char_p)
 
 
 def _bind_holding_gil(name: str, result: type | None, *arguments: type) -> Callable[..., int]:
@@ -106,23 +113,41 @@ config_target = _bind_holding_gil("wasmtime_config_target_set", _ptr, _ptr, ctyp
 config_processor_feature = _bind_holding_gil(
     "wasmtime_config_cranelift_flag_enable", None, _ptr, ctypes.c_char_p
 )
-config_memory_creator = _bind_holding_gil("wasmtime_config_host_memory_creator_set", None, _ptr, _ptr)
-config_stack_creator = _bind_holding_gil("wasmtime_config_host_stack_creator_set", None, _ptr, _ptr)
+config_memory_creator = _bind_holding_gil(
+    "wasmtime_config_host_memory_creator_set", None, _ptr, ctypes.c_char_p
+)
+config_stack_creator = _bind_holding_gil(
+    "wasmtime_config_host_stack_creator_set", None, _ptr, ctypes.c_char_p
+)
 engine_new = _bind_holding_gil("wasm_engine_new_with_config", _ptr, _ptr)
 engine_delete = _bind_releasing_gil("wasm_engine_delete", None, _ptr)
 engine_increment_epoch = _bind_holding_gil("wasmtime_engine_increment_epoch", None, _ptr)
 
-# --- modules ---
+
+# --- compiled code ---
+class CodeFunctions(NamedTuple):
+    """The functions that modules and components have in common."""
+
+    compile: Callable[..., int]
+    deserialize: Callable[..., int]
+    map_file: Callable[..., int]
+    serialize: Callable[..., int]
+    delete: Callable[..., int]
+
+
+def _bind_code_functions(prefix: str) -> CodeFunctions:
+    return CodeFunctions(
+        _bind_releasing_gil(f"{prefix}_new", _ptr, _ptr, ctypes.c_char_p, _ptr, _ptr),
+        _bind_releasing_gil(f"{prefix}_deserialize", _ptr, _ptr, ctypes.c_char_p, _ptr, _ptr),
+        _bind_releasing_gil(f"{prefix}_deserialize_file", _ptr, _ptr, ctypes.c_char_p, _ptr),
+        _bind_releasing_gil(f"{prefix}_serialize", _ptr, _ptr, _ptr),
+        _bind_releasing_gil(f"{prefix}_delete", None, _ptr),
+    )
+
+
+MODULE_FUNCTIONS: Final = _bind_code_functions("wasmtime_module")
+COMPONENT_FUNCTIONS: Final = _bind_code_functions("wasmtime_component")
 wat2wasm = _bind_releasing_gil("wasmtime_wat2wasm", _ptr, ctypes.c_char_p, _ptr, _ptr)
-module_new = _bind_releasing_gil("wasmtime_module_new", _ptr, _ptr, ctypes.c_char_p, _ptr, _ptr)
-module_delete = _bind_releasing_gil("wasmtime_module_delete", None, _ptr)
-module_serialize = _bind_releasing_gil("wasmtime_module_serialize", _ptr, _ptr, _ptr)
-module_deserialize = _bind_releasing_gil(
-    "wasmtime_module_deserialize", _ptr, _ptr, ctypes.c_char_p, _ptr, _ptr
-)
-module_deserialize_file = _bind_releasing_gil(
-    "wasmtime_module_deserialize_file", _ptr, _ptr, ctypes.c_char_p, _ptr
-)
 byte_vec_new = _bind_holding_gil("wasm_byte_vec_new", None, _ptr, _ptr, ctypes.c_char_p)
 byte_vec_delete = _bind_holding_gil("wasm_byte_vec_delete", None, _ptr)
 
@@ -180,8 +205,8 @@ context_set_wasi = _bind_holding_gil("wasmtime_context_set_wasi", _ptr, _ptr, _p
 # --- wasmtime's own WASI ---
 wasi_config_new = _bind_holding_gil("wasi_config_new", _ptr)
 wasi_config_delete = _bind_holding_gil("wasi_config_delete", None, _ptr)
-wasi_config_set_argv = _bind_holding_gil("wasi_config_set_argv", ctypes.c_bool, _ptr, _ptr, _ptr)
-wasi_config_set_env = _bind_holding_gil("wasi_config_set_env", ctypes.c_bool, _ptr, _ptr, _ptr, _ptr)
+wasi_config_set_argv = _bind_holding_gil("wasi_config_set_argv", ctypes.c_bool, _ptr, _ptr, _strings)
+wasi_config_set_env = _bind_holding_gil("wasi_config_set_env", ctypes.c_bool, _ptr, _ptr, _strings, _strings)
 wasi_config_preopen_dir = _bind_releasing_gil(  # may block on an unresponsive mount
     "wasi_config_preopen_dir", ctypes.c_bool, _ptr, ctypes.c_char_p, ctypes.c_char_p, ctypes.c_bool
 )
@@ -196,28 +221,53 @@ call_future_delete = _bind_releasing_gil("wasmtime_call_future_delete", None, _p
 caller_export_get = _bind_holding_gil(
     "wasmtime_caller_export_get", ctypes.c_bool, _ptr, ctypes.c_char_p, _ptr, _ptr
 )
-caller_context = _bind_holding_gil("wasmtime_caller_context", _ptr, _ptr)
 memory_data = _bind_holding_gil("wasmtime_memory_data", _ptr, _ptr, _ptr)
-memory_data_size = _bind_holding_gil("wasmtime_memory_data_size", _ptr, _ptr, _ptr)
 memory_grow = _bind_holding_gil("wasmtime_memory_grow", _ptr, _ptr, _ptr, ctypes.c_uint64, _ptr)
 global_get = _bind_holding_gil("wasmtime_global_get", None, _ptr, _ptr, _ptr)
 
-# --- components ---
-component_new = _bind_releasing_gil("wasmtime_component_new", _ptr, _ptr, ctypes.c_char_p, _ptr, _ptr)
-component_delete = _bind_releasing_gil("wasmtime_component_delete", None, _ptr)
-component_serialize = _bind_releasing_gil("wasmtime_component_serialize", _ptr, _ptr, _ptr)
-component_deserialize = _bind_releasing_gil(
-    "wasmtime_component_deserialize", _ptr, _ptr, ctypes.c_char_p, _ptr, _ptr
-)
-component_deserialize_file = _bind_releasing_gil(
-    "wasmtime_component_deserialize_file", _ptr, _ptr, ctypes.c_char_p, _ptr
-)
+# --- the types of components ---
 component_type = _bind_holding_gil("wasmtime_component_type", _ptr, _ptr)
 component_type_delete = _bind_holding_gil("wasmtime_component_type_delete", None, _ptr)
-component_type_import_count = _bind_holding_gil("wasmtime_component_type_import_count", _ptr, _ptr, _ptr)
-component_type_import_nth = _bind_holding_gil(
-    "wasmtime_component_type_import_nth", ctypes.c_bool, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr
+COMPONENT_IMPORTS, COMPONENT_INSTANCE_EXPORTS = (
+    (
+        _bind_holding_gil(f"wasmtime_component_{name}_count", _ptr, _ptr, _ptr),
+        _bind_holding_gil(f"wasmtime_component_{name}_nth", ctypes.c_bool, *[_ptr] * 6),
+    )
+    for name in ("type_import", "instance_type_export")
 )
+component_func_type_async = _bind_holding_gil("wasmtime_component_func_type_async", ctypes.c_bool, _ptr)
+component_func_type_param_count = _bind_holding_gil("wasmtime_component_func_type_param_count", _ptr, _ptr)
+component_func_type_param_nth = _bind_holding_gil(
+    "wasmtime_component_func_type_param_nth", ctypes.c_bool, *[_ptr] * 5
+)
+component_func_type_result = _bind_holding_gil(
+    "wasmtime_component_func_type_result", ctypes.c_bool, _ptr, _ptr
+)
+component_valtype_equal = _bind_holding_gil("wasmtime_component_valtype_equal", ctypes.c_bool, _ptr, _ptr)
+component_valtype_delete = _bind_holding_gil("wasmtime_component_valtype_delete", None, _ptr)
+component_resource_type_equal = _bind_holding_gil(
+    "wasmtime_component_resource_type_equal", ctypes.c_bool, _ptr, _ptr
+)
+COMPONENT_TYPE_PARTS: Final = {
+    "list": [_bind_holding_gil("wasmtime_component_list_type_element", None, _ptr, _ptr)],
+    "option": [_bind_holding_gil("wasmtime_component_option_type_ty", None, _ptr, _ptr)],
+    "result": [
+        _bind_holding_gil(f"wasmtime_component_result_type_{case}", ctypes.c_bool, _ptr, _ptr)
+        for case in ("ok", "err")
+    ],
+}
+"""The functions that return the parts of a type with a fixed number of them."""
+COMPONENT_TYPE_ITEMS: Final = {
+    kind: (
+        _bind_holding_gil(f"wasmtime_component_{kind}_type_{items}_count", _ptr, _ptr),
+        _bind_holding_gil(f"wasmtime_component_{kind}_type_{items}_nth", ctypes.c_bool, *[_ptr] * parameters),
+    )
+    for kind, items, parameters in (
+        *(("tuple", "types", 3), ("record", "field", 5), ("variant", "case", 6)),
+        *(("enum", "names", 4), ("flags", "names", 4)),
+    )
+}
+"""The functions that count and return the items of the other types."""
 component_extern_type = _bind_holding_gil("wasmtime_component_extern_type", None, _ptr, _ptr)
 component_extern_delete = _bind_holding_gil("wasmtime_component_extern_delete", None, _ptr)
 component_item_delete = _bind_holding_gil("wasmtime_component_item_delete", None, _ptr)
@@ -227,6 +277,8 @@ component_instance_type_export_count = _bind_holding_gil(
 component_instance_type_export_nth = _bind_holding_gil(
     "wasmtime_component_instance_type_export_nth", ctypes.c_bool, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr
 )
+
+# --- linking and calling components ---
 component_linker_new = _bind_holding_gil("wasmtime_component_linker_new", _ptr, _ptr)
 component_linker_delete = _bind_holding_gil("wasmtime_component_linker_delete", None, _ptr)
 component_linker_allow_shadowing = _bind_holding_gil(
@@ -271,12 +323,11 @@ component_func_call_async = _bind_holding_gil(
 )
 
 # --- values and resources of components ---
-component_vallist_new_uninit = _bind_holding_gil("wasmtime_component_vallist_new_uninit", None, _ptr, _ptr)
-component_valrecord_new_uninit = _bind_holding_gil(
-    "wasmtime_component_valrecord_new_uninit", None, _ptr, _ptr
-)
-component_valtuple_new_uninit = _bind_holding_gil("wasmtime_component_valtuple_new_uninit", None, _ptr, _ptr)
-component_valflags_new_uninit = _bind_holding_gil("wasmtime_component_valflags_new_uninit", None, _ptr, _ptr)
+COMPONENT_VECTORS: Final = {
+    kind: (_bind_holding_gil(f"wasmtime_component_val{kind}_new_uninit", None, _ptr, _ptr), item_size)
+    for kind, item_size in (("list", 32), ("tuple", 32), ("record", 48), ("flags", 16))
+}
+"""The function that allocates each kind of vector, and the size of its items."""
 component_val_new = _bind_holding_gil("wasmtime_component_val_new", _ptr, _ptr)
 component_val_delete = _bind_holding_gil("wasmtime_component_val_delete", None, _ptr)
 component_resource_type_new_host = _bind_holding_gil(
@@ -297,7 +348,7 @@ component_resource_host_to_any = _bind_holding_gil(
 
 # --- errors and traps ---
 error_message = _bind_holding_gil("wasmtime_error_message", None, _ptr, _ptr)
-error_new = _bind_holding_gil("wasmtime_error_new", _ptr, _ptr)
+error_new = _bind_holding_gil("wasmtime_error_new", _ptr, ctypes.c_char_p)
 error_delete = _bind_holding_gil("wasmtime_error_delete", None, _ptr)
 trap_message = _bind_holding_gil("wasm_trap_message", None, _ptr, _ptr)
 trap_code = _bind_holding_gil("wasmtime_trap_code", ctypes.c_bool, _ptr, _ptr)
@@ -314,7 +365,7 @@ ASYNC_CALLBACK = ctypes.CFUNCTYPE(None, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr
 #               wasmtime_error_t **error, wasmtime_async_continuation_t *continuation)
 COMPONENT_CALLBACK = ctypes.CFUNCTYPE(None, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr)
 # wasmtime_error_t *callback(the same up to `nresults`)
-COMPONENT_NO_ARGUMENTS_CALLBACK = ctypes.CFUNCTYPE(_ptr, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr)
+COMPONENT_SYNC_CALLBACK = ctypes.CFUNCTYPE(_ptr, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr)
 # wasmtime_error_t *destructor(void *env, wasmtime_context_t *context, uint32_t rep)
 RESOURCE_DESTRUCTOR = ctypes.CFUNCTYPE(_ptr, _ptr, _ptr, ctypes.c_uint32)
 # wasmtime_error_t *new_memory(void *env, const wasmtime_memory_request_t *request,
@@ -329,53 +380,91 @@ NEW_STACK_CALLBACK = ctypes.CFUNCTYPE(_ptr, _ptr, _ptr, ctypes.c_bool, _ptr)
 # uint8_t *get_stack_memory(void *env, size_t *size), its upper end
 GET_STACK_CALLBACK = ctypes.CFUNCTYPE(_ptr, _ptr, _ptr)
 FINALIZER_CALLBACK = ctypes.CFUNCTYPE(None, _ptr)
+Callback: TypeAlias = "_ctypes.CFuncPtr"
+
+VECTOR: Final = struct.Struct("<QQ")  # any `wasm_*_vec_t`: size, data
+CONTINUATION: Final = struct.Struct("<QQQ")  # callback, its argument, finalizer
+CREATOR: Final = struct.Struct("<QQQ")  # of memories or stacks: environment, callback, finalizer
+LINEAR_MEMORY: Final = struct.Struct("<QQQQ")  # environment, get, grow, finalizer
+STACK_MEMORY: Final = struct.Struct("<QQQ")  # environment, get, finalizer
+MEMORY_REQUEST: Final = struct.Struct("<8xQ8xQQB")  # minimum, reservation, guard, kind
+MEMORY_KIND_LINEAR: Final = 0
+PAYLOAD_OFFSET: Final = 8  # in values, externs, types and items, whose kind is the byte at 0
+VAL_SIZE: Final = 32
+RAW_VAL_SIZE: Final = 16
+EXTERN_SIZE: Final = 32
+INSTANCE_SIZE: Final = 16
 COMPONENT_FUNC_SIZE: Final = 32
-COMPONENT_VAL_SIZE: Final = 32  # wasmtime_component_val_t: kind (u8) at 0, the union at 8
-COMPONENT_ENTRY_SIZE: Final = 48  # a record field: a name (16 bytes) and a value
-COMPONENT_ITEM_SIZE: Final = 24  # wasmtime_component_item_t: kind (u8) at 0, a pointer at 8
-COMPONENT_ITEM_INSTANCE: Final = 1
-COMPONENT_ITEM_FUNC: Final = 3
-COMPONENT_ITEM_RESOURCE: Final = 4
-EXTERN_SIZE: Final = 32  # wasmtime_extern_t: kind (u8) at 0, the union at 8
-EXTERN_FUNC: Final = 0
-EXTERN_GLOBAL: Final = 1
-EXTERN_MEMORY: Final = 3
-INSTANCE_SIZE: Final = 16  # wasmtime_instance_t: store id, index
-VAL_PAYLOAD_OFFSET: Final = 8  # the payload's offset in wasmtime_val_t; the kind (u8) is at 0
-KIND_I32: Final = 0
-KIND_I64: Final = 1
+COMPONENT_VAL_SIZE: Final = 32
+COMPONENT_VALTYPE_SIZE: Final = 16
+COMPONENT_ITEM_SIZE: Final = 24
+KIND_I32, KIND_I64 = 0, 1
+EXTERN_FUNC, EXTERN_GLOBAL, EXTERN_MEMORY = 0, 1, 3
+COMPONENT_ITEM_INSTANCE, COMPONENT_ITEM_FUNC, COMPONENT_ITEM_RESOURCE = 1, 3, 4
+_COMPOUND_KINDS: Final = ("string", "list", "record", "tuple", "variant", "enum", "option", "result", "flags")
+COMPONENT_VALUE_KINDS: Final = (
+    *("bool", "s8", "u8", "s16", "u16", "s32", "u32", "s64", "u64", "f32", "f64", "char"),
+    *(*_COMPOUND_KINDS, "resource"),
+)
+COMPONENT_TYPE_KINDS: Final = (
+    *("bool", "s8", "s16", "s32", "s64", "u8", "u16", "u32", "u64", "f32", "f64", "char"),
+    *(*_COMPOUND_KINDS, "own", "borrow"),
+)
 
 
-class ByteVec(ctypes.Structure):
-    """`wasm_byte_vec_t`: an owned array of bytes."""
+def callback_address(callback: Callback) -> int:
+    """Return a function's address, which is valid as long as the function object lives."""
+    return ctypes.cast(callback, ctypes.c_void_p).value or 0  # SAFETY: nothing is accessed
 
-    _fields_ = (("size", _ptr), ("data", _ptr))
-    size: int
-    data: int
 
-    def take(self) -> bytes:
-        """Return the bytes, and free the vector."""
-        content = ctypes.string_at(self.data, self.size) if self.size else b""
-        byte_vec_delete(ctypes.addressof(self))
-        return content
+STRLEN: Final = callback_address(ctypes.CDLL(None).strlen)
+
+
+def string_array(strings: Sequence[bytes]) -> ctypes.Array[ctypes.c_char_p]:
+    """Return an array of C strings, which keeps the strings alive."""
+    return (ctypes.c_char_p * len(strings))(*strings)
+
+
+def pointer_in(out: Buffer, offset: int = 0) -> int:
+    """Return the pointer or size that a function has written into a buffer."""
+    return int.from_bytes(out.read(offset, 8), "little")
+
+
+def open_handle(handle: int, what: str) -> int:
+    """Return a pointer. Raises `InternalError` if it is null, because its object has been closed."""
+    if not handle:
+        raise InternalError(f"a wasmtime {what} was used after it was closed")
+    return handle
+
+
+def take_bytes(vector: Buffer) -> bytes:
+    """Return the content of a `wasm_byte_vec_t` that wasmtime has filled, and free it."""
+    size, address = VECTOR.unpack(vector.read(0, VECTOR.size))
+    content = read_native(address, size)  # SAFETY: the vector owns that many bytes
+    byte_vec_delete(vector.address)
+    return content
+
+
+def new_error(message: str) -> int:
+    """Create an error for a callback to return."""
+    return error_new(message.encode(errors="replace"))
 
 
 def take_error_message(error: int) -> str:
     """Return the message of a `wasmtime_error_t`, and free the error."""
-    text = ByteVec()
-    error_message(error, ctypes.addressof(text))
+    text = Buffer(VECTOR.size)
+    error_message(error, text.address)  # SAFETY: the caller owns the error
     error_delete(error)
-    return text.take().decode(errors="replace")
+    return take_bytes(text).decode(errors="replace")
 
 
 def take_trap(trap: int) -> tuple[int | None, str]:
     """Return a trap's code (None if it has no standard one) and message, and free the trap."""
-    code = ctypes.c_uint8()
-    known = trap_code(trap, ctypes.addressof(code))
-    text = ByteVec()
-    trap_message(trap, ctypes.addressof(text))
+    code, text = Buffer(1), Buffer(VECTOR.size)
+    known = trap_code(trap, code.address)  # SAFETY: the caller owns the trap
+    trap_message(trap, text.address)
     trap_delete(trap)
-    return (code.value if known else None), text.take().rstrip(b"\0").decode(errors="replace")
+    return (code.read(0, 1)[0] if known else None), take_bytes(text).rstrip(b"\0").decode(errors="replace")
 
 
 def raise_if_error(error: int) -> None:
