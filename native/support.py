@@ -4,8 +4,9 @@
 
 `support.library` is linked with every native module. It has 128-bit arithmetic, exceptions, `longjmp` and the
 core of libc++. `libcxx.library` has the rest of libc++, such as streams and locales. It is several times as
-large, so it is linked only if a module needs it. Both are built from the LLVM sources in `ziglang`, and from
-the C and C++ files next to this one. Objects in BUILD_DIRECTORY are reused unless their source is newer.
+large, so it is linked only if a module needs it. So is `emscripten.library`, which translates the libc calls
+of Emscripten wheels. All are built from the LLVM sources in `ziglang`, and from the C and C++ files next to
+this one. Objects in BUILD_DIRECTORY are reused unless their source is newer.
 """
 
 from __future__ import annotations
@@ -56,6 +57,7 @@ LIBCXX = [
     *sources_in("libcxx", "condition_variable condition_variable_destructor"),
     *sources_in("libcxxabi", "cxa_demangle"),
 ]
+EMSCRIPTEN = [HERE / "emscripten.c"]
 ARITHMETIC = (
     *(f"__{name}tf3" for name in ("add", "sub", "mul", "div")),
     *(f"__{name}tf2" for name in ("neg", "eq", "ne", "lt", "le", "gt", "ge", "cmp", "unord", "powi")),
@@ -97,12 +99,16 @@ def compiler_runtime(build: Path) -> Path:
 
 
 def main() -> None:
-    """Build both libraries."""
+    """Build all libraries."""
     with tempfile.TemporaryDirectory() as scratch:
         build = Path(sys.argv[1] if sys.argv[1:] else scratch)
         build.mkdir(parents=True, exist_ok=True)
         arithmetic = [*(f"--export={name}" for name in ARITHMETIC), compiler_runtime(build)]
-        for name, sources, more in (("support", SUPPORT, arithmetic), ("libcxx", LIBCXX, [])):
+        for name, sources, more in (
+            ("support", SUPPORT, arithmetic),
+            ("libcxx", LIBCXX, []),
+            ("emscripten", EMSCRIPTEN, []),
+        ):
             output = OUTPUT / f"{name}.library"
             zig(*LINK, "--export-dynamic", *(compiled(each, build) for each in sources), *more, "-o", output)
             print(f"{output}: {output.stat().st_size} bytes")

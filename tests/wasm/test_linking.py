@@ -13,7 +13,7 @@ from wetware.wasm.linking.adapters import adapt_functions
 from wetware.wasm.linking.exceptions import convert_legacy_exceptions
 from wetware.wasm.linking.layout import Interpreter, Layout, is_library_needed
 from wetware.wasm.linking.setup import build_address_exports_module
-from wetware.wasm.linking.shared_library import SharedLibrary, UnlinkableError
+from wetware.wasm.linking.shared_library import EMSCRIPTEN_MARK, SharedLibrary, UnlinkableError
 from wetware.wasm.linking.stack_checks import add_stack_checks
 from wetware.wasm.linking.start_function import START_EXPORT, export_start_without_zeroing
 from wetware.wasm.linking.units import split_into_compilation_units
@@ -129,6 +129,19 @@ def test_unresolved_symbol_is_reported():
 
 def empty_interpreter():
     return Interpreter(library("", name="interpreter"), {}, {}, 65536, 10)
+
+
+def test_emscripten_library_is_not_linked_to_an_unlisted_function_of_the_interpreter():
+    names = ("strlen", "PyLong_FromLong", "unlisted", "socket", "_Py_fstat", "load")
+    defined = library(" ".join(f'(func (export "{name}"))' for name in names), name="interpreter")
+    content = binary(" ".join(f'(import "env" "{name}" (func))' for name in names))
+    for mark, sources in (
+        (b"", ["interpreter"] * 6),
+        (EMSCRIPTEN_MARK, ["interpreter"] * 2 + ["places"] * 3 + ["/two.so"]),
+    ):
+        found = SharedLibrary.read("/fast.so", content + mark)
+        Layout(Interpreter(defined, {}, {}, 0, 0), [found, library('(func (export "load"))', name="/two.so")])
+        assert [each.module for each in found.imports] == sources
 
 
 def test_libraries_share_an_exception_tag_only_if_it_is_exported():

@@ -157,6 +157,7 @@ def _get_or_build_program(
     wheels = [(str(wheel), wheel.stat().st_size, wheel.stat().st_mtime_ns) for wheel in found]
     made_of = [
         PYTHON_VERSION,
+        "marked Emscripten modules",  # programs that were cached without the mark are built again
         SNIPPET_RUNNER_SOURCE.decode(),
         requirements,
         wheels,

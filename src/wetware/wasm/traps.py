@@ -44,6 +44,8 @@ _TRAP_CODES: Final = {
 
 _NATIVE_MODULE_PATTERN: Final = re.compile(r" - /([\w./-]{1,200}\.so)!")
 """Matches the innermost native Python module in the engine's backtrace (`linking/shared_library.py`)."""
+_ABSENT_FUNCTION_PATTERN: Final = re.compile(r"!ww:absent:(\w{1,200})")
+"""Matches the stub for a function that a native module cannot call (`linking/setup.py`)."""
 
 
 class EndOfProcess(Exception):  # noqa: N818 - control flow, internal to this package
@@ -69,4 +71,8 @@ def trap_reason(code: int | None, text: str) -> Trapped:
     if description.startswith(UNCAUGHT_EXCEPTION):
         found = UNCAUGHT_EXCEPTION
     module = _NATIVE_MODULE_PATTERN.search(text)
-    return Trapped(found if module is None else f"{found}, in the native module {module[1]}")
+    place = "" if module is None else f", in the native module {module[1]}"
+    if absent := _ABSENT_FUNCTION_PATTERN.search(text):
+        remedy = "avoid this feature of the package, or use another build of it"
+        return Trapped(f"call of the unsupported C function {absent[1]}{place}: {remedy}")
+    return Trapped(found + place)

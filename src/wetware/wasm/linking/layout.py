@@ -9,6 +9,8 @@ Invariants:
    once for all programs. It receives its addresses as globals (`ADDRESSES_MODULE`).
 3. `ADDRESSES_MODULE` defines all exception tags. Tags are compared by identity, so a library with its own
    copy of a named tag could not catch what another one throws.
+4. A library for Emscripten sees only those symbols of the interpreter that `emscripten.py` allows. Any other
+   function of the interpreter resolves to a stub that traps, so the library fails only if it calls it.
 """
 
 from __future__ import annotations
@@ -16,6 +18,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
+from wetware.wasm.linking.emscripten import is_visible_to
 from wetware.wasm.linking.relocations import GOT_FUNCTION_MODULE, MEMORY_BASE, TABLE_BASE
 from wetware.wasm.linking.shared_library import (
     FUNCTION,
@@ -89,7 +92,7 @@ class Layout:
         places: The values of all globals that libraries import, by name.
         functions: The functions that get their own table slot, each as (module, name).
         indirect: The functions that a library imports from itself, by import name.
-        absent: The types of the weak functions that no library defines, by import name.
+        absent: The symbol and the type of each stub that traps, by import name.
         tags: The types of the exception tags, by import name.
         memory, table: The end of the used memory and table.
     """
@@ -99,7 +102,7 @@ class Layout:
     places: dict[str, int] = field(default_factory=dict)
     functions: dict[tuple[str, str], int] = field(default_factory=dict)
     indirect: dict[str, tuple[SharedLibrary, str]] = field(default_factory=dict)
-    absent: dict[str, bytes] = field(default_factory=dict)
+    absent: dict[str, tuple[str, bytes]] = field(default_factory=dict)
     tags: dict[str, bytes] = field(default_factory=dict)
     memory: int = 0
     table: int = 0
@@ -145,7 +148,7 @@ class Layout:
                     ADDRESSES_MODULE, f"{library.name} {each.name}", GLOBAL, _CONSTANT_I32_TYPE
                 )
             elif each.kind == GLOBAL and each.module in (_ADDRESSES, GOT_FUNCTION_MODULE):
-                found = self._pointer_global(library, each) or self._null_pointer_global(library, each)
+                found = self._pointer_global(library, each) or self._undefined_pointer_global(library, each)
                 if found is not None:
                     library.imports[index] = LibraryImport(*found, GLOBAL, _CONSTANT_I32_TYPE)
             elif each.kind == FUNCTION:
@@ -182,22 +185,33 @@ class Layout:
             library.imports.append(LibraryImport(_ENVIRONMENT, name, TAG, description))
         library.tags = []
 
-    def _null_pointer_global(self, library: SharedLibrary, wanted: LibraryImport) -> tuple[str, str] | None:
-        """Return a global that holds a null address for an undefined symbol, if the symbol is weak."""
-        if wanted.name not in library.weak:
+    def _undefined_pointer_global(
+        self, library: SharedLibrary, wanted: LibraryImport
+    ) -> tuple[str, str] | None:
+        """Return a global for an undefined symbol: null if it is weak, or a stub for a refused function."""
+        name, interpreter = wanted.name, self.interpreter.module
+        if name in library.weak:
+            self.places[_NULL_POINTER_KEY] = 0
+            return ADDRESSES_MODULE, _NULL_POINTER_KEY
+        if wanted.module != GOT_FUNCTION_MODULE or not self._is_interpreter_function(name):
             return None
-        self.places[_NULL_POINTER_KEY] = 0
-        return ADDRESSES_MODULE, _NULL_POINTER_KEY
+        stub = f"refused {name}"
+        self.absent[stub] = name, interpreter.type_of(interpreter.exports[name][1])
+        self.places[f"&{stub}"] = self._table_slot(ADDRESSES_MODULE, stub)
+        return ADDRESSES_MODULE, f"&{stub}"
 
     def _undefined_function_stub(
         self, library: SharedLibrary, wanted: LibraryImport
     ) -> tuple[str, str] | None:
-        """Return a trapping stub for an undefined function, if the function's symbol is weak."""
-        if wanted.name not in library.weak:
+        """Return a trapping stub for an undefined function, if the function is weak or refused."""
+        if wanted.name not in library.weak and not self._is_interpreter_function(wanted.name):
             return None
         key = f"{wanted.name} of {library.name}"
-        self.absent[key] = library.types[read_index(wanted.description)]
+        self.absent[key] = wanted.name, library.types[read_index(wanted.description)]
         return ADDRESSES_MODULE, key
+
+    def _is_interpreter_function(self, name: str) -> bool:
+        return self.interpreter.module.exports.get(name, (-1, 0))[0] == FUNCTION
 
     def _resolve_function(self, library: SharedLibrary, name: str) -> tuple[str, str] | None:
         """Resolve a function to its module and name."""
@@ -206,7 +220,7 @@ class Layout:
             self.indirect[key] = library, name
             self._table_slot(library.name, name)
             return ADDRESSES_MODULE, key
-        if name in self.interpreter.module.exports:
+        if name in self.interpreter.module.exports and is_visible_to(library, name):
             return INTERPRETER, name
         for other in self.libraries:
             if other.exports.get(name, (-1, 0))[0] == FUNCTION:
@@ -226,8 +240,8 @@ class Layout:
         name = wanted.name
         is_function = wanted.module == GOT_FUNCTION_MODULE
         known = self.interpreter.places if is_function else self.interpreter.addresses
-        own = library.exports.get(name)
-        if own is None and name in known:
+        own, visible = library.exports.get(name), is_visible_to(library, name)
+        if own is None and visible and name in known:
             key = f"{'&' * is_function}{name}"
             self.places[key] = known[name]
             return ADDRESSES_MODULE, key
@@ -235,7 +249,7 @@ class Layout:
         source: str | None = None
         if own is not None and own[0] == kind:
             source = library.name
-        elif is_function and name in self.interpreter.module.exports:
+        elif is_function and visible and name in self.interpreter.module.exports:
             source = INTERPRETER
         else:
             for other in self.libraries:

@@ -19,6 +19,7 @@ from blake3 import blake3
 
 from wetware.wasm.component.index_spaces import CORE_INSTANCE, CORE_MODULE, IndexSpaces, section
 from wetware.wasm.linking.adapters import adapt_functions
+from wetware.wasm.linking.emscripten import SAME, redirect_to_translations
 from wetware.wasm.linking.exceptions import convert_legacy_exceptions
 from wetware.wasm.linking.layout import ADDRESSES_MODULE, INTERPRETER, Interpreter, Layout, is_library_needed
 from wetware.wasm.linking.setup import build_address_exports_module, initializer_module
@@ -33,8 +34,9 @@ if TYPE_CHECKING:
 __all__ = ["LinkedInterpreter", "link", "linker_digest", "main_module", "prepared_files"]
 
 _INSTANCE_SORT: Final = 0x12
-_SUPPORT, _LIBCXX = "support", "libcxx"
-"""The support libraries (`native/support.py`). The second is large, and is linked only if it is needed."""
+_SUPPORT: Final = "support"
+_OPTIONAL: Final = ("libcxx", "emscripten")
+"""The support libraries (`native/support.py`) that are linked only if they are needed."""
 _LINKER_VERSION: Final = b"4"
 """Increment this when the linker's output changes, so that cached interpreters are linked again."""
 
@@ -71,7 +73,8 @@ def _support_library(name: str) -> bytes:
 @cache
 def linker_digest() -> bytes:
     """Return a hash of everything that affects the output of `link`, other than its arguments."""
-    return blake3(_LINKER_VERSION + _support_library(_SUPPORT) + _support_library(_LIBCXX)).digest()
+    libraries = map(_support_library, (_SUPPORT, *_OPTIONAL))
+    return blake3(b"".join([_LINKER_VERSION, " ".join(sorted(SAME)).encode(), *libraries])).digest()
 
 
 def _prepared_file_name(content: bytes) -> str:
@@ -97,7 +100,7 @@ def prepared_files(libraries: Mapping[str, bytes]) -> dict[str, bytes]:
 
     Rewriting scans all code, which takes seconds for a large package. Raises the errors of `link`.
     """
-    everything = {name: _support_library(name) for name in (_SUPPORT, _LIBCXX)} | dict(libraries)
+    everything = {name: _support_library(name) for name in (_SUPPORT, *_OPTIONAL)} | dict(libraries)
     return {
         _prepared_file_name(content): _prepare_library(name, content).dump()
         for name, content in everything.items()
@@ -110,9 +113,12 @@ def _prepare_libraries(
     """Return the required support libraries, followed by the libraries in `contents`."""
     libraries = [_prepare_library(_SUPPORT, _support_library(_SUPPORT), folders)]
     libraries += (_prepare_library(name, content, folders) for name, content in contents.items())
-    libcxx = _support_library(_LIBCXX)
-    if is_library_needed(SharedLibrary.read(_LIBCXX, libcxx, interface=True), interpreter, libraries):
-        libraries.insert(1, _prepare_library(_LIBCXX, libcxx, folders))
+    for library in libraries:
+        redirect_to_translations(library)
+    for name in _OPTIONAL:
+        content = _support_library(name)
+        if is_library_needed(SharedLibrary.read(name, content, interface=True), interpreter, libraries):
+            libraries.insert(1, _prepare_library(name, content, folders))
     return libraries
 
 

@@ -14,7 +14,7 @@ import struct
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.engine import wat_to_wasm
-from wetware.wasm.linking.layout import INTERPRETER
+from wetware.wasm.linking.layout import ADDRESSES_MODULE, INTERPRETER
 from wetware.wasm.linking.relocations import RELOCATION_EXPORT
 from wetware.wasm.linking.shared_library import FUNCTION, VALUE_TYPES, split_function_type
 from wetware.wasm.linking.start_function import START_EXPORT
@@ -41,13 +41,15 @@ def build_address_exports_module(layout: Layout, more: int) -> bytes:
     """Return a module that grows the table by `more` slots, and exports library addresses as globals.
 
     The module also exports the functions that libraries import from themselves, and calls them through the
-    table. It defines the exception tags, and stubs for undefined weak functions.
+    table. It defines the exception tags, and stubs for undefined weak functions and refused functions. A
+    stub's name appears in the backtrace, where `wasm/traps.py` finds it.
     """
     exports = [f"(global (export {_wat_string(n)}) i32 (i32.const {v}))" for n, v in layout.places.items()]
     exports += (f"(tag (export {_wat_string(n)}) {_signature_wat(kind)})" for n, kind in layout.tags.items())
     exports += (
-        f"(func (export {_wat_string(n)}) {_signature_wat(kind)} unreachable)"
-        for n, kind in layout.absent.items()
+        f"(func (@name {_wat_string(f'ww:absent:{symbol}')}) (export {_wat_string(n)}) "
+        f"{_signature_wat(kind)} unreachable)"
+        for n, (symbol, kind) in layout.absent.items()
     )
     grow = f"(func $grow (drop (table.grow 0 (ref.null func) (i32.const {more})))) (start $grow)"
     calls = []
@@ -107,6 +109,14 @@ class _InitializerModuleBuilder:
                 self.opened.append(f"${label}")
         return found
 
+    def _function_type(self, module: str, name: str) -> bytes:
+        if module == ADDRESSES_MODULE:
+            return self.layout.absent[name][1]
+        source = self.layout.interpreter.module
+        if module != INTERPRETER:
+            source = next(each for each in self.layout.libraries if each.name == module)
+        return source.type_of(source.exports[name][1])
+
     def to_wat(self, libraries: int) -> str:
         """Return the module's text. `libraries` is the address of the list that `dlopen` reads."""
         begins = [
@@ -116,10 +126,7 @@ class _InitializerModuleBuilder:
         ]
         elements = [f"(elem (i32.const {self.first}) func {' '.join(self.opened)})"] if self.opened else []
         for number, ((module, name), place) in enumerate(self.layout.functions.items()):
-            source = self.layout.interpreter.module
-            if module != INTERPRETER:
-                source = next(each for each in self.layout.libraries if each.name == module)
-            signature = _signature_wat(source.type_of(source.exports[name][1]))
+            signature = _signature_wat(self._function_type(module, name))
             self._add_import(module, name, f"pointed{number}", signature)
             elements.append(f"(elem (i32.const {place}) func $pointed{number})")
         set_ = self._add_import(INTERPRETER, "__wasm_set_libraries", "set", "(param i32)")

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
 __all__ = [
+    "EMSCRIPTEN_MARK",
     "FUNCTION",
     "GLOBAL",
     "I32",
@@ -41,6 +42,9 @@ FUNCTION, TABLE, MEMORY, GLOBAL, TAG = range(5)
 I32: Final = 0x7F
 VALUE_TYPES: Final = {I32: "i32", 0x7E: "i64", 0x7D: "f32", 0x7C: "f64", 0x7B: "v128"}
 VALUE_TYPES.update({0x70: "funcref", 0x6F: "externref", 0x69: "exnref"})
+_EMSCRIPTEN_SECTION: Final = "ww:emscripten"
+EMSCRIPTEN_MARK: Final = b"\0" + leb(1 + len(_EMSCRIPTEN_SECTION)) + name_bytes(_EMSCRIPTEN_SECTION)
+"""A custom section to append to a library from an Emscripten wheel. Nothing else in it names its libc."""
 _CUSTOM, _TYPE, _IMPORT, _FUNCTION, _GLOBAL, _EXPORT, _START, _ELEMENT = 0, 1, 2, 3, 6, 7, 8, 9
 _CODE, _DATA, _DATA_COUNT, _TAG = 10, 11, 12, 13
 _INTERFACE_SECTIONS: Final = frozenset((_TYPE, _IMPORT, _FUNCTION, _TAG, _GLOBAL, _EXPORT))
@@ -85,6 +89,7 @@ class SharedLibrary:
         bodies: The code of each function that the library defines.
         data: The data segments, as (offset, bytes) pairs.
         code_bytes: The size of the code section that was read.
+        is_emscripten: Whether the library expects Emscripten's libc (`EMSCRIPTEN_MARK`).
     """
 
     name: str
@@ -102,6 +107,7 @@ class SharedLibrary:
     bodies: list[Buffer] = field(default_factory=list)
     data: list[tuple[int, Buffer]] = field(default_factory=list)
     code_bytes: int = 0
+    is_emscripten: bool = False
 
     # --- reading
     @classmethod
@@ -165,8 +171,11 @@ class SharedLibrary:
 
     def _read_section(self, number: int, content: Cursor) -> None:
         if number == _CUSTOM:
-            if content.read_utf8_name(_MAX_NAME_BYTES) == "dylink.0":
+            name = content.read_utf8_name(_MAX_NAME_BYTES)
+            if name == "dylink.0":
                 self._read_dylink_section(content)
+            elif name == _EMSCRIPTEN_SECTION:
+                self.is_emscripten = True
         elif number == _START:
             self.start = content.read_unsigned()
         elif number == _DATA_COUNT:

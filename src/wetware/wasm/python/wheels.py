@@ -23,6 +23,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LimitError, WetwareError
+from wetware.wasm.linking.shared_library import EMSCRIPTEN_MARK
 from wetware.wasm.python.bundle import MAX_BUNDLE_BYTES, MAX_FILES, BundleError, check_name
 
 if TYPE_CHECKING:
@@ -129,7 +130,7 @@ def read_wheel(path: Path) -> Wheel:
         BundleError: The wheel cannot be read, or is for another Python version.
         LimitError: The wheel exceeds the maximum size of a bundle.
     """
-    name, version, python, _, _ = _split_wheel_name(path)
+    name, version, python, _, platform = _split_wheel_name(path)
     tag = native_platform_tag(path)
     if tag:
         raise NativeCodeError(f"{name} {version} has native code (for {tag}): {NATIVE_CODE_EXPLANATION}")
@@ -153,6 +154,8 @@ def read_wheel(path: Path) -> Wheel:
             for inner, content in files.items()
             if not _BUILD_AND_TEST_FILES.search(inner)
         }
+    if "emscripten" in platform:
+        files |= {inner: code + EMSCRIPTEN_MARK for inner, code in files.items() if is_library(inner, code)}
     native = (
         inner
         for inner in sorted(files)
