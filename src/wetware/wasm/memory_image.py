@@ -259,5 +259,5 @@ def _store_in_new_file(parts: Iterable[MemoryRange]) -> list[PageRun]:
 def write_ranges(file: int, parts: Iterable[MemoryRange]) -> list[tuple[int, int]]:
     """Write page ranges to a file, one directly after another. Return the (begin, size) of each."""
     found = list(merge_nearby_page_ranges(parts))
-    write_to_file(file, 0, [(part.region, part.at, part.size) for part in found])
+    write_to_file(file, [(part.region, part.at, part.size) for part in found])
     return [(part.begin, part.size) for part in found]

@@ -98,8 +98,8 @@ class WorkerCodeCache:
     def __init__(self, compiler: Compiler, bytecode: BytecodeCache) -> None:
         self._compiler = compiler
         self._bytecode = bytecode
-        self._code_by_cid: OrderedDict[Cid, WorkerCode] = OrderedDict()
-        self._compilations: dict[Cid, asyncio.Future[WorkerCode]] = {}
+        self._code_by_cid: OrderedDict[tuple[Cid, Cid | None], WorkerCode] = OrderedDict()
+        self._compilations: dict[tuple[Cid, Cid | None], asyncio.Future[WorkerCode]] = {}
         self._background_compilations: dict[Cid, asyncio.Task[None]] = {}
 
     async def get_or_compile(self, program: Program) -> WorkerCode:
@@ -112,14 +112,15 @@ class WorkerCodeCache:
         state: ProcessSnapshot | None = getattr(program, "state", None)  # set on a `ResumedProgram`
         if state is not None:
             return _code_for_snapshot(await self.get_or_compile(state.program), state)
-        made = self._code_by_cid.get(program.cid)
+        key = _cache_key(program)
+        made = self._code_by_cid.get(key)
         if made is not None:
-            self._code_by_cid.move_to_end(program.cid)
+            self._code_by_cid.move_to_end(key)
             return made
-        making = self._compilations.get(program.cid)
+        making = self._compilations.get(key)
         if making is None:
-            making = self._compilations[program.cid] = asyncio.ensure_future(self._compile_and_cache(program))
-            making.add_done_callback(lambda _: self._compilations.pop(program.cid))
+            making = self._compilations[key] = asyncio.ensure_future(self._compile_and_cache(program))
+            making.add_done_callback(lambda _: self._compilations.pop(key))
         return await asyncio.shield(making)
 
     async def _compile_and_cache(self, program: Program) -> WorkerCode:
@@ -128,7 +129,7 @@ class WorkerCodeCache:
             if isinstance(program, CoreModuleProgram)
             else self._component_worker_code(program)
         )
-        self._code_by_cid[program.cid] = made
+        self._code_by_cid[_cache_key(program)] = made
         while len(self._code_by_cid) > MAX_OPEN_PROGRAMS:
             self._code_by_cid.popitem(last=False)
         return made
@@ -223,6 +224,16 @@ class WorkerCodeCache:
             future.cancel()
         await asyncio.gather(*making, return_exceptions=True)
         self._code_by_cid.clear()
+
+
+def _cache_key(program: Program) -> tuple[Cid, Cid | None]:
+    """Return the CIDs of a program and of its interpreter, if it has one.
+
+    A saved session brings its own interpreter for a program that other accounts run too. With the program's
+    CID alone as the key, their isolated processes would run on that interpreter.
+    """
+    runner: Runner | None = getattr(program, "runner", None)
+    return program.cid, None if runner is None else runner.cid
 
 
 def _code_for_snapshot(code: WorkerCode, state: ProcessSnapshot) -> WorkerCode:

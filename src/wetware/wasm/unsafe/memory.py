@@ -201,16 +201,16 @@ class Region:
             offset, file_offset = offset + count, file_offset + count
 
 
-def write_to_file(file: int, file_offset: int, ranges: Sequence[tuple[Region, int, int]]) -> None:
-    """Write ranges, each given as (region, offset, length), one after another. Raises `OSError`."""
+def write_to_file(file: int, ranges: Sequence[tuple[Region, int, int]]) -> None:
+    """Write ranges, each given as (region, offset, length), from the start of a file. Raises `OSError`."""
+    os.lseek(file, 0, os.SEEK_SET)  # a worker without directories may not call `pwritev`
     for first in range(0, len(ranges), _IOV_MAX):
         views = []
         for region, offset, length in ranges[first : first + _IOV_MAX]:
             region.check(offset, length)
             views.append(region._view[offset : offset + length])  # SAFETY: checked above
         while views:
-            written = os.pwritev(file, views, file_offset)
-            file_offset += written
+            written = os.writev(file, views)
             while views and written >= len(views[0]):
                 written -= len(views.pop(0))
             if written:
