@@ -52,7 +52,9 @@ def parse_size(text: str) -> int:
         raise ValueError(f"{text!r} is not a size; write it like 64MiB, 10MB or 4096")
     # integers bypass float, which would lose digits
     number = match[1]
-    size = int(number) * factor if "." not in number else int(float(number) * factor)
+    size = (
+        int(number) * factor if "." not in number else int(min(float(number) * factor, 2 * _MAX_SIZE_BYTES))
+    )
     if size > _MAX_SIZE_BYTES:
         raise ValueError(f"{text!r} is too large for a size")
     return size

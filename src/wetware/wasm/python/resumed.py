@@ -18,6 +18,8 @@ from wetware.errors import LocalError
 from wetware.wasm.image_memory import MemoryCopy, idle_memory_of
 from wetware.wasm.python.program import PythonProgram
 from wetware.wasm.python.session_format import PROTOCOL_VERSION
+from wetware.wasm.traps import trap
+from wetware.wasm.wasi2.file_types import FileError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -161,7 +163,10 @@ class ResumedProgram(PythonProgram):
 
     def file_tree(self, caller: Caller) -> FileTree:
         tree = super().file_tree(caller)
-        tree.restore(self.state.files)
+        try:
+            tree.restore(self.state.files)
+        except FileError as error:  # the host call that needs the tree may have no way to return an error
+            raise trap(f"the files of the saved session cannot be restored: {error.code}") from None
         return tree
 
     def begin_instance(self, fiber: Guest, store: Store) -> None:

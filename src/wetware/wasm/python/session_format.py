@@ -29,6 +29,7 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.base.snippet_request import MAX_FILE_BYTES
 from wetware.errors import LocalError, WetwareError
 from wetware.wasm.limits import Limits
+from wetware.wasm.python.path_conflicts import check_paths_form_tree
 from wetware.wasm.wasi2.file_tree import SavedFile
 
 if TYPE_CHECKING:
@@ -175,7 +176,7 @@ def decode(content: bytes, files: bytes, base: int, sizes: Mapping[str, int]) ->
             limits=_decode_limits(found["limits"]),
             protocol=speaks,
         )
-    except (ValueError, TypeError, KeyError, AttributeError, RecursionError) as error:
+    except (ValueError, TypeError, KeyError, AttributeError, OverflowError, RecursionError) as error:
         raise InvalidSessionError(f"this is not a saved session, or it is corrupt ({error})") from None
 
 
@@ -228,26 +229,16 @@ def _decode_files(found: Any, modes: Any, content: bytes) -> list[SavedFile]:
         files.append(SavedFile(path, _checked_number(inode), _checked_number(modified), inside, mode))
     if at != len(content) or at > MAX_CONTENT_BYTES:
         raise ValueError("the total size of the files is wrong or too large")
-    _check_paths(files)
+    check_paths_form_tree(((each.path, each.content is None) for each in files), MAX_SAVED_FILES)
     return files
-
-
-def _check_paths(files: Iterable[SavedFile]) -> None:
-    """Raise `ValueError` if a path is duplicated, or has a regular file as a parent."""
-    kinds: dict[str, bool] = {}
-    for file in files:
-        if file.path in kinds:
-            raise ValueError("two files have the same path")
-        kinds[file.path] = file.content is None
-        above = file.path
-        while above := above.rpartition("/")[0]:
-            if not kinds.setdefault(above, True):
-                raise ValueError("a file's parent is not a directory")
 
 
 def _decode_limits(found: Any) -> Limits:
     known = {field.name for field in fields(Limits)}
     given = {name: value for name, value in found.items() if name in known}
+    for value in given.values():
+        if isinstance(value, int):
+            float(value)  # raises `OverflowError` here, and not when a timer is set
     # Limits that are None are omitted. They have no default, so they are restored as None.
     nothing: dict[str, Any] = {name: None for name in known if getattr(Limits(), name) is None}
     try:

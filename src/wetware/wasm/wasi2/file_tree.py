@@ -101,11 +101,12 @@ class FileTree:
         above = self._top
         for each in folders:
             found = above.content.get(each)
-            if found is None:
-                self._inodes += 1
-                found = above.content[each] = Node(
-                    node.space, self._inodes, abi.FILETYPE_DIRECTORY, {}, node.modified
-                )
+            if found is None or not found.space.writable:  # other processes may share it, so use a copy
+                old, found = found, self.new_folder(node.space)
+                found.modified = found.accessed = found.changed = node.modified
+                if old is not None and old.is_folder:
+                    found.space, found.content = old.space, dict(old.content)
+                above.content[each] = found
             above = found
         above.content[name] = node
         if node.space.writable:
@@ -150,7 +151,6 @@ class FileTree:
             with contextlib.suppress(FileError):  # a forged snapshot gets a separate file
                 if first != each.path and each.content is not None:
                     self.link(_ROOT_FD, 0, first, _ROOT_FD, each.path)
-                    self._reported_versions[each.path] = 0, 0
                     continue
             self._put_entry_at_path(each.path, each.modified, each.content)
         for each in saved:  # set the times again: adding files changed those of the folders
@@ -158,16 +158,12 @@ class FileTree:
             if not node.space.writable:  # a forged path must not change what all processes share
                 continue
             node.inode, node.modified = each.inode, each.modified
+            self._reported_versions[each.path] = node.inode, node.version
             self._inodes = max(self._inodes, each.inode)
             if each.mode is not None:
                 node.mode = stat.S_IMODE(each.mode)
                 if stat.S_ISFIFO(each.mode) and node.kind == abi.FILETYPE_REGULAR:
                     node.kind = FILETYPE_FIFO
-        self._reported_versions = {
-            path: (node.inode, node.version)
-            for path, node in walk("", self._top)
-            if path in self._reported_versions
-        }
 
     def storage_space_containing(self, path: str) -> StorageSpace:
         """Return the `StorageSpace` (mounted part of the tree) that contains a path. Raises `FileError`."""
@@ -201,10 +197,12 @@ class FileTree:
                 node = self._add(above, name, abi.FILETYPE_REGULAR, bytearray())
             elif node.kind != abi.FILETYPE_REGULAR:
                 raise FileError(abi.EISDIR)
+            _check_writable(node)
             self._resize(node, len(content))
             node.content[:] = content
             self._reported_versions["/".join((*folders, name))] = node.inode, node.version
-        node.modified = modified
+        if node.space.writable:  # all processes share the other nodes
+            node.modified = modified
 
     # --- space
     def _charge_storage(self, space: StorageSpace, content: int, entries: int = 0) -> None:
