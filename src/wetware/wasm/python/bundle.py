@@ -19,9 +19,11 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.text import strip_bom
 from wetware.errors import LimitError, LocalError, WetwareError
+from wetware.wasm.python.path_conflicts import check_paths_form_tree
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Mapping, Sequence
+    from zipfile import ZipInfo
 
 __all__ = [
     "MAIN_FILE_NAME",
@@ -161,7 +163,8 @@ def unbundle(source: bytes) -> dict[str, bytes]:
     """Extract the files of an archive.
 
     Raises:
-        BundleError: The archive is corrupt or encrypted, has a path that escapes it, or has no `__main__.py`.
+        BundleError: The archive is corrupt or encrypted, is compressed with another method than deflate, has
+            a path that escapes it or conflicts with another, or has no `__main__.py`.
         LimitError: See `bundle`.
     """
     import zipfile
@@ -171,9 +174,9 @@ def unbundle(source: bytes) -> dict[str, bytes]:
         with zipfile.ZipFile(io.BytesIO(source)) as archive:
             entries = [entry for entry in archive.infolist() if not entry.is_dir()]
             _check_size_limits(len(entries), sum(entry.file_size for entry in entries), max_bytes)
+            _check_entries(entries, len(source))
             files: dict[str, bytes] = {}
             for entry in entries:
-                check_name(entry.filename)
                 with archive.open(entry) as file:
                     # A file longer than declared yields one extra byte, which `_check_size_limits` counts.
                     files[entry.filename] = file.read(entry.file_size + 1)
@@ -185,6 +188,29 @@ def unbundle(source: bytes) -> dict[str, bytes]:
     if MAIN_FILE_NAME not in files:
         raise BundleError(f"the archive has no {MAIN_FILE_NAME}, so it has no entry point")
     return files
+
+
+def _check_entries(entries: Sequence[ZipInfo], archive_bytes: int) -> None:
+    """Raise `BundleError` unless the files form a tree, and unpacking them takes bounded time and memory."""
+    import zipfile
+
+    for entry in entries:
+        check_name(entry.filename)
+        # With bzip2 and LZMA, `zipfile` ignores the size of a read, so a kilobyte can unpack to a gigabyte.
+        if entry.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED):
+            raise BundleError(
+                f"the archive's file {entry.filename[:80]!r} has the unsupported compression method "
+                f"{entry.compress_type}; make the archive again with deflate or without compression"
+            )
+    if (packed := sum(entry.compress_size for entry in entries)) > archive_bytes:
+        raise BundleError(
+            f"the archive has {archive_bytes} bytes, but its files claim to take {packed}; make it again"
+        )
+    try:
+        # If a name occurs twice, its last entry counts, as in `zipfile`.
+        check_paths_form_tree({entry.filename: False for entry in entries}.items(), MAX_FILES)
+    except ValueError as error:
+        raise BundleError(f"the archive's files cannot be unpacked: {error}; rename or remove some") from None
 
 
 def check_name(name: str) -> None:
