@@ -35,7 +35,6 @@ from wetware.wasm.component.index_spaces import (
     CORE_INSTANCE,
     CORE_MODULE,
     TYPE,
-    CoreInstance,
     IndexSpaces,
     LoweredFunction,
     UnknownDefinitionError,
@@ -44,7 +43,7 @@ from wetware.wasm.component.index_spaces import (
 from wetware.wasm.component.instance_types import PRIMITIVES, InstanceType, ValueType, read_types
 from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.loading.binary import Buffer, Cursor, byte_view, leb, name_bytes, signed_leb
-from wetware.wasm.loading.module import read_module
+from wetware.wasm.loading.module import FuncType, read_module
 from wetware.wasm.wasi2.interfaces import base_name
 
 __all__ = ["rewrite_with_fast_calls"]
@@ -54,6 +53,8 @@ _SHIM_TABLE_NAME: Final = "$imports"
 
 MAX_TRANSFER_BYTES: Final = 128 * 1024
 """The maximum number of bytes that one call transfers."""
+_MAX_REWRITTEN_CALLS: Final = 100
+"""The maximum number of table slots to replace. Each core module needs at most one per variant."""
 _TEXT_ADDRESS: Final = 64
 """The address of the text in the buffer. The call's result is at address 0."""
 _BUFFER_PAGES: Final = (2 * MAX_TRANSFER_BYTES + _TEXT_ADDRESS) // 65536 + 1
@@ -71,6 +72,7 @@ class _AddedTypeDeclarations:
     def __init__(self, instance: InstanceType) -> None:
         self.instance = instance
         self.added: list[bytes] = []
+        self.exported: set[str] = set()
         self._count = len(instance.types)
 
     def define(self, definition: bytes) -> bytes:
@@ -84,6 +86,7 @@ class _AddedTypeDeclarations:
         fields = b"".join(name_bytes(label) + kind for label, kind in parameters)
         self.define(b"\x40" + leb(len(parameters)) + fields + b"\0" + result)
         self.added.append(b"\4\0" + name_bytes(name) + b"\1" + leb(self._count - 1))
+        self.exported.add(name)
 
 
 @dataclass(frozen=True, slots=True)
@@ -117,9 +120,13 @@ class _FastVariant:
     def declare(self, types: _AddedTypeDeclarations, original_type: int) -> bool:
         """Declare the fast function in the type of the imported instance that has the original function.
 
-        Return False if the original function has an unexpected type.
+        Return False if the original function has an unexpected type, or the new name is taken.
         """
         instance = types.instance
+        if self.name in types.exported:  # several core modules call the same function
+            return True
+        if any(name.lower().endswith(self.name) for name in instance.names):
+            return False
         kind, parameters, result = instance.types[original_type]
         if kind != "function" or len(parameters) != 1 + len(self.takes):
             return False
@@ -243,7 +250,7 @@ class _ComponentRewriter:
     def __init__(self, data: Buffer) -> None:
         self.data = data
         self.spaces = IndexSpaces(data)
-        self.types: dict[int, _AddedTypeDeclarations] = {}  # by instance
+        self.types: dict[int, _AddedTypeDeclarations] = {}  # by type index, which instances may share
 
     def run(self) -> bytes | None:
         """Return the rewritten component.
@@ -253,9 +260,7 @@ class _ComponentRewriter:
         calls = [call for call in self._find_calls_to_rewrite() if self._declare_fast_variant(call)]
         if not calls:
             return None
-        changed = {}
-        for types in self.types.values():
-            changed[types.instance.start] = types
+        changed = {types.instance.start: types for types in self.types.values()}
         parts: list[Buffer] = [self.data[:8]]
         for place in self.spaces.sections:
             if place.number == TYPE:
@@ -267,43 +272,57 @@ class _ComponentRewriter:
     # --- the original component
     def _find_calls_to_rewrite(self) -> list[_CallToRewrite]:
         spaces, found = self.spaces, []
+        fillers = set()
         for instance in spaces.core_instances:
             given = instance.items.get("")
             if instance.module is None or given is None or len(instance.items) != 1:
                 continue
             bundle = spaces.core_instances[given[1]]
-            if (
-                bundle.module is not None
-                or _SHIM_TABLE_NAME not in bundle.items
-                or not self._module_only_fills_table(instance, bundle)
-            ):
+            if bundle.module is not None or _SHIM_TABLE_NAME not in bundle.items:
                 continue
+            if instance.module in fillers:  # wit-component instantiates it once, and parsing it takes time
+                return []
+            fillers.add(instance.module)
             table = bundle.items[_SHIM_TABLE_NAME][1]
-            for name, (_, index) in bundle.items.items():
-                function = spaces.core_functions[index] if name != _SHIM_TABLE_NAME else None
-                if isinstance(function, LoweredFunction) and (
-                    call := self._plan_call_rewrite(table, int(name), function, index)
-                ):
-                    found.append(call)
+            for slot, signature in self._signatures_of_table_filler(instance.module).items():
+                index = bundle.items[str(slot)][1]
+                function = spaces.core_functions[index]
+                if isinstance(function, LoweredFunction):
+                    call = self._plan_call_rewrite(table, slot, function, index)
+                    if call is not None and call.form.signature == signature:
+                        found.append(call)
+            if len(found) > _MAX_REWRITTEN_CALLS:
+                return []
         return found
 
-    def _module_only_fills_table(self, instance: CoreInstance, bundle: CoreInstance) -> bool:
-        """Return whether an instance's module only puts the functions of an export bundle into a table."""
-        place = None if instance.module is None else self.spaces.modules[instance.module]
+    def _signatures_of_table_filler(self, module: int) -> dict[int, str]:
+        """Return the core parameter types of the functions that a module puts into its table, by slot.
+
+        The result is empty if the module does anything else. It omits functions that return a value.
+        """
+        place = self.spaces.modules[module]
         if place is None:
-            return False
+            return {}
         inside = bytes(self.data[place.start : place.end])
         info = read_module(inside)
-        count = len(bundle.items) - 1
-        names = [item.name for item in info.imports if item.kind == "function"]
-        elements = info.section(9)
-        expected = b"\1\0\x41\0\x0b" + leb(count) + b"".join(map(leb, range(count)))
-        return (
-            names == [str(index) for index in range(count)]
-            and not info.functions
-            and elements is not None
-            and inside[elements.content : elements.end] == expected
-        )
+        functions = [item for item in info.imports if item.kind == "function"]
+        others = [(item.name, item.kind) for item in info.imports if item.kind != "function"]
+        slots, elements = range(len(functions)), info.section(9)
+        expected = b"\1\0\x41\0\x0b" + leb(len(slots)) + b"".join(map(leb, slots))
+        if (
+            [item.name for item in functions] != list(map(str, slots))
+            or others != [(_SHIM_TABLE_NAME, "table")]
+            or info.tables[0].element != "funcref"
+            or info.functions
+            or elements is None
+            or inside[elements.content : elements.end] != expected
+        ):
+            return {}
+        return {
+            slot: " ".join(item.type.params)
+            for slot, item in enumerate(functions)
+            if isinstance(item.type, FuncType) and not item.type.results
+        }
 
     def _plan_call_rewrite(
         self, table: int, slot: int, lowered: LoweredFunction, index: int
@@ -322,13 +341,14 @@ class _ComponentRewriter:
         return _CallToRewrite(table, slot, function.instance, form, lowered, index)
 
     def _declare_fast_variant(self, call: _CallToRewrite) -> bool:
-        types = self.types.get(call.instance)
+        imported = self.spaces.instances[call.instance]
+        assert imported is not None
+        types = self.types.get(imported[1])
         if types is None:
-            imported = self.spaces.instances[call.instance]
-            kind = None if imported is None else self._instance_type(imported[1])
+            kind = self._instance_type(imported[1])
             if kind is None:
                 return False
-            types = self.types[call.instance] = _AddedTypeDeclarations(kind)
+            types = self.types[imported[1]] = _AddedTypeDeclarations(kind)
         name = next(name for (_, name), form in FAST_VARIANTS.items() if form is call.form)
         original_type = types.instance.functions.get(name)
         return original_type is not None and call.form.declare(types, original_type)

@@ -34,15 +34,17 @@ class InstanceType:
         declarations: The number of declarations.
         types: The types that the instance defines, in order. A resource is `("resource",)`.
         functions: The type index of each exported function, by name.
+        names: The names of all exports.
     """
 
-    __slots__ = ("declarations", "end", "functions", "start", "types")
+    __slots__ = ("declarations", "end", "functions", "names", "start", "types")
 
     def __init__(self, cursor: Cursor) -> None:
         self.start = cursor.pos
         self.declarations = cursor.read_unsigned()
         self.types: list[Type] = []
         self.functions: dict[str, int] = {}
+        self.names: list[str] = []
         for _ in range(self.declarations):
             self._read_declaration(cursor)
         self.end = cursor.pos
@@ -62,6 +64,7 @@ class InstanceType:
             self.types.append(("outer",))
         elif kind == 4:
             name = read_name(cursor)
+            self.names.append(name)
             at = Cursor(cursor.data, cursor.pos + 1, cursor.end)
             sort = read_description(cursor)
             if sort == "function":

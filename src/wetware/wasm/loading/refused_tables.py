@@ -11,7 +11,7 @@ Invariants:
 
 1. The rewritten module behaves like the original.
 2. Everything is appended, so no index in the module changes.
-3. A module that grows no table, or cannot be parsed, is returned unchanged.
+3. A module that grows no table, cannot have another memory, or cannot be parsed, is returned unchanged.
 """
 
 from __future__ import annotations
@@ -23,7 +23,14 @@ from wetware.errors import WetwareError
 from wetware.wasm.loading.binary import Buffer, Cursor, byte_view, leb, signed_leb
 from wetware.wasm.loading.function_bodies import find_matching_bodies
 from wetware.wasm.loading.instructions import GrowInstruction, GrowInstructionFinder
-from wetware.wasm.loading.module import MAX_FUNCTIONS, SECTION_ORDER, ModuleInfo, ModuleKind, read_module
+from wetware.wasm.loading.module import (
+    MAX_FUNCTIONS,
+    MAX_MEMORIES,
+    SECTION_ORDER,
+    ModuleInfo,
+    ModuleKind,
+    read_module,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -72,6 +79,8 @@ def _rewrite_module(data: Buffer, info: ModuleInfo) -> bytes | None:
             found.append((start, end, growths))
     tables = sorted({growth.target for _, _, growths in found for growth in growths})
     if not tables or tables[-1] >= len(info.tables) or len(info.functions) + len(tables) > MAX_FUNCTIONS:
+        return None
+    if len(info.memories) >= MAX_MEMORIES:  # the engine has the same limit
         return None
     first = len(info.imported_functions) + len(info.functions)
     functions = {table: first + number for number, table in enumerate(tables)}

@@ -17,7 +17,8 @@ Invariants:
    such as `memory.fill`.
 3. A module with at most `SMALL_MODULE_BYTES` of code is unchanged. It is compiled in the node's own process,
    where only its size bounds the compile time.
-4. Functions with unknown instructions, and loops with parameters or results, are unchanged.
+4. Functions with unknown instructions, functions that would become too large for the engine, and loops with
+   parameters or results are unchanged.
 """
 
 from __future__ import annotations
@@ -45,6 +46,8 @@ MAX_BODY_BYTES: Final = 320
 """The maximum size of a loop body that is unrolled. It also bounds the copies of a tiny loop."""
 SMALL_MODULE_BYTES: Final = 2 * 1024
 """The code size up to which a module is left unchanged."""
+MAX_FUNCTION_BYTES: Final = 7_654_321
+"""The engine's limit on the size of a function."""
 
 _CODE_SECTION: Final = 10
 _BLOCK, _LOOP, _IF, _END, _BR, _BR_IF, _BR_TABLE, _TRY_TABLE = 2, 3, 4, 0x0B, 0x0C, 0x0D, 0x0E, 0x1F
@@ -86,7 +89,8 @@ def _find_unrollable_loops(
     """Yield the loops of a function that can be unrolled, in order."""
     ordinary = ordinary_instructions_pattern(_STRUCTURE_OPCODES).match
     cursor = Cursor(data, begin, end, "a function")
-    around: list[int] = []  # per open block: its start if it is a candidate loop, otherwise -1
+    around: list[int] = []  # the start of each open block
+    candidate = -1  # the start of the latest loop, if it has no type; any other open loop is not innermost
     while cursor.pos < end:
         if passed := ordinary(data, cursor.pos, end):
             cursor.pos = passed.end()
@@ -97,27 +101,27 @@ def _find_unrollable_loops(
             if not around:  # the end of the function
                 return
             loop = around.pop()
-            if loop >= 0 and start - loop - 2 <= MAX_BODY_BYTES:
+            if loop == candidate and start - loop - 2 <= MAX_BODY_BYTES:
                 body = _body_for_copying(data, loop + 2, start)
                 if body is not None:
                     yield loop, cursor.pos, body
         elif opcode in _STRUCTURE_OPCODES:
-            if opcode == _LOOP:  # the enclosing loops are not innermost
-                around = [-1] * len(around)
             cursor.pos += 1
             plain = _skip_block_type(cursor)
-            around.append(start if opcode == _LOOP and plain else -1)
+            if opcode == _LOOP:
+                candidate = start if plain else -1
+            around.append(start)
         else:
             reader.skip_instruction(cursor)
             if opcode == _TRY_TABLE:
-                around.append(-1)
+                around.append(start)
 
 
 def _skip_block_type(cursor: Cursor) -> bool:
     """Skip a block type. Return True if it has neither parameters nor results."""
-    first = cursor.data[cursor.pos]
-    if first in {0x63, 0x64}:  # a reference, whose type follows
-        cursor.pos += 1
+    first = cursor.read_byte()
+    if first not in {0x63, 0x64}:  # these are references, whose type follows
+        cursor.pos -= 1
     cursor.read_signed()
     return first == _EMPTY_BLOCK_TYPE
 
@@ -176,7 +180,7 @@ def _rewritten_function_bodies(
             pieces.append(bytes([_BR, 0, _END, _END]))
             cursor.pos = after
         pieces.append(data[cursor.pos : body_end])
-        yield leb(sum(map(len, pieces)))
-        yield from pieces
+        size = sum(map(len, pieces))
+        yield from [leb(size), *pieces] if size <= MAX_FUNCTION_BYTES else [data[body:body_end]]
         start = body_end
     yield data[start:end]
