@@ -11,10 +11,11 @@ that are built at run time are not found.
 
 from __future__ import annotations
 
+from functools import cache
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.linking.relocations import MEMORY_BASE, RELOCATION_EXPORT, TABLE_BASE, read_pointers
-from wetware.wasm.linking.shared_library import FUNCTION, GLOBAL, I32
+from wetware.wasm.linking.shared_library import FUNCTION, GLOBAL, I32, read_index
 from wetware.wasm.loading.binary import leb, signed_leb
 
 if TYPE_CHECKING:
@@ -41,6 +42,7 @@ class _FunctionPointerFinder:
 
     def __init__(self, library: SharedLibrary, pointers: dict[int, Pointer]) -> None:
         self._pointers = pointers
+        self._terminated_arrays: dict[int, bool] = {}  # by the address of each entry
         self._image = bytearray(library.memory[0] + _GETSET_SIZE)
         for place, content in library.data:
             self._image[place : place + len(content)] = content
@@ -75,9 +77,13 @@ class _FunctionPointerFinder:
 
     def _is_getset_array_terminated(self, at: int) -> bool:
         """Return whether the `PyGetSetDef` array at this address ends with an all-zero entry."""
-        while self._is_getset(at):
-            at += _GETSET_SIZE
-        return all(map(self._is_null, range(at, at + _GETSET_SIZE, 4)))
+        if at not in self._terminated_arrays:
+            end = at
+            while self._is_getset(end):
+                end += _GETSET_SIZE
+            terminated = all(map(self._is_null, range(end, end + _GETSET_SIZE, 4)))
+            self._terminated_arrays |= dict.fromkeys(range(at, end, _GETSET_SIZE), terminated)
+        return self._terminated_arrays[at]
 
     def find(self) -> Iterator[tuple[int, int]]:
         """Yield the address of each function pointer, and the number of arguments that CPython passes."""
@@ -102,21 +108,22 @@ def _encode_i32_signature(parameters: int) -> bytes:
     return b"\x60" + leb(parameters) + bytes([I32]) * parameters + b"\1" + bytes([I32])
 
 
-def _find_mistyped_pointers(library: SharedLibrary) -> list[tuple[int, int, int]]:
+def _find_mistyped_pointers(library: SharedLibrary) -> list[tuple[int, int, int, int]]:
     """Return the function pointers that point to a function of the wrong type.
 
-    Each is returned as (address, function, number of arguments).
+    Each is returned as (address, function, number of its parameters, number of arguments).
     """
     pointers = read_pointers(library)
-    found = []
+    imported = [read_index(each.description) for each in library.imports_of_kind(FUNCTION)]
+    types, found = imported + library.functions, []
     for slot, parameters in _FunctionPointerFinder(library, pointers).find() if pointers else ():
         at = pointers[slot].distance
         if not 0 <= at < len(library.elements):
             continue
-        given = library.type_of(library.elements[at])
+        given = library.types[types[library.elements[at]]]
         # CPython's own adapters also handle only 32-bit parameters.
         if given != _encode_i32_signature(parameters) and given == _encode_i32_signature(given[1]):
-            found.append((slot, library.elements[at], parameters))
+            found.append((slot, library.elements[at], given[1], parameters))
     return found
 
 
@@ -126,12 +133,12 @@ def adapt_functions(library: SharedLibrary) -> int:
     stores = bytearray()
     bases = {each.name: leb(index) for index, each in enumerate(library.imports_of_kind(GLOBAL))}
     imported = len(library.imports_of_kind(FUNCTION))
-    for slot, function, parameters in _find_mistyped_pointers(library):
-        wanted, count = _encode_i32_signature(parameters), library.type_of(function)[1]
+    type_index = cache(library.type_index)
+    for slot, function, count, parameters in _find_mistyped_pointers(library):
         if (function, parameters) not in places:
             places[function, parameters] = len(library.elements)
             library.elements.append(imported + len(library.functions))
-            library.functions.append(library.type_index(wanted))
+            library.functions.append(type_index(_encode_i32_signature(parameters)))
             arguments = (b"\x20" + leb(n) if n < parameters else b"\x41\0" for n in range(count))
             library.bodies.append(b"\0" + b"".join(arguments) + b"\x10" + leb(function) + b"\x0b")
         stores += b"\x23" + bases[MEMORY_BASE] + b"\x41" + signed_leb(slot) + b"\x6a\x23" + bases[TABLE_BASE]

@@ -50,6 +50,7 @@ class _Block:
         type: Its block type, in binary form.
         handler_depth: The number of exception handlers that enclose the block. This number selects the local
             variable that holds the caught exception.
+        outer_try: The nearest `try` whose body encloses the block; None if there is none.
         clauses: The tag that each clause of a `try` catches; None for `catch_all`.
         clause: The index of the clause that is being read; -1 in the body.
         rethrown: The indices of the clauses whose exception is thrown again.
@@ -61,6 +62,7 @@ class _Block:
     opcode: int
     type: bytes = b""
     handler_depth: int = 0
+    outer_try: _Block | None = None
     clauses: list[int | None] = field(default_factory=list)
     clause: int = -1
     rethrown: set[int] = field(default_factory=set)
@@ -68,6 +70,11 @@ class _Block:
     is_delegated_to: bool = False
     label: int = 0
     receiver: int = 0
+
+    @property
+    def nearest_try(self) -> _Block | None:
+        """The `try` that catches the exceptions of the code that is being read in this block."""
+        return self if self.opcode == _TRY and self.clause < 0 else self.outer_try
 
 
 class _Instruction(NamedTuple):
@@ -87,6 +94,7 @@ def convert_legacy_exceptions(library: SharedLibrary) -> None:
     if not library.tags and not library.imports_of_kind(TAG):
         return
     tags = library.tag_types()
+    type_indices = {kind: index for index, kind in reversed(list(enumerate(library.types)))}
     finder = GrowInstructionFinder(steps=1 << 62)  # a library's size is already bounded
     for index, body in enumerate(library.bodies):
         cursor = Cursor(body, 0, len(body), f"a function of {library.name}")
@@ -102,7 +110,8 @@ def convert_legacy_exceptions(library: SharedLibrary) -> None:
         if found == _TRY_TABLE:
             return  # a library uses one encoding throughout, and scanning a large one takes seconds
         if found == _TRY:
-            reader, writer = _Reader(library, len(tags), cursor, finder), _Writer(library, tags, first_free)
+            reader = _Reader(library, len(tags), cursor, finder)
+            writer = _Writer(library.types, type_indices, tags, first_free)
             code = writer.write(reader.read(), reader.function)
             added = leb(writer.added_locals) + _EXNREF if writer.added_locals else b""
             library.bodies[index] = b"".join([leb(groups + bool(added)), declared, added, code])
@@ -190,7 +199,7 @@ class _Reader:
         if opcode == _TRY and index >= 0 and split_function_type(self._types[index])[0]:
             raise cursor.malformed_error("has a try block with parameters, which is not supported")
         depth = outer.handler_depth + (outer.clause >= 0)
-        self._open.append(_Block(opcode, bytes(cursor.data[start : cursor.pos]), depth))
+        self._open.append(_Block(opcode, bytes(cursor.data[start : cursor.pos]), depth, outer.nearest_try))
         return self._open[-1]
 
     def _read_catch(self, tag: int | None) -> _Instruction:
@@ -208,10 +217,7 @@ class _Reader:
         if block.opcode != _TRY or block.clauses:
             raise self._cursor.malformed_error("has a delegate instruction outside a try block")
         # The label may name any block. The exception goes to the nearest `try` body from there outwards.
-        around = reversed(self._open[: self._read_label() + 1])
-        block.delegate = next(
-            (each for each in around if each.opcode == _TRY and each.clause < 0), self.function
-        )
+        block.delegate = self._open[self._read_label()].nearest_try or self.function
         block.delegate.is_delegated_to = True
         return block
 
@@ -219,12 +225,17 @@ class _Reader:
 class _Writer:
     """Encodes a parsed function with the standard instructions.
 
+    New block types are added to the library's `types`, and to `type_indices`, which has the index of each.
+
     Attributes:
         added_locals: The number of `exnref` locals that the code needs, starting at `first_free_local`.
     """
 
-    def __init__(self, library: SharedLibrary, tags: Sequence[bytes], first_free_local: int) -> None:
-        self._library, self._tags, self._first_free_local = library, tags, first_free_local
+    def __init__(
+        self, types: list[bytes], type_indices: dict[bytes, int], tags: Sequence[bytes], first_free_local: int
+    ) -> None:
+        self._types, self._type_indices = types, type_indices
+        self._tags, self._first_free_local = tags, first_free_local
         self._out: list[Buffer] = []
         self._depth = 0
         self.added_locals = 0
@@ -294,7 +305,11 @@ class _Writer:
         results += _EXNREF * (clause in block.rethrown)
         if len(results) <= 1:
             return results or _NO_RESULT
-        return signed_leb(self._library.type_index(b"\x60\0" + leb(len(results)) + results))
+        kind = b"\x60\0" + leb(len(results)) + results
+        if kind not in self._type_indices:
+            self._type_indices[kind] = len(self._types)
+            self._types.append(kind)
+        return signed_leb(self._type_indices[kind])
 
     def _begin_handler(self, block: _Block, clause: int) -> None:
         if clause == 0:

@@ -9,9 +9,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.wasm.linking.shared_library import FUNCTION, GLOBAL
-from wetware.wasm.loading.binary import Cursor
+from wetware.wasm.loading.binary import Buffer, Cursor
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
     from wetware.wasm.linking.shared_library import SharedLibrary
 
 __all__ = [
@@ -43,20 +45,30 @@ class Pointer(NamedTuple):
 def read_pointers(library: SharedLibrary) -> dict[int, Pointer]:
     """Return the pointers in a library's data, keyed by their offset. Raises `UnlinkableError`."""
     found: dict[int, Pointer] = {}
-    if RELOCATION_EXPORT in library.exports:
-        _interpret_relocation_function(library, library.exports[RELOCATION_EXPORT][1], found, set())
+    imported = len(library.imports_of_kind(FUNCTION))
+    names = [f"{each.module}.{each.name}" for each in library.imports_of_kind(GLOBAL)]
+    # The calls in progress. Calls may be nested more deeply than Python's own.
+    running = [iter([library.exports[RELOCATION_EXPORT][1]])] if RELOCATION_EXPORT in library.exports else []
+    called: set[int] = set()
+    while running:
+        function = next(running[-1], None)
+        if function is None:
+            running.pop()
+        elif not 0 <= function - imported < len(library.bodies):
+            raise library.unlinkable_error("its relocation code has an unsupported form")
+        elif function not in called:  # a second call stores the same, and repeats could take exponential time
+            called.add(function)
+            running.append(_interpret_function(library, library.bodies[function - imported], names, found))
     return found
 
 
-def _interpret_relocation_function(
-    library: SharedLibrary, function: int, found: dict[int, Pointer], running: set[int]
-) -> None:
-    imported = len(library.imports_of_kind(FUNCTION))
-    if not 0 <= function - imported < len(library.bodies) or function in running:
-        raise library.unlinkable_error("its relocation code has an unsupported form")
-    running.add(function)
-    body = library.bodies[function - imported]
-    names = [f"{each.module}.{each.name}" for each in library.imports_of_kind(GLOBAL)]
+def _interpret_function(
+    library: SharedLibrary, body: Buffer, names: Sequence[str], found: dict[int, Pointer]
+) -> Iterator[int]:
+    """Add the pointers that a function stores to `found`, and yield each function that it calls.
+
+    `names` are those of the imported globals.
+    """
     cursor = Cursor(body, 0, len(body), "a function")
     local: dict[int, Pointer] = {}
     for _ in range(cursor.read_unsigned()):
@@ -73,7 +85,7 @@ def _interpret_relocation_function(
         elif code == _LOCAL_GET:
             stack.append(local.get(cursor.read_unsigned(), Pointer("", 0)))
         elif code == _CALL:  # the compiler splits a long function into several
-            _interpret_relocation_function(library, cursor.read_unsigned(), found, running)
+            yield cursor.read_unsigned()
         elif code in (_END, _RETURN):
             break
         elif code in (_LOCAL_SET, _LOCAL_TEE) and stack:
@@ -93,4 +105,3 @@ def _interpret_relocation_function(
             raise library.unlinkable_error(
                 f"its relocation code uses the unsupported instruction 0x{code:02x}"
             )
-    running.discard(function)

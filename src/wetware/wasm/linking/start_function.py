@@ -32,18 +32,21 @@ def export_start_without_zeroing(library: SharedLibrary) -> None:
     Raises `UnlinkableError`.
     """
     if library.start is not None:
-        _remove_zeroing(library, library.start, set())
+        imported = len(library.imports_of_kind(FUNCTION))
+        waiting, seen = [library.start], {library.start}
+        while waiting:
+            called = _remove_zeroing(library, waiting.pop() - imported) - seen
+            waiting += sorted(called)
+            seen |= called
         library.exports[START_EXPORT] = FUNCTION, library.start
         library.start = None
 
 
-def _remove_zeroing(library: SharedLibrary, function: int, changed: set[int]) -> None:
-    own = function - len(library.imports_of_kind(FUNCTION))
+def _remove_zeroing(library: SharedLibrary, own: int) -> set[int]:
+    """Rewrite the function body with the index `own`, and return the functions that it calls."""
     if not 0 <= own < len(library.bodies):
         raise library.unlinkable_error("its start code calls a function that it does not define")
-    if function in changed:
-        return
-    changed.add(function)
+    called: set[int] = set()
     body = bytearray(library.bodies[own])
     content = bytes(body)
     cursor, finder = Cursor(content, 0, len(content), "a function"), GrowInstructionFinder()
@@ -56,7 +59,7 @@ def _remove_zeroing(library: SharedLibrary, function: int, changed: set[int]) ->
         finder.skip_instruction(cursor)
         size = cursor.pos - start
         if code == _CALL:
-            _remove_zeroing(library, Cursor(content, start + 1, cursor.pos).read_unsigned(), changed)
+            called.add(Cursor(content, start + 1, cursor.pos).read_unsigned())
         elif content[start : start + 2] == _MEMORY_FILL_OPCODE:
             body[start : cursor.pos] = _DROP * 3 + _NOP * (size - 3)
         elif code in _STORE_OPCODES:
@@ -67,3 +70,4 @@ def _remove_zeroing(library: SharedLibrary, function: int, changed: set[int]) ->
             Cursor(content, start + 1, cursor.pos).read_signed(64) if code in _CONSTANT_OPCODES else None
         )
     library.bodies[own] = bytes(body)
+    return called

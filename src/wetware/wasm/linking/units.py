@@ -11,9 +11,10 @@ from __future__ import annotations
 
 from collections import defaultdict
 from dataclasses import dataclass
+from functools import cache, partial
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.component.index_spaces import IMPORT, Alias, IndexSpaces, section
+from wetware.wasm.component.index_spaces import IMPORT, Alias, IndexSpaces, UnknownDefinitionError, section
 from wetware.wasm.linking.layout import ADDRESSES_MODULE
 from wetware.wasm.linking.shared_library import (
     FUNCTION,
@@ -22,9 +23,10 @@ from wetware.wasm.linking.shared_library import (
     TABLE,
     TAG,
     SharedLibrary,
+    UnlinkableError,
     read_index,
 )
-from wetware.wasm.loading.binary import Buffer, byte_view, leb, name_bytes
+from wetware.wasm.loading.binary import Buffer, MalformedModuleError, byte_view, leb, name_bytes
 from wetware.wasm.loading.module import read_module
 
 if TYPE_CHECKING:
@@ -52,9 +54,25 @@ class CompilationUnits:
 
 
 def split_into_compilation_units(component: Buffer) -> CompilationUnits:
-    """Split a component into compilation units. Raises the errors of `Cursor` for malformed input."""
-    data = byte_view(component)
+    """Split a component into compilation units.
+
+    Raises:
+        UnlinkableError: A module imports something that its provider does not export.
+        LocalError: The component is malformed, or has definitions that no interpreter has.
+    """
+    try:
+        return _split(byte_view(component))
+    except (UnknownDefinitionError, LookupError):
+        raise MalformedModuleError(
+            "the interpreter has an unsupported definition, or refers to one that does not exist; "
+            "build it again"
+        ) from None
+
+
+def _split(data: Buffer) -> CompilationUnits:
     spaces = IndexSpaces(data)
+    if any(place.number == _CORE_TYPE_SECTION for place in spaces.sections):
+        raise UnknownDefinitionError  # the types of the units would shift the indices of these
     contents = [b"" if each is None else bytes(data[each.start : each.end]) for each in spaces.modules]
     declared = [SharedLibrary.read("a module", each, interface=True) for each in contents]
     used = _used_exports(spaces, declared)
@@ -83,22 +101,37 @@ def _used_exports(spaces: IndexSpaces, declared: list[SharedLibrary]) -> dict[in
     """Return, for each core module, those exports that are used by the component or by another module."""
     used: dict[int, set[str]] = defaultdict(set)
 
-    def note(instance: int, name: str) -> None:
-        module = spaces.core_instances[instance].module
-        if module is not None:
-            used[module].add(name)
+    wanted: list[dict[str, set[str]]] = [defaultdict(set) for _ in declared]
+    for names, module in zip(wanted, declared, strict=True):
+        for each in module.imports:
+            names[each.module].add(each.name)
 
-    for instance in spaces.core_instances:
-        if instance.module is not None:
-            for each in declared[instance.module].imports:
-                note(instance.items[each.module][1], each.name)
+    def note(instance: int, names: set[str]) -> None:
+        module = spaces.core_instances[instance].module
+        if module is None:
+            return
+        if missing := [name for name in names if name not in declared[module].exports]:
+            raise UnlinkableError(
+                f"a module needs {min(missing)[:200]!r}, which the sandbox does not have: "
+                "look for another version of the package, or for one in pure Python"
+            )
+        used[module] |= names
+
+    arguments = {
+        (instance.module, name, instance.items[name][1])
+        for instance in spaces.core_instances
+        if instance.module is not None
+        for name in wanted[instance.module]
+    }
+    for index, name, provider in sorted(arguments):
+        note(provider, wanted[index][name])
     for found in (*spaces.core_functions, *spaces.core_tables, *spaces.core_memories):
         if isinstance(found, Alias):
-            note(found.instance, found.name)
+            note(found.instance, {found.name})
     return used
 
 
-def _memory_or_table_type(sort: int, content: bytes) -> bytes:
+def _memory_or_table_type(content: bytes, sort: int) -> bytes:
     """Return the type of a core module's exported memory or table. Libraries export neither."""
     info = read_module(content)
     if sort == MEMORY:
@@ -111,6 +144,12 @@ def _encode_module_type(module: SharedLibrary, content: bytes, exports: Iterable
     types: dict[bytes, int] = {}
     declared: list[bytes] = []
     globals_ = [*(each.description for each in module.imports_of_kind(GLOBAL)), *module.globals]
+
+    functions = [
+        *(read_index(each.description) for each in module.imports_of_kind(FUNCTION)),
+        *module.functions,
+    ]
+    tags, memory_or_table_type = module.tag_types(), cache(partial(_memory_or_table_type, content))
 
     def function(kind: bytes) -> bytes:
         if kind not in types:
@@ -128,12 +167,12 @@ def _encode_module_type(module: SharedLibrary, content: bytes, exports: Iterable
     for name in exports:
         sort, index = module.exports[name]
         if sort == FUNCTION:
-            kind = function(module.type_of(index))
+            kind = function(module.types[functions[index]])
         elif sort == TAG:
-            kind = bytes([TAG]) + function(module.tag_types()[index])
+            kind = bytes([TAG]) + function(tags[index])
         elif sort == GLOBAL:
             kind = bytes([GLOBAL]) + globals_[index][:2]
         else:
-            kind = _memory_or_table_type(sort, content)
+            kind = memory_or_table_type(sort)
         declared.append(b"\3" + name_bytes(name) + kind)
     return b"\x50" + leb(len(declared)) + b"".join(declared)

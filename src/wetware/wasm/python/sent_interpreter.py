@@ -18,7 +18,6 @@ import os
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import LocalError
-from wetware.wasm.component.index_spaces import UnknownDefinitionError
 from wetware.wasm.component.linkage import check_component
 from wetware.wasm.component.reader import read_component
 from wetware.wasm.engine import InvalidModuleError
@@ -66,6 +65,12 @@ def _parse_interpreter(
 ) -> tuple[Cid, CompilationUnits, InterpreterParts]:
     """Return the interpreter's name, the units to compile, and its parts."""
     source = os.pread(component.descriptor, os.fstat(component.descriptor).st_size, 0)
+    size = os.fstat(image.descriptor).st_size
+    if not size or size % WASM_PAGE_BYTES:
+        raise InvalidInterpreterError(
+            f"the memory image of the session's interpreter has {size} bytes, which is not a positive "
+            f"multiple of {WASM_PAGE_BYTES}; save the session again"
+        )
     try:
         info, units = read_component(source), split_into_compilation_units(source)
         if problems := check_component(info, runs="go-on", threads=True):
@@ -74,15 +79,9 @@ def _parse_interpreter(
             memory: Any = content  # it supports the interface of bytes
             landmarks = find_interpreter_addresses(memory)
             name = Cid.of(b"".join((Cid.of(source).binary, Cid.of(memory).binary)))
-            size = len(content)
-    except (LocalError, ValueError, LookupError, UnknownDefinitionError) as error:
+    except LocalError as error:
         raise InvalidInterpreterError(f"the session has no interpreter that can run here: {error}") from None
-    if (
-        landmarks is None
-        or not info.memories
-        or size < info.memories[0].minimum_bytes
-        or size % WASM_PAGE_BYTES
-    ):
+    if landmarks is None or not info.memories or size < info.memories[0].minimum_bytes:
         raise InvalidInterpreterError("the session has an interpreter of an unknown kind")
     made = MemoryImage(image)
     # Native modules are placed after the interpreter's own memory.
