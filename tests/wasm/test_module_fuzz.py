@@ -6,6 +6,7 @@ import pytest
 import wasmtime
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from mutations import mutate_bytes
 from test_module import EVERYTHING, SHAPES
 
 from guests import build
@@ -42,29 +43,7 @@ def read(binary):
 
 
 def mutate(random_, binary):
-    data = bytearray(binary)
-    for _ in range(random_.choice((1, 1, 2, 5, 20))):
-        place = random_.randrange(8, len(data)) if len(data) > 8 else 0
-        match random_.randrange(7):
-            case 0:
-                data[place] = random_.randrange(256)
-            case 1:
-                data[place] ^= 1 << random_.randrange(8)
-            case 2:
-                data[place : place + 1] = random_.randbytes(random_.randrange(6))
-            case 3:
-                del data[place : place + random_.randrange(1, 10)]
-            case 4:
-                del data[place:]
-            case 5:
-                other = random_.choice(CORPUS)
-                start = random_.randrange(len(other))
-                data[place:place] = other[start : start + random_.randrange(40)]
-            case 6:
-                data[place : place + 1] = b"\xff\xff\xff\xff" + bytes([random_.choice((0x0F, 0x7F, 0xFF))])
-        if len(data) <= 8:
-            break
-    return bytes(data)
+    return mutate_bytes(random_, binary, CORPUS)
 
 
 @pytest.mark.parametrize("seed", range(4))
