@@ -27,7 +27,7 @@ from wetware.wasm.dirty_pages import OwnedFile
 from wetware.wasm.engine import InvalidModuleError, wat_to_wasm
 from wetware.wasm.linking import linked_component
 from wetware.wasm.linking.layout import Interpreter
-from wetware.wasm.linking.shared_library import SharedLibrary
+from wetware.wasm.linking.shared_library import EMSCRIPTEN_MARK, SharedLibrary
 from wetware.wasm.linking.units import split_into_compilation_units
 from wetware.wasm.loading.module import ModuleKind, kind_of, read_module
 from wetware.wasm.loading.preparation import prepare
@@ -119,7 +119,7 @@ def link(source):
 
 
 def native_module(random_):
-    source = _mutated_binary(random_, seeds.LIBRARIES)
+    source = _mutated_binary(random_, seeds.LIBRARIES) + random_.choice((b"", b"", EMSCRIPTEN_MARK))
     if SharedLibrary.read("/fast.so", source).memory[0] > _MAX_DECLARED_BYTES:
         return  # the linker allocates the memory that a library declares, up to a gibibyte
     linked = link(source).component

@@ -93,6 +93,17 @@ def test_library_that_imports_an_unknown_global_memory_or_table_is_refused(kind)
         split_into_compilation_units(link(source).component)
 
 
+def test_library_with_too_many_imports_is_refused():
+    with pytest.raises(UnlinkableError, match="more than 10000 imports"):
+        link(binary(seeds.library('(import "env" "weak" (func))' * 10_000)))
+
+
+@pytest.mark.parametrize("size", ["memory 128", "table 2"])
+def test_libraries_that_together_need_too_much_space_are_refused(size):
+    with pytest.raises(UnlinkableError, match="but the limit is 1073741824"):
+        link(binary(seeds.library("").replace(size, f"{size.split()[0]} {1 << 30}")))
+
+
 def call_chain(last):
     """Return 1,500 functions that each call the next one twice."""
     return " ".join(f"(func call {n + 1} call {n + 1})" for n in range(1500)) + f"(func {last})"

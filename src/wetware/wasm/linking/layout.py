@@ -46,6 +46,8 @@ _CONSTANT_I32_TYPE: Final = bytes((I32, 0))
 _MEMORY_TYPE: Final = b"\0\1"
 """At least one page. If the memory could be empty, each bounds check would need a second branch."""
 _MAX_LISTED_SYMBOLS: Final = 8
+_MAX_END: Final = 1 << 30
+"""The maximum size of the memory in bytes, and of the table in slots, with all libraries."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -119,6 +121,11 @@ class Layout:
                     self.memory = place + size
                 else:
                     self.table = place + size
+            if max(self.memory, self.table) > _MAX_END:
+                raise library.unlinkable_error(
+                    f"the libraries need {self.memory} bytes and {self.table} table slots, but the limit is "
+                    f"{_MAX_END}; use fewer packages"
+                )
         missing = {}
         for library in self.libraries:
             if names := self._resolve_imports(library):

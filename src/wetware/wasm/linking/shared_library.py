@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from wetware.errors import LocalError
 from wetware.wasm.loading.binary import Buffer, Cursor, byte_view, export_entry, leb, name_bytes
 from wetware.wasm.loading.instructions import skip_expression
+from wetware.wasm.loading.module import MAX_IMPORTS
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -93,6 +94,7 @@ class SharedLibrary:
     """
 
     name: str
+    _imported_globals: list[str] = field(default_factory=list, init=False, compare=False)  # only for `read`
     memory: tuple[int, int] = (0, 1)
     table: tuple[int, int] = (0, 1)
     types: list[bytes] = field(default_factory=list)
@@ -230,6 +232,8 @@ class SharedLibrary:
         self.types.append(bytes(cursor.data[start : cursor.pos]))
 
     def _read_import_entry(self, cursor: Cursor) -> None:
+        if len(self.imports) >= MAX_IMPORTS:  # compiling has the same limit, and linking is quadratic in it
+            raise self.unlinkable_error(f"it has more than {MAX_IMPORTS} imports")
         module, name, kind = (
             cursor.read_utf8_name(_MAX_NAME_BYTES),
             cursor.read_utf8_name(_MAX_NAME_BYTES),
@@ -250,6 +254,8 @@ class SharedLibrary:
                 cursor.read_unsigned()
         else:
             raise self.unlinkable_error(f"it imports {name}, which is of an unknown kind")
+        if kind == GLOBAL:
+            self._imported_globals.append(name)
         self.imports.append(LibraryImport(module, name, kind, bytes(cursor.data[start : cursor.pos])))
 
     def _read_global_entry(self, cursor: Cursor) -> None:
@@ -264,7 +270,7 @@ class SharedLibrary:
     def _read_offset(self, cursor: Cursor, base: str) -> int:
         """Read the expression `base + constant`, where `base` is an imported global. Return the constant."""
         code, index = cursor.read_byte(), cursor.read_unsigned()
-        given = [each.name for each in self.imports if each.kind == GLOBAL]
+        given = self._imported_globals
         found = 0
         if code != _GLOBAL_GET or index >= len(given) or given[index] != base:
             raise self.unlinkable_error("it has a segment whose offset is not constant")
@@ -334,7 +340,8 @@ class SharedLibrary:
     # --- writing
     def dump(self) -> bytes:
         """Serialize everything but the name, in a form that `load` reads without parsing."""
-        values = {each.name: getattr(self, each.name) for each in fields(self) if each.name != "name"}
+        values = {each.name: getattr(self, each.name) for each in fields(self) if each.init}
+        del values["name"]
         return marshal.dumps(values | {"imports": list(map(tuple, self.imports))}, _MARSHAL_VERSION)
 
     def encode_without_data(self) -> bytes:
