@@ -2,7 +2,9 @@
 
 import io
 import json
+import random
 import struct
+import tracemalloc
 import zipfile
 
 import parser_seeds as seeds
@@ -157,13 +159,25 @@ def test_archive_whose_paths_form_no_tree_or_too_large_a_tree_is_refused(names, 
 
 
 @pytest.mark.parametrize("method", [zipfile.ZIP_BZIP2, zipfile.ZIP_LZMA])
-def test_archive_is_refused_if_the_output_of_its_compression_method_cannot_be_limited(method):
-    out = io.BytesIO()
-    with zipfile.ZipFile(out, "w") as archive:
-        archive.writestr("__main__.py", b"")
-        archive.filelist[0].compress_type = method
-    with pytest.raises(BundleError, match=f"compression method {method}; .* deflate"):
-        unbundle(out.getvalue())
+def test_archive_with_bzip2_or_lzma_is_unpacked_only_as_far_as_it_declares(method):
+    def archive_of(content, declared):
+        out = io.BytesIO()
+        with zipfile.ZipFile(out, "w", method) as archive:
+            archive.writestr("__main__.py", content)
+            archive.filelist[0].file_size = declared
+        return out.getvalue()
+
+    content = random.Random(0).randbytes(20_000) * 3
+    assert unbundle(archive_of(content, len(content))) == {"__main__.py": content}
+    assert unbundle(archive_of(b"", 0)) == {"__main__.py": b""}
+    bomb = archive_of(bytes(4 << 20), 10)
+    tracemalloc.start()
+    try:
+        with pytest.raises(BundleError, match="checksum"):
+            unbundle(bomb)
+        assert tracemalloc.get_traced_memory()[1] < 1 << 20
+    finally:
+        tracemalloc.stop()
 
 
 def test_archive_whose_files_overlap_is_refused():

@@ -24,6 +24,7 @@ from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.descriptor_router import (
     FILE_FUNCTIONS,
     LISTING_ADDRESS,
+    OPENING_FUNCTIONS,
     ROUTED_FUNCTIONS,
     trampoline_and_router_wat,
 )
@@ -83,7 +84,7 @@ class Linkage:
                     host_functions(inline=self._inline),
                     host_functions(inline=self._inline, routed=True),
                 )
-                for_router = [(name, routed[name]) for name in ROUTED_FUNCTIONS - {"path_open"}]
+                for_router = [(name, routed[name]) for name in ROUTED_FUNCTIONS - OPENING_FUNCTIONS]
                 self._file_linkers = (
                     self._linker(_WASI, [item for item in ours.items() if item[0] not in FILE_FUNCTIONS]),
                     self._linker(b"ww", [*for_router, ("listed", _listed_function())]),

@@ -163,11 +163,13 @@ def unbundle(source: bytes) -> dict[str, bytes]:
     """Extract the files of an archive.
 
     Raises:
-        BundleError: The archive is corrupt or encrypted, is compressed with another method than deflate, has
-            a path that escapes it or conflicts with another, or has no `__main__.py`.
+        BundleError: The archive is corrupt or encrypted, has a path that escapes it or conflicts with
+            another, or has no `__main__.py`.
         LimitError: See `bundle`.
     """
     import zipfile
+
+    from wetware.wasm.python.zip_entries import read_entry
 
     max_bytes = min(max(len(source), MAX_INFLATED_BYTES), MAX_BUNDLE_BYTES)
     try:
@@ -175,11 +177,7 @@ def unbundle(source: bytes) -> dict[str, bytes]:
             entries = [entry for entry in archive.infolist() if not entry.is_dir()]
             _check_size_limits(len(entries), sum(entry.file_size for entry in entries), max_bytes)
             _check_entries(entries, len(source))
-            files: dict[str, bytes] = {}
-            for entry in entries:
-                with archive.open(entry) as file:
-                    # A file longer than declared yields one extra byte, which `_check_size_limits` counts.
-                    files[entry.filename] = file.read(entry.file_size + 1)
+            files = {entry.filename: read_entry(archive, entry) for entry in entries}
     except WetwareError:
         raise
     except Exception as error:  # noqa: BLE001 - each way of compressing has errors of its own
@@ -192,16 +190,8 @@ def unbundle(source: bytes) -> dict[str, bytes]:
 
 def _check_entries(entries: Sequence[ZipInfo], archive_bytes: int) -> None:
     """Raise `BundleError` unless the files form a tree, and unpacking them takes bounded time and memory."""
-    import zipfile
-
     for entry in entries:
         check_name(entry.filename)
-        # With bzip2 and LZMA, `zipfile` ignores the size of a read, so a kilobyte can unpack to a gigabyte.
-        if entry.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED):
-            raise BundleError(
-                f"the archive's file {entry.filename[:80]!r} has the unsupported compression method "
-                f"{entry.compress_type}; make the archive again with deflate or without compression"
-            )
     if (packed := sum(entry.compress_size for entry in entries)) > archive_bytes:
         raise BundleError(
             f"the archive has {archive_bytes} bytes, but its files claim to take {packed}; make it again"

@@ -25,6 +25,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.errors import LimitError, WetwareError
 from wetware.wasm.linking.shared_library import EMSCRIPTEN_MARK
 from wetware.wasm.python.bundle import MAX_BUNDLE_BYTES, MAX_FILES, BundleError, check_name
+from wetware.wasm.python.zip_entries import read_entry
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -184,8 +185,7 @@ def _unpack(content: bytes) -> dict[str, bytes]:
             check_name(entry.filename)
             name = _name_in_bundle(entry.filename)
             if name is not None:
-                with archive.open(entry) as file:
-                    files[name] = file.read(entry.file_size + 1)
+                files[name] = read_entry(archive, entry)
     return files
 
 

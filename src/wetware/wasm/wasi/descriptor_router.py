@@ -17,8 +17,8 @@ Invariants:
    functions always reach the directory.
 3. The router counts open descriptors. At the limit, `path_open` returns EMFILE and counts the refusal, which
    is then reported as the cause of an abnormal exit.
-4. `path_open` opens only regular files and directories, because a FIFO, device or socket could block the
-   thread. The router checks the type first, borrowing and then restoring the last 64 bytes of the guest's
+4. `OPENING_FUNCTIONS` reach only regular files and directories, because a FIFO, device or socket could block
+   the thread. The router checks the type first, borrowing and then restoring the last 64 bytes of the guest's
    memory.
 5. Only the functions that the guest imports are generated.
 6. A directory is read completely into the trampolines' memory, and `listing.py` serves its entries.
@@ -33,6 +33,7 @@ from wetware.wasm.wasi.listing import MAX_LISTING_BYTES
 
 __all__ = [
     "FILE_FUNCTIONS",
+    "OPENING_FUNCTIONS",
     "REFUSED_DESCRIPTOR_COUNT_EXPORT",
     "ROUTED_FUNCTIONS",
     "trampoline_and_router_wat",
@@ -40,8 +41,10 @@ __all__ = [
 
 REFUSED_DESCRIPTOR_COUNT_EXPORT: Final = b"ww:refused-descriptors"
 
-ROUTED_FUNCTIONS: Final = frozenset(name for name in abi.SIGNATURES if name.startswith(("fd_", "sock_"))) | {
-    "path_open"
+OPENING_FUNCTIONS: Final = frozenset({"path_open", "path_filestat_set_times"})
+"""The functions for which wasmtime opens the file at a path."""
+ROUTED_FUNCTIONS: Final = OPENING_FUNCTIONS | {
+    name for name in abi.SIGNATURES if name.startswith(("fd_", "sock_"))
 }
 """The functions that go through the router in a process with directories."""
 FILE_FUNCTIONS: Final = ROUTED_FUNCTIONS | frozenset(
@@ -96,7 +99,7 @@ def trampoline_and_router_wat(
             f" (call_indirect {signature} {arguments} (i32.const {index})))"
         )
         router.append(f'(import "{abi.MODULE_NAME}" "{name}" (func $wasi_{name} {signature}))')
-        if name != "path_open":
+        if name not in OPENING_FUNCTIONS:
             router.append(f'(import "ww" "{name}" (func $ours_{name} {signature}))')
         bodies.append(f"(func ${name} {signature} {_routing_function_body_wat(name, arguments, limit)})")
         if name == "fd_renumber" and "fd_close" not in imported:
@@ -108,7 +111,7 @@ def trampoline_and_router_wat(
         kinds = " ".join(_TYPE_BY_LETTER[p] for p in abi.SIGNATURES["fd_readdir"])
         router.append(f'(import "ww" "listed" (func $listed (param {kinds}) (result i32)))')
         router.append('(import "trampolines" "list" (func $list (param i32 i64) (result i32)))')
-    if "path_open" in imported:
+    if imported & OPENING_FUNCTIONS:
         stat = "(param i32 i32 i32 i32 i32) (result i32)"
         router.append(f'(import "{abi.MODULE_NAME}" "path_filestat_get" (func $stat {stat}))')
         bodies.append(_file_type_check_wat())
@@ -133,6 +136,11 @@ _STREAM_MASK_WAT: Final = f"""
     (func $one_fewer (global.set $open (i32.sub (global.get $open) (i32.const 1))))"""
 
 
+_REFUSE_SPECIAL_FILE_WAT: Final = f"""
+    (if (i32.eqz (call $may_open (local.get 0) (local.get 1) (local.get 2) (local.get 3)))
+      (then (return (i32.const {abi.EACCES}))))"""
+
+
 def _routing_function_body_wat(name: str, arguments: str, limit: int) -> str:
     theirs = f"(call $wasi_{name} {arguments})"
     ours = f"(call $ours_{name} {arguments})"
@@ -141,12 +149,13 @@ def _routing_function_body_wat(name: str, arguments: str, limit: int) -> str:
             (if (i32.ge_u (global.get $open) (i32.const {limit}))
               (then (global.set $refused (i32.add (global.get $refused) (i32.const 1)))
                     (return (i32.const {abi.EMFILE}))))
-            (if (i32.eqz (call $may_open (local.get 0) (local.get 1) (local.get 2) (local.get 3)))
-              (then (return (i32.const {abi.EACCES}))))
+            {_REFUSE_SPECIAL_FILE_WAT}
             (local.set $errno {theirs})
             (if (i32.eqz (local.get $errno))
               (then (global.set $open (i32.add (global.get $open) (i32.const 1)))))
             (local.get $errno)"""
+    if name in OPENING_FUNCTIONS:
+        return f"{_REFUSE_SPECIAL_FILE_WAT} {theirs}"
     if name == "fd_close":
         return _CLOSE_WAT
     if name == "fd_readdir":

@@ -166,15 +166,7 @@ class FileStore:
         if self._free <= 0:
             self.refused += 1
             raise FileError(abi.EMFILE)
-        creates, kind = False, abi.FILETYPE_REGULAR
-        try:
-            kind = self.stat_at(directory, lookup, path).filetype
-        except FileError:
-            creates = bool(flags & _CREATE_FLAG)  # otherwise `path_open` reports the error
-        else:
-            allowed = (abi.FILETYPE_DIRECTORY, abi.FILETYPE_REGULAR, abi.FILETYPE_SYMBOLIC_LINK)
-            if kind not in allowed:
-                raise FileError(abi.EACCES)
+        kind = self._type_of_openable_file(directory, lookup, path)
         rights = (abi.RIGHT_FD_READ if read else 0) | (abi.RIGHT_FD_WRITE if write else 0)
         self._call(
             "path_open",
@@ -193,11 +185,24 @@ class FileStore:
         self._host.open(number, directory, path, write=write)
         if kind == abi.FILETYPE_DIRECTORY:
             self.folders.add(number)
-        if creates:
+        if kind is None and flags & _CREATE_FLAG:
             self._created.add(number)
             if self.umask != DEFAULT_UMASK:
                 self.set_creation_mode(number, 0o666)
         return number
+
+    def _type_of_openable_file(self, directory: int, lookup: int, path: str) -> int | None:
+        """Return the type of a file that the engine is about to open, or None if there is no such file.
+
+        Raises `FileError` for a special file (invariant 2).
+        """
+        try:
+            kind: int = self.stat_at(directory, lookup, path).filetype
+        except FileError:
+            return None  # the engine creates the file, or reports the error
+        if kind not in (abi.FILETYPE_DIRECTORY, abi.FILETYPE_REGULAR, abi.FILETYPE_SYMBOLIC_LINK):
+            raise FileError(abi.EACCES)
+        return kind
 
     def close(self, descriptor: int, *, keep_locks: bool = False) -> None:
         if descriptor not in self.roots:
@@ -387,6 +392,7 @@ class FileStore:
     def set_times_at(
         self, directory: int, lookup: int, path: str, accessed: int, modified: int, flags: int
     ) -> None:
+        self._type_of_openable_file(directory, lookup, path)
         self._call(
             "path_filestat_set_times", directory, lookup, *self._copy_path_in(path), accessed, modified, flags
         )

@@ -181,7 +181,9 @@ class FileTree:
         return path
 
     def _put_entry_at_path(self, path: str, modified: int, content: bytes | str | None) -> None:
-        *folders, name = [part for part in path.split("/") if part not in ("", ".")]
+        *folders, name = [part for part in path.split("/") if part not in ("", ".")] or [".."]
+        if ".." in (*folders, name):
+            raise FileError(abi.EINVAL)
         above = self._top
         for each in folders:
             above = above.content.get(each) or self._add(above, each, abi.FILETYPE_DIRECTORY, {})

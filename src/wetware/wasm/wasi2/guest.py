@@ -249,7 +249,7 @@ def _put_file(caller: Caller, path: str, content: bytes) -> None:
         try:
             tree.add_initial_file(path, content)
         except FileError as error:
-            raise trap(f"{path} cannot be written: {error.code}") from None
+            raise trap(f"{path[:200]!r} cannot be written: {error.code}") from None
 
 
 def _changed_files(caller: Caller) -> str:
