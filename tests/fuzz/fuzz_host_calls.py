@@ -1,0 +1,148 @@
+"""Fuzzes the host functions: `python tests/fuzz/fuzz_host_calls.py --seconds 600`.
+
+A seed determines a *round*: an engine configuration, a guest generated from the tables of host functions, and
+scripts for that guest. Rounds run in a child process (`fuzz_worker.py`). A round fails if the child crashes
+or hangs, a process ends with an internal error or outlasts its deadline, a canary's memory changes, a new
+guest finds old content in its memory, or an import of the wrong type is linked.
+
+`--first-seed N --rounds 1` repeats a round. `--source DIR` tests the `src` folder of another release.
+"""
+
+import argparse
+import json
+import os
+import pickle
+import random
+import select
+import subprocess
+import sys
+import tempfile
+from collections import Counter
+from pathlib import Path
+
+from component_guests import ComponentGuest, interpreter_image
+from guest_machine import DIRTY_MEMORY_TRAP
+from module_guests import ModuleGuest
+
+from wetware.wasm.engine import wat_to_wasm
+
+CONFIGURATIONS = {
+    "embedded": ({}, "shared"),
+    "command": ({"command": True}, "shared"),
+    "interpreted": ({"interpreted": True}, "shared"),
+    "isolated": ({}, "process"),
+    "isolated command": ({"command": True}, "process"),
+    "isolated interpreted": ({"interpreted": True}, "process"),
+}
+"""The options of the node, and the isolation of its guests."""
+GUESTS = ("module", "component", "interpreter")
+ROUNDS_PER_CHILD = 12
+"""Consecutive seeds share a configuration and a child, so that guests get each other's pooled memories."""
+HANG_SECONDS = 240
+
+
+def configuration_of(seed):
+    return list(CONFIGURATIONS)[seed // ROUNDS_PER_CHILD % len(CONFIGURATIONS)]
+
+
+def make_round(seed, port, scripts=None):
+    rng, kind = random.Random(seed), GUESTS[seed % len(GUESTS)]
+    guest = ModuleGuest(rng) if kind == "module" else ComponentGuest(rng, interpreter=kind == "interpreter")
+    isolation = CONFIGURATIONS[configuration_of(seed)][1]
+    is_wide = kind == "module" and guest.wide
+
+    def options():
+        limits = {"memory": rng.choice([6 << 20, 64 << 20, 64 << 20, 256 << 20])}
+        limits |= {"memory": 6 << 30} if is_wide else {}
+        limits |= rng.choice([{}, {}, {}, {"output": rng.choice([0, 10, 100_000])}, {"descriptors": 8}])
+        return {
+            "script": guest.script(rng, port),
+            "input": rng.choice([0, 1, 1000]),
+            "stdout": rng.choice(["capture", "capture", "null", "pipe"]),
+            "directory": None if is_wide else rng.choice([None, "read-only", "writable", "writable"]),
+            "network": kind != "module" and rng.random() < 0.5,
+            "function": rng.random() < 0.3,
+            "limits": limits,
+        }
+
+    return {
+        "seed": seed,
+        "program": wat_to_wasm(guest.text.encode()),
+        "image": interpreter_image(rng) if kind == "interpreter" else None,
+        "wrong": guest.wrong,
+        "may_be_refused": getattr(guest, "may_be_refused", False),
+        "isolation": isolation,
+        "dirty": DIRTY_MEMORY_TRAP,
+        "scripts": [options() for _ in range(scripts or (150 if isolation == "shared" else 40))],
+    }
+
+
+def run_rounds(seeds, *, source=None, scripts=None):
+    """Run rounds of one configuration, and yield the seed, the outcomes and the problems of each."""
+    seeds = list(seeds)
+    environment = {**os.environ, **({"PYTHONPATH": str(source)} if source else {})}
+    options = json.dumps(CONFIGURATIONS[configuration_of(seeds[0])][0])
+    while seeds:  # a crash ends one child
+        with tempfile.TemporaryDirectory(prefix="ww-fuzz-", ignore_cleanup_errors=True) as scratch:
+            command = [sys.executable, str(Path(__file__).with_name("fuzz_worker.py")), scratch, options]
+            with subprocess.Popen(
+                command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment
+            ) as child:
+                try:
+                    yield from _feed(child, seeds, scripts)
+                finally:
+                    child.kill()
+
+
+def _feed(child, seeds, scripts):
+    port = int(child.stdout.readline())
+    while seeds:
+        seed = seeds.pop(0)
+        pickle.dump(make_round(seed, port, scripts), child.stdin)
+        child.stdin.flush()
+        if not select.select([child.stdout], [], [], HANG_SECONDS)[0]:
+            yield seed, {}, [f"the node hangs: no answer for {HANG_SECONDS} s"]
+            return
+        if not (line := child.stdout.readline()):
+            yield seed, {}, [f"the node crashed with the status {child.wait()}"]
+            return
+        answer = json.loads(line)
+        if not seeds:
+            pickle.dump(None, child.stdin)
+            child.stdin.close()
+            answer["problems"] += (
+                [f"the node ended with the status {child.returncode}"] if child.wait() else []
+            )
+        yield seed, answer["outcomes"], answer["problems"]
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
+    parser.add_argument("--seconds", type=float, default=60, help="the CPU time to spend")
+    parser.add_argument("--first-seed", type=int, default=0)
+    parser.add_argument("--rounds", type=int, default=sys.maxsize)
+    parser.add_argument("--source", type=Path)
+    parser.add_argument("--outcomes", action="store_true", help="list how the processes have ended")
+    given = parser.parse_args()
+    seed, outcomes, failed = given.first_seed, Counter(), 0
+    last = given.first_seed + given.rounds
+    while seed < last and sum(os.times()[:4]) < given.seconds:
+        batch = range(seed, min(last, seed - seed % ROUNDS_PER_CHILD + ROUNDS_PER_CHILD))
+        for each, ended, problems in run_rounds(batch, source=given.source):
+            outcomes.update(ended)
+            failed += bool(problems)
+            for problem in problems[:3]:
+                print(
+                    f"seed {each} ({GUESTS[each % len(GUESTS)]}, {configuration_of(each)}): {problem}",
+                    flush=True,
+                )
+        seed = batch.stop
+    for outcome, count in outcomes.most_common() if given.outcomes else ():
+        print(f"{count:8} {outcome}")
+    done = f"{outcomes.total()} processes in {sum(os.times()[:4]):.0f} s of CPU time"
+    print(f"seeds {given.first_seed} to {seed - 1}: {done}; {failed} rounds failed")
+    return int(failed > 0)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,195 @@
+"""The child process of `fuzz_host_calls.py`: runs generated guests on a node, beside canaries.
+
+It reads pickled rounds from standard input, and answers each with a line of JSON. It imports no generator, so
+it also runs with the source of an earlier release.
+"""
+
+import asyncio
+import json
+import logging
+import os
+import pickle
+import re
+import shutil
+import sys
+import tempfile
+import threading
+from collections import Counter
+from pathlib import Path
+
+import wetware
+from wetware import Dir, Limits, Node
+from wetware.process.reasons import Exited
+from wetware.wasm.dirty_pages import OwnedFile
+from wetware.wasm.python.bundle import create_archive
+from wetware.wasm.python.sent_interpreter import make_runner
+
+DEADLINE_SECONDS = 0.5
+MAX_CPU_SECONDS = 5
+"""The CPU time at which a process has clearly outlasted its deadline, however busy the machine is."""
+CONCURRENT_GUESTS = 24
+OUTSIDE = b"no guest may read or change this file"
+
+# Checks that its memory is zero, fills it, waits for the end of its input, and checks it again.
+CANARY = """(module
+  (import "wasi_snapshot_preview1" "fd_read" (func $read (param i32 i32 i32 i32) (result i32)))
+  (memory (export "memory") {pages})
+  (func $replace (param $old i64) (param $new i64) (local $at i32)
+    (loop $next
+      (if (i64.ne (i64.load offset=16 (local.get $at)) (local.get $old)) (then unreachable))
+      (i64.store offset=16 (local.get $at) (local.get $new))
+      (br_if $next (i32.lt_u (local.tee $at (i32.add (local.get $at) (i32.const 8))) (i32.const {end})))))
+  (func (export "_start")
+    (call $replace (i64.const 0) (i64.const 0x5ca1ab1e0ddba115))
+    (i64.store (i32.const 0) (i64.const 0x100000008))
+    (drop (call $read (i32.const 0) (i32.const 0) (i32.const 1) (i32.const 12)))
+    (call $replace (i64.const 0x5ca1ab1e0ddba115) (i64.const 0))))"""
+
+
+class Problems(logging.Handler):
+    """Collects the failures of a round, including tracebacks that the node logs or that Python ignores."""
+
+    def __init__(self):
+        super().__init__(logging.WARNING)
+        self.found = []
+        logging.getLogger().addHandler(self)
+        sys.unraisablehook = threading.excepthook = lambda event: self.found.append(
+            f"ignored {event.exc_value!r}"
+        )
+
+    def emit(self, record):
+        if record.exc_info:
+            self.found.append(f"logged {record.getMessage()[:200]} {record.exc_info[1]!r}")
+
+
+def make_directory(top):
+    """Create the directory that guests are granted, next to a file that they must not reach."""
+    granted = top / "granted"
+    (granted / "folder").mkdir(parents=True)
+    (top / "outside").write_bytes(OUTSIDE)
+    (granted / "file").write_bytes(b"content" * 1000)
+    (granted / "folder/inner").write_bytes(b"")
+    for name, target in (("link", "file"), ("loop", "loop"), ("escape", "..")):
+        (granted / name).symlink_to(target)
+    os.mkfifo(granted / "fifo")
+    return granted
+
+
+def remove(top):
+    for folder, inner, _ in os.walk(top):  # a guest may have removed its folders' permissions
+        for name in inner:
+            if not Path(folder, name).is_symlink():
+                Path(folder, name).chmod(0o700)
+    shutil.rmtree(top)
+
+
+async def load(node, round_, top):
+    if round_["image"] is None:
+        return await node.load(round_["program"])
+    # These are the steps that resume a saved session, without the blob in between.
+    loader = node._running_components[3]
+    (top / "component").write_bytes(round_["program"])
+    (top / "image").write_bytes(round_["image"])
+    tools = loader.interpreters._unchecked or loader.interpreters._checked
+    runner = await make_runner(*tools, OwnedFile(top / "component"), OwnedFile(top / "image"))
+    return await loader.load_for_runner(runner, create_archive({"__main__.py": b"# %d" % round_["seed"]}))
+
+
+async def run_script(node, program, granted, options, round_):
+    more = {}
+    if options["directory"]:
+        more["dirs"] = [Dir(granted, "/data", writable=options["directory"] == "writable")]
+    if options["network"]:
+        more["tcp"] = f"127.0.0.1:{round_['port']}"
+    if options["function"]:
+        more["capabilities"] = {"echo": lambda *values: values}
+    limits = Limits(deadline=DEADLINE_SECONDS, **options["limits"])
+    try:
+        process = await node.spawn(
+            program,
+            stdin=options["script"] + b"more input\n" * options["input"],
+            stdout=options["stdout"],
+            stderr="capture",
+            limits=limits,
+            isolation=round_["isolation"],
+            **more,
+        )
+    except wetware.WetwareError as error:  # for example, it cannot use the grants
+        return f"not started: {type(error).__name__}", []
+    reason = await process.monitor()
+    problems = (
+        [str(reason)] if re.search("internal error|crash|signal|" + round_["dirty"], str(reason)) else []
+    )
+    if (used := process.info().cpu) > MAX_CPU_SECONDS:
+        problems.append(f"used {used} s of CPU time despite a deadline of {DEADLINE_SECONDS} s")
+    if options["stdout"] == "capture" and OUTSIDE in await process.stdout.read():
+        problems.append("read the file outside its directory")
+    return re.sub(r"\d+", "N", str(reason))[:90], problems
+
+
+async def run_round(node, round_, problems, top):
+    outcomes, granted = Counter(), make_directory(top)
+    try:
+        program = await load(node, round_, top)
+    except wetware.WetwareError as error:
+        expected = round_["may_be_refused"] or (round_["wrong"] is not None and round_["wrong"] in str(error))
+        problems += [] if expected else [f"refused: {error}"]
+        return {"refused": 1}
+    if round_["wrong"] is not None:
+        problems.append(f"linked {round_['wrong']} with the wrong type")
+    canaries, waiting = [], list(enumerate(round_["scripts"]))
+
+    async def run_scripts():
+        while waiting:
+            index, options = waiting.pop()
+            if index % 16 == 0:  # a canary takes the addresses and pooled memories that guests have left
+                pages = (2, 17, 32)[index // 16 % 3]
+                canary = CANARY.format(pages=pages, end=pages * 65536 - 16).encode()
+                canaries.append(await node.spawn(canary, stdin="pipe"))
+            outcome, found = await run_script(node, program, granted, options, round_)
+            outcomes[outcome] += 1
+            problems.extend(f"script {index}: {each}" for each in found)
+
+    await asyncio.gather(*(run_scripts() for _ in range(CONCURRENT_GUESTS)))
+    for canary in canaries:
+        canary.stdin.close()
+        if (reason := await canary.monitor()) != Exited(0):
+            problems.append(f"the memory of a canary has changed: {reason}")
+    extra = {path.name for path in top.iterdir()} - {"granted", "outside", "component", "image"}
+    if extra or (top / "outside").read_bytes() != OUTSIDE:
+        problems.append("changed a file outside its directory")
+    return outcomes
+
+
+async def echo(reader, writer):
+    try:
+        while content := await reader.read(65536):
+            writer.write(content)
+            await writer.drain()
+    except OSError:
+        pass
+    writer.close()
+
+
+async def main(scratch, options):
+    problems = Problems()
+    server = await asyncio.start_server(echo, "127.0.0.1", 0)
+    port = server.sockets[0].getsockname()[1]
+    async with Node(
+        cache_dir=scratch / "cache", features=False, runners=2, max_memory=1 << 40, **options
+    ) as node:
+        print(port, flush=True)
+        while round_ := await asyncio.to_thread(pickle.load, sys.stdin.buffer):
+            top = Path(tempfile.mkdtemp(dir=scratch))
+            outcomes = await run_round(node, {**round_, "port": port}, problems.found, top)
+            remove(top)
+            print(
+                json.dumps({"outcomes": outcomes, "problems": problems.found}),
+                flush=True,
+            )
+            problems.found.clear()
+    server.close()
+
+
+if __name__ == "__main__":
+    asyncio.run(main(Path(sys.argv[1]), json.loads(sys.argv[2])))
