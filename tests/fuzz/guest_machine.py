@@ -40,8 +40,10 @@ def machine(calls, *, wide=False):
     bodies = [
         "(return (i32.const -1))",
         f"(memory.copy {address(a)} {address(b)} {address(c)})",
-        f"(if (i64.le_u (i64.add (i64.extend_i32_u {a}) (i64.extend_i32_u {c})) (call $size))"
-        f" (then (memory.fill {address(a)} {b} {address(c)})))",
+        (
+            f"(if (i64.le_u (i64.add (i64.extend_i32_u {a}) (i64.extend_i32_u {c})) (call $size))"
+            f" (then (memory.fill {address(a)} {b} {address(c)})))"
+        ),
         f"(drop (memory.grow {address(a)}))",
         f"(if (i32.ne (i32.eqz (i32.and (i32.load {address(a)}) {b})) {c}) (then (return {d})))",
         *calls,

@@ -139,10 +139,12 @@ class Region:
         self._view = memoryview(bytearray())
 
     def _point_at(self, address: int, room: int, size: int, *, writable: bool = True) -> None:
-        """Make this the first `size` of `room` bytes at an address. The caller guarantees invariant 1."""
+        """Make this the first `size` of `room` bytes at an address."""
         self.size = 0
         self._view.release()
-        view = _ADDRESS_SPACE[address : address + room]
+        view = _ADDRESS_SPACE[
+            address : address + room
+        ]  # SAFETY: only a mapping calls this, for its own pages
         self._address, self._view, self.size = address, view if writable else view.toreadonly(), size
 
     def check(self, offset: int, length: int) -> None:
@@ -368,13 +370,14 @@ class Mapping(Region):
     def resize(self, size: int) -> None:
         """Make exactly the first `size` bytes accessible, rounded up to whole pages. The content stays."""
         old, size = self.size, round_to_pages(size)
+        begin, length = min(old, size), abs(size - old)
+        address = self._pages(begin, length)
         if size < old:
             self.size = size
             if self._loan is not None:
                 self._loan.size = min(self._loan.size, size)
-        begin, length = min(old, size), abs(size - old)
         # SAFETY: The pages are this mapping's own, and no region contains those that become inaccessible.
-        if length and _mprotect(self._pages(begin, length), length, _READ_WRITE if size > old else _NONE):
+        if length and _mprotect(address, length, _READ_WRITE if size > old else _NONE):
             raise _out_of_space()
         self.size = size
 

@@ -54,9 +54,9 @@ INTERFACES: Final[Mapping[str, Mapping[str, ComponentFunction | NoArgumentFuncti
     "wasi:cli/stderr": cli.STDERR,
     "wasi:cli/terminal-input": _NO_FUNCTIONS,
     "wasi:cli/terminal-output": _NO_FUNCTIONS,
-    "wasi:cli/terminal-stdin": cli.TERMINAL_FUNCTIONS,
-    "wasi:cli/terminal-stdout": cli.TERMINAL_FUNCTIONS,
-    "wasi:cli/terminal-stderr": cli.TERMINAL_FUNCTIONS,
+    **{
+        f"wasi:cli/{name.removeprefix('get-')}": {name: each} for name, each in cli.TERMINAL_FUNCTIONS.items()
+    },
     "wasi:filesystem/types": filesystem.FILESYSTEM_TYPES_FUNCTIONS,
     "wasi:filesystem/preopens": filesystem.PREOPENS,
     "wasi:sockets/network": _NO_FUNCTIONS,

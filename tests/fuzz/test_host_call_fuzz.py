@@ -1,0 +1,30 @@
+"""Generated guests cannot crash their node, change another guest's memory, or outlast their deadline."""
+
+import pytest
+from fuzz_host_calls import CONFIGURATIONS, GUESTS, ROUNDS_PER_CHILD, configuration_of, run_rounds
+
+FIRST_SEEDS = {name: index * ROUNDS_PER_CHILD for index, name in enumerate(CONFIGURATIONS)}
+
+
+def check(seeds, scripts=None):
+    rounds = list(run_rounds(seeds, scripts=scripts))
+    assert {seed: problems for seed, _, problems in rounds if problems} == {}
+    assert sum(sum(outcomes.values()) for _, outcomes, _ in rounds) > len(rounds)  # not all were refused
+
+
+def test_generated_guests_of_each_kind_are_contained():
+    check(range(len(GUESTS)), scripts=16)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("configuration", list(CONFIGURATIONS)[1:])
+def test_generated_guests_are_contained_in_every_other_configuration(configuration):
+    first = FIRST_SEEDS[configuration]
+    assert configuration_of(first) == configuration
+    check(range(first, first + len(GUESTS)), scripts=8)
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("seed", range(60))
+def test_many_generated_guests_are_contained(seed):
+    check(range(seed * ROUNDS_PER_CHILD, (seed + 1) * ROUNDS_PER_CHILD))
