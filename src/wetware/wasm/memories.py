@@ -27,7 +27,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.dirty_pages import DIRTY_PAGE_SCANNER
 from wetware.wasm.hostcall import CURRENT_FIBERS
-from wetware.wasm.unsafe.memory import MAX_MAPPING_BYTES, PAGE_BYTES, Mapping, round_to_pages
+from wetware.wasm.unsafe.memory import MAX_MAPPING_BYTES, PAGE_BYTES, Mapping
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Guest
@@ -111,14 +111,11 @@ class ZeroedMemory(Memory):
 
     def reset(self, pages: DirtyPageScanner) -> bool:
         """Zero the memory and restore its size. Return False if it should be discarded. Raises `OSError`."""
-        mapping, first = self.mapping, round_to_pages(self.request.size)
-        if (
-            self.request.reserved
-            and mapping.size > first
-            and not mapping.discard(first, mapping.size - first)
-        ):
-            return False
-        self._shrink(self.request.size)
+        mapping, first = self.mapping, self.request.size
+        if self.size > first:
+            if self.request.reserved and not mapping.discard(first, mapping.size - first):
+                return False
+            self._shrink(first)
         if mapping.size <= MAX_FULL_CLEAR_BYTES:
             mapping.zero(0, mapping.size)
             return True
@@ -142,15 +139,11 @@ class _StoreMemory:
         ends_early: Whether the store is a thread's, and so is deleted before its process ends.
     """
 
-    __slots__ = ("_ends_early", "_memories", "mapping", "memory", "size")
+    __slots__ = ("_ends_early", "_memories", "capacity", "mapping", "memory", "size")
 
     def __init__(self, memories: Memories | None, memory: Memory, *, ends_early: bool) -> None:
         self._memories, self.memory, self._ends_early = memories, memory, ends_early
-        self.mapping, self.size = memory.mapping, memory.size
-
-    @property
-    def capacity(self) -> int:
-        return self.memory.capacity
+        self.mapping, self.size, self.capacity = memory.mapping, memory.size, memory.capacity
 
     def grow(self, size: int) -> None:
         memory = self.memory
@@ -167,7 +160,7 @@ class _StoreMemory:
                     owner.refused_memory = True
                 raise
             self.mapping.lend(size)
-        self.size = size
+        self.size, self.capacity = size, memory.capacity
 
     def release(self) -> None:
         memory = self.memory

@@ -378,7 +378,7 @@ class CoreModuleProgram(Program):
         if call < 0 and routing is not None:
             routing.begin_instantiation(fiber, store, phase + 1)
         else:
-            store.instance.begin_call(self._calls[call])
+            store.begin_call(self._calls[call])
         return True
 
     def start_output_buffering(self, _fiber: Guest, store: Store) -> tuple[Region, int] | None:

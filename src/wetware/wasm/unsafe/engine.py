@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple, Protocol, Self
 
 from wetware.errors import InternalError
 from wetware.wasm.unsafe import capi
-from wetware.wasm.unsafe.memory import Buffer, read_native, write_native
+from wetware.wasm.unsafe.memory import Buffer, native_writer, read_native
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -40,7 +40,9 @@ __all__ = [
 ]
 
 WASMTIME_VERSION: Final = capi.VERSION
-_WORD: Final = struct.Struct("<Q")
+_write_size: Final = native_writer(struct.Struct("<Q"))
+_write_memory: Final = native_writer(capi.LINEAR_MEMORY)
+_write_stack: Final = native_writer(capi.STACK_MEMORY)
 
 
 class RejectedCodeError(InternalError):
@@ -168,7 +170,7 @@ class _Allocators:
                 raise
             self.memories[number := next(self._numbers)] = memory
             # SAFETY: `out` is a `wasmtime_linear_memory_t` for this callback to fill.
-            write_native(out, capi.LINEAR_MEMORY.pack(number, *self._memory_functions))
+            _write_memory(out, number, *self._memory_functions)
         except BaseException as error:  # noqa: BLE001 - invariant 2
             return capi.new_error(f"cannot allocate memory: {error}")
         return 0
@@ -177,9 +179,9 @@ class _Allocators:
         memory = self.memories[number]
         mapping = memory.mapping
         # SAFETY: Both are `size_t` out-pointers. The size never exceeds the accessible pages.
-        write_native(size, _WORD.pack(min(memory.size, mapping.size)))
-        write_native(capacity, _WORD.pack(memory.capacity))  # SAFETY: as above
-        return mapping.address
+        _write_size(size, min(memory.size, mapping.size))
+        _write_size(capacity, memory.capacity)
+        return mapping._address
 
     def _on_grow_memory(self, number: int, size: int) -> int:
         try:
@@ -199,15 +201,15 @@ class _Allocators:
                 raise ValueError("it is too small, or has no guard page")
             self._stacks[number := next(self._numbers)] = stack
             # SAFETY: `out` is a `wasmtime_stack_memory_t` for this callback to fill.
-            write_native(out, capi.STACK_MEMORY.pack(number, *self._stack_functions))
+            _write_stack(out, number, *self._stack_functions)
         except BaseException as error:  # noqa: BLE001 - invariant 2
             return capi.new_error(f"cannot allocate a stack: {error}")
         return 0
 
     def _on_get_stack(self, number: int, size: int) -> int:
         mapping = self._stacks[number].mapping
-        write_native(size, _WORD.pack(mapping.size))  # SAFETY: a `size_t` out-pointer
-        return mapping.address + mapping.size
+        _write_size(size, mapping.size)  # SAFETY: a `size_t` out-pointer
+        return mapping._address + mapping.size
 
     def _on_drop_stack(self, number: int) -> None:
         self._stacks.pop(number).release()
@@ -252,7 +254,7 @@ class NativeEngine:
     @property
     def handle(self) -> int:
         """The engine's pointer, for this package."""
-        return capi.open_handle(self._handle, "engine")
+        return self._handle or capi.open_handle(0, "engine")
 
     def increment_epoch(self) -> None:
         """Make this engine's running code yield at its next loop iteration or function call."""

@@ -10,7 +10,7 @@ Invariants:
    address: after a move it reaches the same bytes, and after the end it reaches none.
 4. A guest's memory is a *loan* from a mapping. The next guest to use the mapping gets a new loan.
 5. Only a mapping's owner changes the mapping, and no other thread uses its regions while it shrinks, moves or
-   ends. Callers ensure this. The view is released as a second defence.
+   ends. Callers ensure this.
 """
 
 from __future__ import annotations
@@ -21,12 +21,13 @@ import fcntl
 import mmap
 import os
 import struct
+from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.errors import InternalError
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Callable, Iterator, Sequence
 
 __all__ = [
     "MAX_MAPPING_BYTES",
@@ -40,6 +41,7 @@ __all__ = [
     "OutOfAddressSpaceError",
     "Region",
     "loan_at",
+    "native_writer",
     "read_native",
     "round_to_pages",
     "write_native",
@@ -83,6 +85,7 @@ _MAP_FAILED: Final = _size(-1).value
 # SAFETY: Creating a view accesses nothing. Each use below says why its slice is mapped. Slicing one view is
 # three times as fast as `string_at` and `memmove`.
 _ADDRESS_SPACE: Final = memoryview((ctypes.c_char * (1 << 62)).from_address(0)).cast("B")
+_NO_BYTES: Final = memoryview(bytearray())
 
 _LOANS: Final[dict[int, Region]] = {}
 """The current loans, by address."""
@@ -117,6 +120,11 @@ def write_native(address: int, content: bytes | bytearray) -> None:
     _ADDRESS_SPACE[address : address + len(content)] = content  # SAFETY: each caller states why
 
 
+def native_writer(layout: struct.Struct) -> Callable[..., None]:
+    """Return a faster form of `write_native` for one structure, which takes the address and the fields."""
+    return partial(layout.pack_into, _ADDRESS_SPACE)  # SAFETY: each caller of the result states why
+
+
 def loan_at(address: int) -> Region:
     """Return the loan that starts at the address of a store's memory, or an empty region if there is none."""
     return _LOANS.get(address) or Region()
@@ -136,12 +144,10 @@ class Region:
 
     def __init__(self) -> None:
         self.size = self._address = 0
-        self._view = memoryview(bytearray())
+        self._view = _NO_BYTES
 
     def _point_at(self, address: int, room: int, size: int, *, writable: bool = True) -> None:
         """Make this the first `size` of `room` bytes at an address."""
-        self.size = 0
-        self._view.release()
         view = _ADDRESS_SPACE[
             address : address + room
         ]  # SAFETY: only a mapping calls this, for its own pages
@@ -178,7 +184,8 @@ class Region:
         self._view[offset] |= mask  # SAFETY: checked above
 
     def _checked_address(self, offset: int, length: int, *, writes: bool = False) -> int:
-        self.check(offset, length)
+        if not 0 <= offset <= offset + length <= self.size:
+            self.check(offset, length)
         if writes and self._view.readonly:
             raise MemoryFaultError("the region is read-only")
         return self._address + offset
@@ -452,16 +459,18 @@ class Mapping(Region):
 
     def lend(self, size: int) -> Region:
         """Return the current loan, or start one, and make it the first `size` bytes."""
-        self._checked_address(0, size, writes=True)
-        if self._loan is None:
-            self._loan = _LOANS[self._address] = Region()
-            self._loan._point_at(self._address, self.room, 0)
-        self._loan.size = size
-        return self._loan
+        if not 0 <= size <= self.size:
+            self.check(0, size)
+        loan = self._loan
+        if loan is None:
+            loan = self._loan = _LOANS[self._address] = Region()
+            loan._address, loan._view = self._address, self._view
+        loan.size = size
+        return loan
 
     def end_loan(self) -> None:
         """Empty the current loan for good, so that its holders cannot reach the next guest's memory."""
         loan, self._loan = self._loan, None
         if loan is not None:
             del _LOANS[self._address]
-            loan._point_at(0, 0, 0)
+            loan.size, loan._address, loan._view = 0, 0, _NO_BYTES

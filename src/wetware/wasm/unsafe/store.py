@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
 from wetware.errors import InternalError
 from wetware.wasm.unsafe import capi
-from wetware.wasm.unsafe.memory import Buffer, Region, loan_at, read_native, write_native
+from wetware.wasm.unsafe.memory import Buffer, Region, loan_at, native_writer, read_native
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -44,11 +44,13 @@ POLLED_STORES: Final[dict[int, Store]] = {}
 """The store that each thread polled last, by thread id. A callback finds its store here."""
 
 # Offsets in a store's block of out-pointers.
-_TRAP, _ERROR, _DONE_FLAG, _INSTANCE, _EXTERN, _VALUE = 0, 8, 16, 24, 48, 80
+_TRAP, _ERROR, _DONE_FLAG, _INSTANCE, _EXTERN, _FUNCTION, _VALUE = 0, 8, 16, 24, 48, 80, 112
 _BLOCK_BYTES: Final = _VALUE + capi.VAL_SIZE
 _TRAP_AND_ERROR: Final = struct.Struct("<QQ")
-_RESULT_BY_ERRNO: Final = [struct.pack("<B7xi", capi.KIND_I32, errno) for errno in range(80)]
 _KIND_BY_LETTER: Final = {"i": capi.KIND_I32, "l": capi.KIND_I64}
+_NO_MEMORY: Final = Region()
+_write_continuation: Final = native_writer(capi.CONTINUATION)
+_write_errno: Final = native_writer(struct.Struct("<B7xi"))
 _FAR_DEADLINE: Final = 1 << 62
 _CALLBACKS: Final[list[object]] = []
 
@@ -91,9 +93,8 @@ class Store:
     """
 
     __slots__ = (
-        *("_block", "_borrowed", "_context", "_continuation", "_engine", "_errno_result", "_future"),
-        *("_handle", "_has_memory", "_has_wasi", "_linker", "_value_result", "is_calling", "memory"),
-        *("_scratch", "resources"),
+        *("_address", "_block", "_borrowed", "_context", "_engine", "_errno_result", "_future", "_handle"),
+        *("_has_wasi", "_linker", "_scratch", "_value_result", "is_calling", "memory", "resources"),
     )
 
     def __init__(
@@ -105,14 +106,14 @@ class Store:
         preempted: bool = True,
     ) -> None:
         self._engine = engine  # keeps the allocators' callbacks alive
-        self._block = block = Buffer(_BLOCK_BYTES)
-        self._continuation = capi.CONTINUATION.pack(capi.STRLEN, block.address + _DONE_FLAG, 0)
+        block = Buffer(_BLOCK_BYTES)
+        self._block, self._address = block._view, block.address  # the view keeps the bytes alive
         self._scratch = block.address + _VALUE  # room for one value, for out-pointers
         self._future = self._errno_result = self._value_result = 0
         self._borrowed: Borrowed | None = None
         self._linker: object = None
-        self._has_memory = self._has_wasi = self.is_calling = False
-        self.memory = Region()
+        self._has_wasi = self.is_calling = False
+        self.memory = _NO_MEMORY
         self.resources: Resources | None = None
         # SAFETY: The engine is open, and the context is valid until `close`.
         self._handle = capi.store_new(engine.handle, 0, 0)
@@ -130,11 +131,12 @@ class Store:
     @property
     def instance(self) -> Instance:
         """The slot for the guest's own instance."""
-        return Instance(self, self._block, _INSTANCE)
+        return Instance(self, self._block[_INSTANCE:], self._address + _INSTANCE)
 
     def new_instance(self) -> Instance:
         """Return a slot for another instance."""
-        return Instance(self, Buffer(capi.INSTANCE_SIZE), 0)
+        slot = Buffer(capi.INSTANCE_SIZE)
+        return Instance(self, slot._view, slot.address)
 
     def renew_time_slice(self) -> None:
         """Let the suspended call run until the next epoch, however many have passed."""
@@ -166,23 +168,36 @@ class Store:
         return None
 
     def _scratch_words(self) -> tuple[int, int]:
-        return capi.VECTOR.unpack_from(self._block._view, _VALUE)
+        return capi.VECTOR.unpack_from(self._block, _VALUE)
 
     def _set_scratch(self, value: bytes) -> None:
-        self._block.write(_VALUE, value)
+        self._block[_VALUE:] = value
 
     # --- calls ---
     def _out_pointers(self) -> tuple[int, int]:
         """Return the addresses for the trap and the error of a new call."""
         if self._future:
             raise InternalError("a store cannot start a call while another is in progress")
-        return self._block.address + _TRAP, self._block.address + _ERROR
+        return self._address + _TRAP, self._address + _ERROR
 
     def _begin(self, future: int, borrowed: Borrowed | None = None) -> None:
         self._future, self.is_calling = future, True
         old, self._borrowed = self._borrowed, borrowed
         if old is not None and old is not borrowed:
             old.free()
+
+    def begin_call(self, name: bytes) -> None:
+        """Start calling a function of `instance`. The call fails if it has parameters or results."""
+        out, context, block = self._out_pointers(), self.context, self._block
+        instance, extern = self._address + _INSTANCE, self._address + _FUNCTION
+        # SAFETY: The slot is filled, and only this method writes to `_FUNCTION`, which the call borrows.
+        if not (
+            any(block[_INSTANCE : _INSTANCE + 8])
+            and capi.instance_export_get(context, instance, name, len(name), extern)
+            and block[_FUNCTION] == capi.EXTERN_FUNC
+        ):
+            raise InternalError(f"the instance has no function named {name.decode()}")
+        self._begin(capi.func_call_async(context, extern + capi.PAYLOAD_OFFSET, 0, 0, 0, 0, *out))
 
     def poll(self) -> bool:
         """Run the call until it finishes, yields or waits in a host call. Return True if it has finished."""
@@ -199,10 +214,10 @@ class Store:
         self._errno_result = self._value_result = 0  # invariant 4
         if future:
             capi.call_future_delete(future)  # SAFETY: deleted once, and before its store
-        trap, error = _TRAP_AND_ERROR.unpack(self._block.read(_TRAP, _TRAP_AND_ERROR.size))
+        trap, error = _TRAP_AND_ERROR.unpack_from(self._block, _TRAP)
         if not trap and not error:
             return None
-        self._block.write(_TRAP, bytes(_TRAP_AND_ERROR.size))  # or the next call would free it again
+        _TRAP_AND_ERROR.pack_into(self._block, _TRAP, 0, 0)  # or the next call would free it again
         return Failure(*capi.take_trap(trap)) if trap else Failure(None, capi.take_error_message(error))
 
     def close(self) -> None:
@@ -219,48 +234,43 @@ class Store:
     # --- host calls ---
     def _suspend(self, continuation: int, errno_result: int, value_result: int) -> None:
         """Make the call wait for `complete_host_call`. Only a host function's callback may call this."""
-        write_native(continuation, self._continuation)  # SAFETY: the callback's out-pointer; invariant 3
-        self._block._view[_DONE_FLAG] = 0
+        # SAFETY: The callback's out-pointer; invariant 3.
+        _write_continuation(continuation, capi.STRLEN, self._address + _DONE_FLAG, 0)
+        self._block[_DONE_FLAG] = 0
         self._errno_result, self._value_result = errno_result, value_result
 
     def complete_host_call(self, errno: int) -> None:
         """Let the guest continue at the next `poll`. A core host function returns `errno`."""
         if self._errno_result:
-            write_native(self._errno_result, _RESULT_BY_ERRNO[errno])  # SAFETY: invariant 4
+            _write_errno(self._errno_result, capi.KIND_I32, errno)  # SAFETY: invariant 4
         self._errno_result = self._value_result = 0
-        self._block._view[_DONE_FLAG] = 1
+        self._block[_DONE_FLAG] = 1
 
     def _find_memory(self, caller: int) -> None:
-        extern = self._block.address + _EXTERN
+        extern = self._address + _EXTERN
         # SAFETY: `caller` is valid during the callback, and `extern` has room for a `wasmtime_extern_t`.
         if capi.caller_export_get(caller, b"memory", 6, extern):
             self.memory = self._memory_of_extern()
-            self._has_memory = True
 
     def _memory_of_extern(self) -> Region:
-        if self._block.read(_EXTERN, 1)[0] != capi.EXTERN_MEMORY:
+        if self._block[_EXTERN] != capi.EXTERN_MEMORY:
             return Region()
         # SAFETY: The extern is a memory of this store. Its address only selects a loan, and is not kept.
-        return loan_at(capi.memory_data(self.context, self._block.address + _EXTERN + capi.PAYLOAD_OFFSET))
+        return loan_at(capi.memory_data(self.context, self._address + _EXTERN + capi.PAYLOAD_OFFSET))
 
 
 class Instance:
     """A slot for an instance in a store. It has no exports until an instantiation has filled it."""
 
-    __slots__ = ("_buffer", "_offset", "store")
+    __slots__ = ("_slot", "address", "store")
 
-    def __init__(self, store: Store, buffer: Buffer, offset: int) -> None:
-        self.store, self._buffer, self._offset = store, buffer, offset
-
-    @property
-    def address(self) -> int:
-        """The slot's address, for this package."""
-        return self._buffer.address + self._offset
+    def __init__(self, store: Store, slot: memoryview, address: int) -> None:
+        self.store, self._slot, self.address = store, slot, address
 
     @property
     def exists(self) -> bool:
         """Whether the slot is filled. Its first word is the store's id, which is never 0."""
-        return any(self._buffer.read(self._offset, 8))
+        return any(self._slot[:8])
 
     def free(self) -> None:
         """Do nothing: an instantiation borrows only the slot."""
@@ -268,28 +278,18 @@ class Instance:
     def _find(self, name: bytes, kind: int | None) -> int:
         """Return the address of an export's `wasmtime_extern_t`, or 0 if there is none of that kind."""
         store = self.store
-        extern = store._block.address + _EXTERN
+        extern = store._address + _EXTERN
         # SAFETY: The slot holds a core instance of this store, and `extern` has room for the result.
         if not self.exists or not capi.instance_export_get(
             store.context, self.address, name, len(name), extern
         ):
             return 0
-        return extern if kind in (None, store._block.read(_EXTERN, 1)[0]) else 0
+        return extern if kind in (None, store._block[_EXTERN]) else 0
 
     def _require(self, name: bytes, kind: int | None) -> int:
         if extern := self._find(name, kind):
             return extern
         raise InternalError(f"the instance has no export named {name.decode()}")
-
-    def begin_call(self, name: bytes) -> None:
-        """Start calling an exported function without parameters and results. Another type fails the call."""
-        store = self.store
-        out = store._out_pointers()
-        # The call reads its function at the first poll, so it needs a copy that no lookup overwrites.
-        self._require(name, capi.EXTERN_FUNC)
-        function = Instance(store, Buffer(store._block.read(_EXTERN, capi.EXTERN_SIZE)), capi.PAYLOAD_OFFSET)
-        # SAFETY: The export is a function, and the store keeps its copy alive.
-        store._begin(capi.func_call_async(store.context, function.address, 0, 0, 0, 0, *out), function)
 
     def memory(self, name: bytes, *, grow_by: int = 0) -> Region:
         """Return an exported memory, or an empty region if there is none or it cannot grow by some pages."""
@@ -311,7 +311,7 @@ class Instance:
             return 0
         # SAFETY: The export is a global, and `_VALUE` has room for a `wasmtime_val_t`.
         capi.global_get(store.context, extern + capi.PAYLOAD_OFFSET, store._scratch)
-        return store._block.read_u32(_VALUE + capi.PAYLOAD_OFFSET)
+        return store._scratch_words()[1] & 0xFFFF_FFFF
 
 
 class HelperFunction:
@@ -329,7 +329,7 @@ class HelperFunction:
         self._store, self._count = instance.store, len(parameters)
         self._layout = struct.Struct("<" + "".join("I12x" if kind == "i" else "Q8x" for kind in parameters))
         instance._require(name, capi.EXTERN_FUNC)
-        extern = self._store._block.read(_EXTERN, capi.EXTERN_SIZE)
+        extern = self._store._block[_EXTERN : _EXTERN + capi.EXTERN_SIZE].tobytes()
         self._buffer = Buffer(extern + bytes(capi.RAW_VAL_SIZE * max(1, self._count)))
 
     def __call__(self, *arguments: int) -> int:
@@ -338,10 +338,10 @@ class HelperFunction:
         # SAFETY: The host wrote both the function and `parameters`, and the array also fits the result.
         error = capi.func_call_unchecked(
             *(store.context, buffer.address + capi.PAYLOAD_OFFSET, buffer.address + capi.EXTERN_SIZE),
-            *(max(1, self._count), store._block.address + _TRAP),
+            *(max(1, self._count), store._address + _TRAP),
         )
         capi.raise_if_error(error)
-        if store._block.read(_TRAP, 8) != bytes(8):
+        if _TRAP_AND_ERROR.unpack_from(store._block, _TRAP)[0]:
             raise InternalError(f"wasmtime: {store.finish()}")
         return buffer.read_u32(capi.EXTERN_SIZE)
 
@@ -376,7 +376,7 @@ class CoreCallback:
             try:
                 store = stores[get_ident()]
                 store._suspend(then, results if returns else 0, 0)
-                if not store._has_memory:
+                if store.memory is _NO_MEMORY:
                     store._find_memory(caller)
                 # SAFETY: wasmtime has checked the import against the type that `Linker.define` states.
                 on_call(store, unpack(read_native(arguments, size)))
@@ -464,9 +464,7 @@ class LinkedModule:
         store._linker = self
         # SAFETY: The store keeps this object alive, and owns the slot.
         store._begin(
-            capi.instance_pre_instantiate_async(
-                self._handle, store.context, store._block.address + _INSTANCE, *out
-            )
+            capi.instance_pre_instantiate_async(self._handle, store.context, store._address + _INSTANCE, *out)
         )
 
     def instantiate(self, store: Store) -> Instance:
