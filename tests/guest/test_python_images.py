@@ -38,6 +38,24 @@ async def test_changes_that_a_process_makes_to_a_module_are_invisible_to_later_p
         assert await run_python(source, str(number)) == (Exited(0), "4000\n", "")
 
 
+async def test_input_that_a_program_reads_while_it_is_loaded_never_reaches_a_later_process(node, tmp_path):
+    (tmp_path / "encodings").mkdir()
+    (tmp_path / "__main__.py").write_text("# coding: own\nimport sys\nprint(sys.seen)")
+    codec = "import sys\nfrom wetware.guest import host\nsys.seen = host.read_input(100)\n"
+    (tmp_path / "encodings" / "own.py").write_text(codec + "from encodings.utf_8 import getregentry")
+    for number in range(TIMES):
+        process = await node.spawn(tmp_path, stdin=b"%d" % number, stdout="capture")
+        assert await process.stdout.read() == b"b'%d'\n" % number
+
+
+async def test_ordinary_program_starts_from_an_image_after_a_few_runs(node, tmp_path):
+    (tmp_path / "__main__.py").write_text("import json")
+    program = await node.load(tmp_path)
+    for _ in range(LOADS_BEFORE_SNAPSHOT):
+        assert await (await node.spawn(program)).wait() == 0
+    assert program._loaded is not None
+
+
 async def test_syntax_warnings_and_errors_are_reported_every_time_the_same_program_runs(run_python):
     for _ in range(TIMES):
         reason, said, warned = await run_python("print(1 is 1)")

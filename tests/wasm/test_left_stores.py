@@ -1,10 +1,22 @@
 """The wasmtime stores of ended interpreters are deleted soon after the result is returned."""
 
+import gc
+import weakref
 from functools import partial
 from types import SimpleNamespace
 
+from wetware import Node
 from wetware.wasm.engine import MAX_DEFERRED_STORES, Engine
 from wetware.wasm.image_memory import ImageMemories
+
+
+async def test_closed_node_leaves_no_engine_behind():
+    async with Node(runners=1) as node:
+        await (await node.spawn(b'(module (memory 1) (func (export "_start")))')).wait()
+        memories = weakref.ref(node._parts[0].memories)
+    del node
+    gc.collect()
+    assert memories() is None
 
 
 def test_only_a_limited_number_of_wasmtime_stores_can_await_deletion():

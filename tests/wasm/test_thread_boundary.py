@@ -177,6 +177,15 @@ def test_exception_heap_is_never_the_shared_memory_whatever_its_size():
     assert not ImageMemories().is_main_memory(MemoryRequest(PAGES * PAGE, 0, 0, is_heap=True))
 
 
+def test_shared_memory_is_not_reused_while_any_store_has_it(start):
+    fiber = start(f"{RUN_THREAD} {WAIT}", FOREVER)
+    shared = fiber.image_memory
+    fiber.store.close()  # the main thread's, before the other's
+    assert (shared.stores, shared.owner) == (1, fiber)
+    fiber.close(Exited(0))
+    assert (shared.stores, shared.owner, fiber.image_memory) == (0, None, None)
+
+
 def test_thread_cannot_start_if_the_module_has_a_second_large_memory(start):
     assert start(f"(call $leave {SPAWN})", "", f"(memory {PAGES})").reason == Exited(0)
 

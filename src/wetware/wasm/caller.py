@@ -89,6 +89,7 @@ class Caller(Waker, Protocol):
         network: The network that the guest's sockets reach.
         calls: The process's direct calls; None if it must make all calls over its RPC connection.
         interrupt: Interrupts the guest's computation; None unless the guest has enabled interrupts.
+        has_own_data: Whether a component has made a host call that other processes could not share.
         handles: A component's resource table.
         threads: The scheduler of a Python process's threads; None until it creates one or waits for a lock.
         keep: State that the program stores for this process, such as its router.
@@ -119,6 +120,7 @@ class Caller(Waker, Protocol):
     network: Network | None
     calls: ObjectCalls | None
     interrupt: Callable[[], None] | None
+    has_own_data: bool
     handles: Any
     threads: Threads | None
     keep: Any

@@ -114,7 +114,17 @@ class Fiber(FiberStreams):
             "ending",
             "expires",
         ),
-        *("for_host", "gathered", "handles", "host_ns", "image_memory", "interrupt", "keep", "limits"),
+        *(
+            "for_host",
+            "gathered",
+            "handles",
+            "has_own_data",
+            "host_ns",
+            "image_memory",
+            "interrupt",
+            "keep",
+            "limits",
+        ),
         *("max_memory", "memory", "memory_bytes", "moving_to_loop", "network", "ns_per_response", "on_rest"),
         *(
             "output_used",
@@ -190,6 +200,7 @@ class Fiber(FiberStreams):
         self.network: Network | None = None  # the network that the guest's sockets reach
         self.gathered: BufferedGuestOutput | None = None
         self.output_watch: OutputWatcher | None = None  # flushes buffered output if there are no time slices
+        self.has_own_data = False
         self.short_writes = 0
         self.interrupt: Callable[[], None] | None = None
         self.on_rest: IdleCallback | None = None

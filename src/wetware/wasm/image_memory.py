@@ -43,7 +43,6 @@ if TYPE_CHECKING:
     from wetware.wasm.dirty_pages import DirtyPageScanner
     from wetware.wasm.memory_budget import MemoryBudget
     from wetware.wasm.unsafe.engine import MemoryRequest
-    from wetware.wasm.unsafe.memory import Region
 
 __all__ = [
     "ESTIMATED_DIRTY_BYTES",
@@ -183,11 +182,6 @@ class ImageMemory(Memory):
                 grown.append((first, end - first))
         return CopyPlan(self.mapping, self.image.content, copies), grown
 
-    @property
-    def loan(self) -> Region:
-        """The current process's memory. It is empty once that process has ended."""
-        return self.mapping.lend(self.size)
-
     def dirty_pages(self, pages: DirtyPageScanner) -> Iterator[MemoryRange]:
         """Yield the pages that the process has dirtied."""
         for begin, end in pages.dirty_ranges(self.mapping, self.size):
@@ -264,6 +258,7 @@ class ImageMemories(Memories):
     def free_pooled_allocations(self) -> None:
         """Free the pooled memories."""
         super().free_pooled_allocations()
+        self.reclaim()
         with self._lock:
             free, self._free = self._free, []
         for memory in free:

@@ -68,13 +68,15 @@ class Memory:
     Attributes:
         request: The request that it was made for.
         owner: The fiber that the memory is charged to; None if the memory belongs to the host.
+        stores: The number of stores that use it.
     """
 
-    __slots__ = ("mapping", "owner", "request", "size")
+    __slots__ = ("mapping", "owner", "request", "size", "stores")
 
     def __init__(self, mapping: Mapping, size: int, request: MemoryRequest) -> None:
         self.mapping, self.size, self.request = mapping, size, request
         self.owner: Guest | None = None
+        self.stores = 0
 
     @property
     def capacity(self) -> int:
@@ -134,16 +136,17 @@ class _StoreMemory:
     Its size is the one that this store knows, which is never above the real one.
 
     Args:
-        memories: The allocator that gets the memory back; None if it belongs to another store.
+        memories: The allocator, which gets the memory back once no store uses it.
         memory: The memory.
-        ends_early: Whether the store is a thread's, and so is deleted before its process ends.
+        ends_early: Whether the memory is a thread's own, and so is freed before its process ends.
     """
 
     __slots__ = ("_ends_early", "_memories", "capacity", "mapping", "memory", "size")
 
-    def __init__(self, memories: Memories | None, memory: Memory, *, ends_early: bool) -> None:
+    def __init__(self, memories: Memories, memory: Memory, *, ends_early: bool) -> None:
         self._memories, self.memory, self._ends_early = memories, memory, ends_early
         self.mapping, self.size, self.capacity = memory.mapping, memory.size, memory.capacity
+        memory.stores += 1
 
     def grow(self, size: int) -> None:
         memory = self.memory
@@ -164,7 +167,8 @@ class _StoreMemory:
 
     def release(self) -> None:
         memory = self.memory
-        if self._memories is not None:
+        memory.stores -= 1
+        if not memory.stores:
             if self._ends_early and memory.owner is not None:
                 memory.owner.charge_memory(-memory.size)
             self._memories.release(memory)
@@ -187,7 +191,7 @@ class Memories:
             # A store that got the memory twice would fail an assertion in wasmtime's fault handler.
             if fiber.image_memory is None or not threads.claim_memory():
                 raise OSError(errno.EINVAL, "a thread can only use the memory of its process")
-            return _StoreMemory(None, fiber.image_memory, ends_early=True)
+            return _StoreMemory(self, fiber.image_memory, ends_early=False)
         memory = self.allocate(owner, request)
         memory.owner = owner
         if owner is not None and not owner.charge_memory(memory.size):

@@ -6,8 +6,9 @@ Invariants:
 
 1. One thread at a time is *loaded*: its store and pending host call are in the fiber's attributes
    (`_PER_THREAD_ATTRIBUTES`). Only that one is polled, so the stores never run concurrently.
-2. A thread stops running only in a host call, never at an epoch, because libc has no locks. A thread that
-   computes is asked to release the GIL (`request_yield`), and then calls the host.
+2. A thread stops running only in a host call, never at an epoch: libc has no locks, and wasmtime assumes
+   that the memory does not change while it reads a call's arguments. A thread that computes is asked to
+   release the GIL (`request_yield`), and then calls the host.
 3. The process is one fiber to the scheduler, so kill, pause and the CPU limit apply to all of its threads.
 4. A thread is charged for its tables, its own memories, its native stack and its memory maps.
 5. The main thread's store owns the memory, and is deleted last.
@@ -111,7 +112,7 @@ class Threads:
     def __init__(self, fiber: Any, wake_at: Callable[[Any, int], object]) -> None:
         self._fiber = fiber
         self._wake_at = wake_at
-        self.memory: Region = Region() if fiber.image_memory is None else fiber.image_memory.loan
+        self.memory: Region = Region() if fiber.image_memory is None else fiber.image_memory.mapping.loan
         self.main = self.current = Thread(0)
         self.exclusive: Thread | None = None
         self.names = ""

@@ -15,7 +15,7 @@ Form = Literal["text", "utf-8", "latin-1", "encoded"]
 """How a string reaches a handler.
 
 "text" is a `str`, and "utf-8" its bytes. "latin-1" is bytes that the guest has passed as one character each.
-"encoded" is the validated text of `component/bytes_as_text.py`.
+"encoded" is the text of `component/bytes_as_text.py`, with a valid marker and length.
 """
 
 

@@ -51,9 +51,11 @@ class ComponentFunction:
         inline: Whether the first attempt is made inside the callback (invariant 3 in the module docstring).
         cut: A function that computes the result from the arguments. It is used when the call would block
             after the process has been interrupted.
+        impersonal: Whether the function gives all processes of a Python program the same result, and leaves
+            no state in the host (invariant 2 of `python/program.py`).
     """
 
-    __slots__ = ("_again", "_attempt", "_callbacks", "_cut", "_inline")
+    __slots__ = ("_again", "_attempt", "_callbacks", "_cut", "_impersonal", "_inline")
 
     def __init__(
         self,
@@ -62,9 +64,11 @@ class ComponentFunction:
         again: Handler | None = None,
         inline: bool = False,
         cut: Handler | None = None,
+        impersonal: bool = False,
     ) -> None:
         self._attempt = attempt
         self._cut = cut
+        self._impersonal = impersonal
         self._again = again or attempt
         self._inline = inline
         self._callbacks: dict[bool, ComponentCallback] = {}
@@ -77,12 +81,14 @@ class ComponentFunction:
 
     def _make_callback(self, signature: Signature, *, numbered: bool) -> ComponentCallback:
         first, again, cut, inline = self._attempt, self._again, self._cut, self._inline
-        current, ident = CURRENT_FIBERS, get_ident
+        current, ident, personal = CURRENT_FIBERS, get_ident, not self._impersonal
 
         def on_call(store: Store, values: list[object] | TooLongError) -> None:
             caller = current[ident()]
             if caller.gathered is not None:
                 caller.gathered.stop()
+            if personal:
+                caller.has_own_data = True
             caller.arguments, caller.attempt = (store, values), begin
             if inline and caller.ending is None and begin(caller, store, values) is not None:
                 caller.complete_call(_CALL_COMPLETED)

@@ -101,10 +101,13 @@ def _missing_import_message(name: str, kind: str) -> str:
     return f"the component imports {thing}{name}, which this host does not provide; {advice}"
 
 
-def check_import_types(engine: Engine, component: Component) -> list[LocalError]:
-    """Return an error for each function that a component imports with another type than the host's."""
+def check_import_types(engine: Engine, component: Component, modules: int = 0) -> list[LocalError]:
+    """Return an error for each function that a component imports with another type than the host's.
+
+    `modules` is the number of core modules that the host supplies, which do not count towards the limit.
+    """
     try:
-        with ComponentImports(engine, component, MAX_IMPORTED_ITEMS) as imports:
+        with ComponentImports(engine, component, MAX_IMPORTED_ITEMS, modules) as imports:
             numbered = _has_threads(imports)
             problems: list[LocalError] = []
             for interface in imports.interfaces:
@@ -178,7 +181,7 @@ class ComponentLinkage:
 
         `modules` are the core modules that the component imports, by name.
         """
-        with ComponentImports(self.engine, component, MAX_IMPORTED_ITEMS) as imports:
+        with ComponentImports(self.engine, component, MAX_IMPORTED_ITEMS, len(modules)) as imports:
             interfaces, numbered = imports.interfaces, _has_threads(imports)
         ours = [each for each in interfaces if base_name(each.name) not in PROVIDED_BY_WASMTIME]
         linker = ComponentLinker(self.engine, component, modules, wasi=len(ours) < len(interfaces))

@@ -24,6 +24,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.text import NotTextError, decode_text, strip_bom
+from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import LimitError, LocalError
 from wetware.wasm.engine import Engine, InvalidModuleError, Module, wat_to_wasm
 from wetware.wasm.linkage import Linkage
@@ -289,7 +290,8 @@ class Loader:
         if ready is not source:
             info = await asyncio.to_thread(read_component, ready)
         component = await self.compiler.compile_component(cid, ready)
-        problems += await asyncio.to_thread(check_import_types, self._engine, component)
+        # If a cancellation did not wait for the thread, the node could close the engine that it is using.
+        problems += await uninterrupted(asyncio.to_thread(check_import_types, self._engine, component))
         if problems:
             raise NotRunnableError(problems)
         linkage = self._linkage_of_components()

@@ -5,8 +5,9 @@ Invariants:
 1. A process is an instance of the runner, a call of `load` with the program's files, and a call of `run`.
    Each process has its own interpreter, with no data from any other process.
 2. The files are encoded once for all processes. A frequently run program skips `load`: its processes start
-   from an image taken after an earlier `load`, which had received no process data except the name. An image
-   with preloaded modules does not even have that (`preloading.py`).
+   from an image taken after an earlier `load`. A program can run its own code during `load`, so the host
+   takes no image if that process has received anything of its own but its name (`Caller.has_own_data`). An
+   image with preloaded modules does not even have the name (`preloading.py`).
 3. The program's modules are compiled once for all processes (`module_code.py`). Only a few sources are passed
    to `load` (`_files_to_load`), so packages that are never imported take none of a process's memory.
 4. A persistent interpreter returns from `run`, and is called again (`go-on`) for each request on its standard
@@ -238,12 +239,14 @@ class PythonProgram(ComponentProgramBase):
     def interrupt(self, fiber: Caller, signal: int) -> Callable[[], None] | None:
         memory = fiber.image_memory
         return (
-            None if memory is None else partial(self.runner.parts.landmarks.raise_signal, memory.loan, signal)
+            None
+            if memory is None
+            else partial(self.runner.parts.landmarks.raise_signal, memory.mapping.loan, signal)
         )
 
     def start_output_buffering(self, fiber: Guest, _store: Store) -> tuple[Region, int] | None:
         memory = fiber.image_memory
-        return None if memory is None else (memory.loan, self.runner.parts.landmarks.printed)
+        return None if memory is None else (memory.mapping.loan, self.runner.parts.landmarks.printed)
 
     def begin_thread(self, store: Store, identifier: int) -> None:
         """Start calling a new thread's entry point, in the thread's own instance (`wasm/threads.py`)."""
@@ -328,8 +331,7 @@ class PythonProgram(ComponentProgramBase):
         loads = self._loads[name] = self._loads.get(name, 0) + 1
         if loads == LOADS_BEFORE_SNAPSHOT:
             self._loads.clear()
-            # The image would refer to resources or threads that later processes lack.
-            if fiber.handles.has_ever_held_a_resource or fiber.threads is not None:
+            if fiber.has_own_data:  # later processes would get its input, or lack its resources and threads
                 return
             image = MemoryCopy(idle_memory_of(fiber)).image()
             if image.size == self._image.size:  # a larger one might not fit later processes' limits
@@ -360,14 +362,14 @@ class PythonProgram(ComponentProgramBase):
 
     def memory_corruption_reason(self, fiber: Caller) -> Limit | None:
         memory = fiber.image_memory
-        if memory is None or memory.loan.read(0, len(_NULL_PAGE)) == _NULL_PAGE:
+        if memory is None or memory.mapping.loan.read(0, len(_NULL_PAGE)) == _NULL_PAGE:
             return None
         return Limit("memory", None, fiber.limits.memory, _NULL_POINTER_WRITE_MESSAGE)
 
     def _with_exception_type(self, fiber: Guest, reason: Trapped) -> Trapped:
         """Add the type of an uncaught C++ exception to the exit reason."""
         memory = fiber.image_memory
-        name = "" if memory is None else self.runner.parts.landmarks.last_exception(memory.loan)
+        name = "" if memory is None else self.runner.parts.landmarks.last_exception(memory.mapping.loan)
         if not name:
             return reason
         return Trapped(reason.message.replace(UNCAUGHT_EXCEPTION, f"uncaught C++ exception {name}", 1))

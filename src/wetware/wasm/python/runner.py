@@ -150,7 +150,7 @@ def _checked_runner(
     parts: InterpreterParts,
 ) -> Runner:
     """Link an interpreter, which may come from a saved session. Raises `LocalError` for a wrong import."""
-    if problems := check_import_types(linkage.engine, component):
+    if problems := check_import_types(linkage.engine, component, len(modules)):
         raise problems[0]
     return Runner(cid, linkage, component, modules, parts)
 

@@ -5,7 +5,7 @@ Invariants:
 1. Only this module touches the shared library, and only its package calls these functions.
 2. Every pointer is a plain integer address (0 is null). An out-pointer is the address of a `Buffer` that the
    caller keeps alive.
-3. `_bind_holding_gil` functions hold the GIL: they take well under a microsecond and make no callbacks, so
+3. `_bind_holding_gil` functions hold the GIL: they are short and never block, so
    releasing it would cost more than the call. `_bind_releasing_gil` functions release it: they run guest
    code, compile, or free.
 4. The library is loaded from the `wasmtime` wheel without importing that package, whose wrappers take 20 ms

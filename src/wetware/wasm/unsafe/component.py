@@ -64,13 +64,14 @@ class ImportedInterface(NamedTuple):
 class ComponentImports:
     """The imported instances of a component, as wasmtime has validated them. Use it in a `with` statement.
 
-    Raises `OverflowError` if the component or one of its instances has more than `max_items` items.
+    Raises `OverflowError` if the component or one of its instances has more than `max_items` items,
+    apart from `modules` imported core modules.
 
     Attributes:
         interfaces: The instances, in the order of their imports.
     """
 
-    def __init__(self, engine: NativeEngine, component: Component, max_items: int) -> None:
+    def __init__(self, engine: NativeEngine, component: Component, max_items: int, modules: int) -> None:
         self._engine, self._max_items = engine, max_items
         self._owned: list[Buffer] = []  # the items, which own the pointers below
         self._functions: list[int] = []
@@ -80,7 +81,7 @@ class ComponentImports:
         self.interfaces: list[ImportedInterface] = []
         whole = capi.component_type(component.handle)  # SAFETY: the component is open; deleted once
         try:
-            for name, kind, instance in self._items(whole, *capi.COMPONENT_IMPORTS):
+            for name, kind, instance in self._items(whole, *capi.COMPONENT_IMPORTS, modules):
                 if kind == capi.COMPONENT_ITEM_INSTANCE:
                     self._add_interface(name, instance)
         except BaseException:
@@ -106,12 +107,12 @@ class ComponentImports:
         return read_native(capi.pointer_in(self._out), capi.pointer_in(self._out, 8)).decode()
 
     def _items(
-        self, of: int, count: Callable[..., int], nth: Callable[..., int]
+        self, of: int, count: Callable[..., int], nth: Callable[..., int], exempt: int = 0
     ) -> Iterator[tuple[str, int, int]]:
         """Yield the name, the kind and the type's pointer of each import or export."""
         engine, out = self._engine.handle, self._out.address
         # Finding the nth item takes n steps, so a long list would block the thread for minutes.
-        if (total := count(of, engine)) > self._max_items:
+        if (total := count(of, engine)) > self._max_items + exempt:
             raise OverflowError(total)
         for index in range(total):
             if nth(of, engine, index, out, out + 8, out + 16):  # SAFETY: three out-pointers

@@ -4,9 +4,12 @@ Invariants:
 
 1. wasmtime gets a memory only if the memory meets its request (`_check_memory`), whichever allocator made it.
    Code without bounds checks relies on that.
-2. The callbacks live as long as the `NativeEngine`, which every store keeps alive. No exception leaves one.
-3. wasmtime counts the references to its engine and compiled code, so these can be closed in any order. A
-   closed object raises an error instead of passing a null pointer.
+2. The callbacks live as long as the `NativeEngine`, which every open store keeps alive. If an exception
+   leaves a callback, ctypes returns an arbitrary value. So a callback with a result returns an error or
+   aborts.
+3. wasmtime counts the references to its engine and compiled code, so an engine can be closed before its
+   stores. Nothing may be closed while another thread uses it. A closed object raises an error instead of
+   passing a null pointer.
 """
 
 from __future__ import annotations
@@ -176,11 +179,14 @@ class _Allocators:
         return 0
 
     def _on_get_memory(self, number: int, size: int, capacity: int) -> int:
-        memory = self.memories[number]
-        mapping = memory.mapping
-        # SAFETY: Both are `size_t` out-pointers. The size never exceeds the accessible pages.
-        _write_size(size, min(memory.size, mapping.size))
-        _write_size(capacity, memory.capacity)
+        try:
+            memory = self.memories[number]
+            mapping = memory.mapping
+            # SAFETY: Both are `size_t` out-pointers. The size never exceeds the accessible pages.
+            _write_size(size, min(memory.size, mapping.size))
+            _write_size(capacity, memory.capacity)
+        except BaseException:  # noqa: BLE001 - an arbitrary address would give the guest the node's memory
+            os.abort()
         return mapping._address
 
     def _on_grow_memory(self, number: int, size: int) -> int:
@@ -207,8 +213,11 @@ class _Allocators:
         return 0
 
     def _on_get_stack(self, number: int, size: int) -> int:
-        mapping = self._stacks[number].mapping
-        _write_size(size, mapping.size)  # SAFETY: a `size_t` out-pointer
+        try:
+            mapping = self._stacks[number].mapping
+            _write_size(size, mapping.size)  # SAFETY: a `size_t` out-pointer
+        except BaseException:  # noqa: BLE001 - as in `_on_get_memory`
+            os.abort()
         return mapping._address + mapping.size
 
     def _on_drop_stack(self, number: int) -> None:
@@ -245,6 +254,7 @@ class NativeEngine:
         capi.config_wasm_gc(config, False)  # the GC heap would escape every memory limit
         # Processes run concurrently on separate fibers; there is no concurrency inside a store.
         # With this option on, every host call that borrows two resources (splice, link) would fail.
+        # It would also allow futures and streams as values, on which the C API panics.
         capi.config_concurrency_support(config, False)
         self._allocators = _Allocators(new_memory, new_stack)
         capi.config_memory_creator(config, self._allocators.memory_creator)

@@ -359,12 +359,17 @@ class Mapping(Region):
 
     def unmap(self) -> None:
         """Release the address range. Idempotent."""
+        self._unmap_except(0, 0)
+
+    def _unmap_except(self, offset: int, length: int) -> None:
+        """Release everything but a hole that the kernel may have left, and another thread may have mapped."""
         if address := self._address:
             self.end_loan()
             self._point_at(0, 0, 0)
-            # SAFETY: This object mapped the range, and no region points into it any more.
-            _munmap(address - self.before, self.before + self.room + self.after)
-            self.room = 0
+            room, self.room = self.room, 0
+            # SAFETY: This object mapped both ranges, and no region points into them any more.
+            _munmap(address - self.before, self.before + offset)
+            _munmap(address + offset + length, room + self.after - offset - length)
 
     __del__ = unmap
 
@@ -391,19 +396,18 @@ class Mapping(Region):
     def move(self, room: int) -> None:
         """Move an anonymous mapping to a larger reservation. The kernel remaps its pages without copying."""
         other, old, size = Mapping(room, before=self.before, after=self.after), self._address, self.size
+        new = other._pages(0, size)
         # SAFETY: Both ranges belong to these two objects. Invariant 5 excludes accesses until the update.
-        if size and _mremap(old, size, size, _MREMAP_TO_ADDRESS, other._pages(0, size)) != other._address:
-            raise _out_of_space()
-        address, other._address = other._address, 0
-        behind, self.room = self.room - size + self.after, other.room
-        self._point_at(address, self.room, size)
+        if size and _mremap(old, size, size, _MREMAP_TO_ADDRESS, new) != new:
+            error = _out_of_space()
+            other._unmap_except(0, size)
+            raise error
+        other._address, other.room, self.room = old, self.room, other.room
+        self._point_at(new, self.room, size)
         if self._loan is not None:
-            self._loan._point_at(address, self.room, self._loan.size)
-            _LOANS[address] = _LOANS.pop(old)
-        # SAFETY: These are the remains of the old range. The moved pages left a hole between them, which
-        # another thread may already have mapped, so one call for the whole range would be wrong.
-        _munmap(old - self.before, self.before)
-        _munmap(old + size, behind)
+            self._loan._point_at(new, self.room, self._loan.size)
+            _LOANS[new] = _LOANS.pop(old)
+        other._unmap_except(0, size)
 
     def map_file(self, offset: int, part: FilePart, *, shared: bool = False) -> None:
         """Map part of a file over the accessible bytes, or directly after them.
@@ -419,7 +423,7 @@ class Mapping(Region):
         )
         if address == _MAP_FAILED:
             error = _out_of_space()
-            self.unmap()  # the failed call may have removed the old pages
+            self._unmap_except(offset, length)  # the failed call may have removed the old pages
             raise error
         writable = not (shared or self._view.readonly)
         self._point_at(self._address, self.room, max(self.size, offset + length), writable=writable)
@@ -456,6 +460,11 @@ class Mapping(Region):
         count = fcntl.ioctl(pagemap, _PAGEMAP_SCAN, request)  # SAFETY: the request states the list's size
         reached = _SCAN_ARGUMENT.unpack(request)[4] - self._address
         return DirtyPages(scratch.read(0, count * _SCANNED_RANGE.size), self._address, reached)
+
+    @property
+    def loan(self) -> Region:
+        """The current loan, or an empty region if there is none."""
+        return self._loan or Region()
 
     def lend(self, size: int) -> Region:
         """Return the current loan, or start one, and make it the first `size` bytes."""

@@ -105,7 +105,7 @@ class Store:
         *,
         preempted: bool = True,
     ) -> None:
-        self._engine = engine  # keeps the allocators' callbacks alive
+        self._engine: NativeEngine | None = engine  # keeps the allocators' callbacks alive
         block = Buffer(_BLOCK_BYTES)
         self._block, self._address = block._view, block.address  # the view keeps the bytes alive
         self._scratch = block.address + _VALUE  # room for one value, for out-pointers
@@ -229,7 +229,7 @@ class Store:
             capi.store_delete(handle)  # SAFETY: deleted once; `context` now raises
         if self._borrowed is not None:
             self._borrowed.free()
-        self._borrowed = self._linker = self.resources = None
+        self._borrowed = self._linker = self._engine = self.resources = None
 
     # --- host calls ---
     def _suspend(self, continuation: int, errno_result: int, value_result: int) -> None:
@@ -245,6 +245,7 @@ class Store:
             _write_errno(self._errno_result, capi.KIND_I32, errno)  # SAFETY: invariant 4
         self._errno_result = self._value_result = 0
         self._block[_DONE_FLAG] = 1
+        POLLED_STORES[get_ident()] = self  # the handler may have run another store on this thread
 
     def _find_memory(self, caller: int) -> None:
         extern = self._address + _EXTERN

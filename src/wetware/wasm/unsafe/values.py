@@ -8,8 +8,8 @@ Invariants:
 1. A decoder follows a value's pointers only after it has checked the value's kind. So decoding is safe even
    for a type that the link-time check (`component.py`) would refuse.
 2. A decoder checks a length against its limit before it copies anything. It returns only values of its type.
-3. wasmtime takes ownership of whatever an encoded value points to. So an encoder allocates with wasmtime's
-   functions, and its result must be handed over exactly once.
+3. An encoded value owns what it points to, which is allocated with wasmtime's functions. It must be freed
+   exactly once: by wasmtime if it is a result, and by `component.py` if it is an argument.
 """
 
 from __future__ import annotations

@@ -70,8 +70,8 @@ def _terminal_output(descriptor: int) -> Callable[[Caller], _Terminal | None]:
 
 
 ENVIRONMENT: Final = {
-    "get-environment": ComponentFunction(_environment),
-    "get-arguments": ComponentFunction(_arguments),
+    "get-environment": ComponentFunction(_environment, impersonal=True),
+    "get-arguments": ComponentFunction(_arguments, impersonal=True),
     "initial-cwd": ComponentFunction(_initial_directory),
 }
 EXIT_FUNCTIONS: Final = {

@@ -333,7 +333,7 @@ HOST_FUNCTIONS: Final[dict[str, ComponentFunction | NoArgumentFunction]] = {
     "inputs": ComponentFunction(_read_stdin),
     "request": ComponentFunction(_read_framed_request, inline=True),
     "interrupts": ComponentFunction(_enable_interrupts),
-    "code": ComponentFunction(_module_bytecode),
+    "code": ComponentFunction(_module_bytecode, impersonal=True),
     "files": NoArgumentFunction(_file_usage_flags),
     "put-file": ComponentFunction(_put_file),
     "changed-files": ComponentFunction(_changed_files),
