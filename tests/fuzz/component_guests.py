@@ -37,10 +37,15 @@ from wetware.wasm.wasi2.signatures import RESOURCES, SIGNATURES
 PAGES = 32
 KINDS = [*sorted(RESOURCES), "udp-socket"]
 SLOTS_PER_KIND = 3
+DIRECTORY_SLOTS = [SLOTS - 12, SLOTS - 8, SLOTS - 4]
+"""The slots of the preopened directories. The other slots for descriptors hold what a guest has opened."""
 BYTES = {"bool": 1, "u8": 1, "u16": 2, "u32": 4, "s32": 4, "char": 4, "u64": 8, "s64": 8}
 STDIN, READ = ("wasi:cli/stdin", "get-stdin"), ("wasi:io/streams", "[method]input-stream.blocking-read")
 DROP = (THREADS_INTERFACE, "drop-handle")
-CONNECT = ("wasi:sockets/tcp", "[method]tcp-socket.start-connect")
+CONNECT, WAIT = ("wasi:sockets/tcp", "[method]tcp-socket.start-connect"), ("ww:guest/host", "wait")
+DIRECTORIES = ("wasi:filesystem/preopens", "get-directories")
+OPEN = ("wasi:filesystem/types", "[method]descriptor.open-at")
+LIKELY_PATHS = ["file", "new", "a", "b", "folder", "tmp/a", "tmp/b", "tmp"]
 ENDING = ("leave", "exit", "exit-with-code", "serve", "put-file", "unknown")
 """The functions that usually end a guest, and are therefore rarely called."""
 OTHER_TYPES = [
@@ -61,7 +66,7 @@ COMMANDS = [
     *("chmod 1ff", "chmod 0", "created 180", "umask 3f", "flock 1", "flock 2", "lock 1 0 0", "test 0 0 1"),
     *("lock 0 7fffffffffffffff 7fffffffffffffff", "blocking 0", "access", "number", "describe", "zone 0 UTC"),
     *("zone ffffffffffffffff CET-1CEST,M3.5.0,M10.5.0/3", "zone 8000000000000000 Asia/Tokyo", "pipe", "pipe"),
-    *("write-end", "write-end", "lost", "unknown"),
+    *("pipe", "pipe", "write-end", "write-end", "write-end", "write-end", "lost", "unknown"),
 ]
 FIXED_ADDRESSES = {4: [(127, 0, 0, 1), (127, 0, 0, 1), (0, 0, 0, 0)], 8: [(0,) * 7 + (1,), (0,) * 8]}
 """The only IP addresses that a guest names, so that even a broken check sends nothing off this machine."""
@@ -204,7 +209,7 @@ class ComponentGuest:
             for interface, functions in SIGNATURES.items()
             if self.numbered or interface != THREADS_INTERFACE
             for name, signature in functions.items()
-            if (interface, name) in (STDIN, READ, DROP)
+            if (interface, name) in (STDIN, READ, DROP, WAIT)
             or any(handles_in(signature.result))
             or rng.random() < share
         }
@@ -227,7 +232,7 @@ class ComponentGuest:
             )
         if rng.random() < 0.1:
             key = rng.choice(
-                sorted(self.functions.keys() - {STDIN, READ, DROP, ("wasi:io/streams", "unknown")})
+                sorted(self.functions.keys() - {STDIN, READ, DROP, WAIT, ("wasi:io/streams", "unknown")})
             )
             parameters, result, _ = right = self.functions[key]
             index = rng.randrange(len(parameters) + 2)
@@ -328,6 +333,8 @@ class ComponentGuest:
         }
         if self.numbered and rng.random() < 0.5:
             interfaces.add(THREADS_INTERFACE)
+        if "wasi:filesystem/types" in interfaces or rng.random() < 0.3:
+            interfaces.add("wasi:io/poll")
         favourites = [key for key in keys if key[0] in interfaces]
         favourites = rng.sample(favourites, min(len(favourites), rng.choice([10, 30, 200])))
         self._entries, self._made = [], Counter()
@@ -362,13 +369,24 @@ class ComponentGuest:
         for kind in self.functions[key].parameters:
             handle = kind.parts[0] if kind.kind == "list" else kind
             resource = handle.names[0] if handle.kind == "borrow" else None
-            if depth and self.makers.get(resource) and rng.random() < 0.6 ** self._made[resource]:
+            if resource == "descriptor" and not self._made["directory"]:
+                self._made["directory"] += 1
+                self._call(rng, script, DIRECTORIES, 0, port)
+            if (
+                depth
+                and key != OPEN
+                and self.makers.get(resource)
+                and rng.random() < 0.6 ** self._made[resource]
+            ):
                 self._made[resource] += 1
-                maker = rng.choice(self.makers[resource])
-                steps = [CONNECT, maker] if maker[1].endswith("finish-connect") else [maker]
-                for step in filter(self.functions.__contains__, steps):
-                    self._provide(rng, script, step, port, depth - 1)
-                    self._call(rng, script, step, 0, port)
+                maker = OPEN if resource == "descriptor" else rng.choice(self.makers[resource])
+                if maker[1].endswith("finish-connect") and CONNECT in self.functions:
+                    self._provide(rng, script, CONNECT, port, depth - 1)
+                    self._call(rng, script, CONNECT, 0, port)
+                    script.add(self.operations[WAIT], 0, 1, 30_000_000)
+                else:
+                    self._provide(rng, script, maker, port, depth - 1)
+                self._call(rng, script, maker, 0, port)
 
     def _drop(self, rng, script, wildness):
         kind = rng.choice(KINDS)
@@ -385,14 +403,18 @@ class ComponentGuest:
         if script.is_full or ((key == DROP or key[1] in ENDING) and rng.random() < 0.9):
             return
         signature, needed = self.functions[key], []
-        arguments = Arguments(rng, script, wildness, port, needed)
+        arguments = Arguments(rng, script, wildness, port, needed, at_path="-at" in key[1])
         operands = [each for kind in signature.parameters for each in arguments.flat(kind)]
+
+        if key[1] == "call-object" and key[1] != self.wrong and rng.random() < 0.8:
+            operands[1:3] = script.put(b"echo"), 4
 
         def emit():
             script.add(self.operations[key], *operands, edge(rng, 32) if rng.random() < wildness else RESULT)
             if key[1] != self.wrong:
-                for resource, address, conditions in self.handles[key]:
+                for index, (resource, address, conditions) in enumerate(self.handles[key]):
                     slot = slot_of(rng, resource) if rng.random() < 0.4 else first_slot(resource)
+                    slot = DIRECTORY_SLOTS[index] if key == DIRECTORIES else slot
                     script.only_if(conditions, partial(script.add, COPY, slot, address, 4))
 
         script.only_if([(slot, -1, False) for slot in needed[:4]], emit)
@@ -405,8 +427,9 @@ def first_slot(resource):
 class Arguments:
     """Chooses the arguments of one call. `needed` collects the slots that must hold a handle."""
 
-    def __init__(self, rng, script, wildness, port, needed):
+    def __init__(self, rng, script, wildness, port, needed, *, at_path):
         self.rng, self.script, self.wildness, self.port, self.needed = rng, script, wildness, port, needed
+        self.at_path = at_path
 
     def _is_wild(self):
         return self.rng.random() < self.wildness
@@ -417,9 +440,11 @@ class Arguments:
             case "own" | "borrow":
                 if self._is_wild():
                     return [rng.choice([edge(rng, 32), Slot(slot_of(rng, rng.choice(KINDS)))])]
-                self.needed.append(
-                    slot_of(rng, kind.names[0]) if rng.random() < 0.4 else first_slot(kind.names[0])
-                )
+                resource = kind.names[0]
+                if resource == "descriptor" and rng.random() < (0.75 if self.at_path else 0.15):
+                    self.needed.append(rng.choice([DIRECTORY_SLOTS[0], *DIRECTORY_SLOTS]))
+                else:
+                    self.needed.append(slot_of(rng, resource) if rng.random() < 0.3 else first_slot(resource))
                 return [Slot(self.needed[-1])]
             case "string" | "list":
                 return [edge(rng, 32), edge(rng, 32)] if self._is_wild() else self._sequence(kind)
@@ -442,7 +467,8 @@ class Arguments:
             case "enum":
                 return [rng.randrange(len(kind.names) + self._is_wild())]
             case "flags":
-                return [rng.choice([0, 1, 1, 3, rng.randrange(1 << len(kind.names))])]
+                usual = 3 if "write" in kind.names else 1  # read and write; create; follow links
+                return [rng.choice([0, 1, usual, usual, usual, rng.randrange(1 << len(kind.names))])]
         if kind.limit and not kind.shortens and rng.random() < 0.95:
             return [rng.choice([0, 1, 100, kind.limit])]
         return [rng.choice([0, 1, 100, 1000, edge(rng, 8 * BYTES.get(kind.kind, 4))])]
@@ -473,10 +499,10 @@ class Arguments:
             ).encode()
         elif kind.limit == SIGNATURES["ww:guest/host"]["code"].parameters[0].limit and rng.random() < 0.25:
             content = (
-                rng.choice(["", "", "file/", "tmp/a/"]) + COMMAND_PREFIX + rng.choice(COMMANDS)
+                rng.choice(["", "", "", "", "file/", "tmp/a/"]) + COMMAND_PREFIX + rng.choice(COMMANDS)
             ).encode()
         else:
-            content = rng.choice([*PATHS, "localhost", "echo", "echo"]).encode()
+            content = rng.choice(rng.choice([LIKELY_PATHS, [*PATHS, "localhost"]])).encode()
         return [script.put(content), len(content)]
 
 

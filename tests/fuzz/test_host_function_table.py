@@ -120,6 +120,12 @@ async def test_component_with_a_wrong_import_is_refused_and_an_unknown_function_
     assert await process.monitor() == Exited(0)
 
 
+@pytest.mark.parametrize("kind", ["(future)", "(stream u8)", "error-context"])
+async def test_types_on_which_the_c_api_would_panic_are_refused(node, kind):
+    with pytest.raises(NotRunnableError):
+        await node.load(importing(FILES, "newer-function", types.Signature((types.ValueType(kind),))))
+
+
 async def test_component_with_too_many_imports_is_refused(node):
     imports = " ".join(f'(import "wasi:io/poll@0.2.{n}" (instance))' for n in range(MAX_IMPORTED_ITEMS + 1))
     text = f'(component {imports} (instance $cli) (export "wasi:cli/run@0.2.0" (instance $cli)))'
@@ -273,6 +279,16 @@ async def test_programs_own_export_is_never_used_as_the_hosts_output_buffer(node
     process = await node.spawn(text.encode(), stdout="capture")
     assert await process.monitor() == Exited(0)
     assert await process.stdout.read() == b"a\n" * 10 + b"b\n" * 10
+
+
+async def test_program_can_print_before_its_instance_exists(node):
+    """With its own `ww:start`, a module's start function is not deferred, and runs during instantiation."""
+    text = PRINTS_AND_GROWS.format(
+        index="i32", pages=1, export='(export "ww:start" (global 0)) (start $print)'
+    )
+    process = await node.spawn(text.encode(), stdout="capture")
+    assert await process.monitor() == Exited(0)
+    assert await process.stdout.read() == b"a\n" * 20 + b"b\n" * 10
 
 
 @pytest.mark.parametrize("isolation", ["shared", "process"])
