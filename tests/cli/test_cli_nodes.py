@@ -24,10 +24,11 @@ from wetware.cli.nodes import (
     parse_target,
     short_names,
 )
-from wetware.cli.ps import ProcessListing, in_tree_order
+from wetware.cli.processes import compute_cpu_usage, in_tree_order
+from wetware.cli.ps import ProcessListing
 from wetware.cli.render import show
 from wetware.cli.streams import MAX_LINE_BYTES, Destination
-from wetware.cli.top import CpuSample, compute_cpu_usage, process_subtree
+from wetware.cli.top import CpuSample, process_subtree
 from wetware.errors import LocalError
 from wetware.process.reasons import Exited, Killed, NodeLost
 from wetware.spawn.process_info import ProcessInfo

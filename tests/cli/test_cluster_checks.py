@@ -12,7 +12,7 @@ from wetware.capnp.wire.framing import frame
 from wetware.cli.cluster_checks import CLUSTER_CHECKS, ClusterCheckRunner
 from wetware.cli.fleet import Fleet
 from wetware.cli.health import ClusterHealth
-from wetware.cli.kv_members import Status
+from wetware.cli.kv_status import Status
 from wetware.cli.ls import Nodes
 from wetware.cli.nodes import NodeRow
 from wetware.errors import LocalError

@@ -14,7 +14,8 @@ from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.command_error import CommandError
 from wetware.cli.connection_options import client_options, cluster_connection
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.results import AbbreviatedCell, Block, Fields, Table, Text, pluralize
+from wetware.cli.plurals import pluralize
+from wetware.cli.results import AbbreviatedCell, Block, Fields, Table, Text
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
@@ -135,7 +136,7 @@ def ls(*, on: str | None, **options: Any) -> Report:
     Processes and blobs are counted on that node only. Store usage, jobs and secrets are counted across the
     whole cluster.
     """
-    from wetware.cli.fleet import fleet
+    from wetware.cli.fleet_connection import fleet
 
     async def query() -> list[dict[str, Any]]:
         if on is None:  # which works without the grants `view` and `exec`
@@ -173,7 +174,7 @@ def purge(*, who: str, yes: bool, **options: Any) -> Report:
     This deletes its jobs, services, functions, secrets, blobs, saved sessions, capability names and tenant
     keys, and cannot be undone. Deny the account in the policy first, or it can add more.
     """
-    from wetware.cli.fleet import fleet
+    from wetware.cli.fleet_connection import fleet
 
     async def find() -> str:
         from wetware.cluster.keys.identity import PeerId

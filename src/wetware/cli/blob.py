@@ -20,9 +20,10 @@ from wetware.cli.command_error import CommandError
 from wetware.cli.completing import complete_node
 from wetware.cli.connection_options import client_options
 from wetware.cli.exit_codes import ExitCode
+from wetware.cli.plurals import pluralize
 from wetware.cli.progress import Progress
 from wetware.cli.removal import Removal
-from wetware.cli.results import Block, SilentResult, Table, Text, pluralize
+from wetware.cli.results import Block, SilentResult, Table, Text
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Mapping, Sequence
@@ -89,7 +90,7 @@ async def _blob_stores(
     nodes: Sequence[str], everywhere: bool, options: dict[str, Any]
 ) -> AsyncIterator[list[tuple[str, Blobs]]]:
     """Yield the short name and blob store of each selected node, starting with the connected node."""
-    from wetware.cli.fleet import fleet
+    from wetware.cli.fleet_connection import fleet
 
     async with fleet(**options) as cluster:
         rows = cluster.select_nodes(nodes, []) if nodes or everywhere else [cluster.here]
@@ -224,7 +225,7 @@ def pin(*, blob: str, nodes: tuple[str, ...], everywhere: bool, name: str, **opt
     """Pin BLOB on nodes until it is removed. Nodes that lack it fetch it from other nodes."""
 
     async def store_blob() -> StoredBlob:
-        from wetware.cli.fleet import fleet
+        from wetware.cli.fleet_connection import fleet
 
         async with fleet(**options) as cluster:
             _, here = await _open_blob_store(cluster, cluster.here)

@@ -49,7 +49,7 @@ on_option = click.option(
 @contextlib.asynccontextmanager
 async def _store(on: str | None, options: dict[str, Any]) -> AsyncIterator[Store]:
     """Yield the capability store of the node named `on`, or of the connected node if `on` is None."""
-    from wetware.cli.fleet import fleet
+    from wetware.cli.fleet_connection import fleet
     from wetware.services.capstore.store import store_of
 
     if on is None:

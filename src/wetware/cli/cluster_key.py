@@ -13,7 +13,8 @@ from wetware.cli.app import json_option
 from wetware.cli.command_error import CommandError
 from wetware.cli.connection_options import client_options, cluster_connection, cluster_key_option
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.results import Block, Text, pluralize
+from wetware.cli.plurals import pluralize
+from wetware.cli.results import Block, Text
 from wetware.errors import WetwareError
 
 if TYPE_CHECKING:

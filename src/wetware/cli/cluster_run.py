@@ -26,11 +26,10 @@ from wetware.cli.attach import drain, forward_stdin, kill, print_site_address, s
 from wetware.cli.cluster_run_results import DetachedProcesses, ExitedProcesses
 from wetware.cli.command_error import CommandError
 from wetware.cli.completing import complete_node
-from wetware.cli.connection_options import client_options
+from wetware.cli.connection_options import client_options, where_option
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.interrupts import SIGNALS, Interrupts, interruptible
 from wetware.cli.node_selection import choose_nodes
-from wetware.cli.nodes import where_option
 from wetware.cli.options import (
     GRANT_TYPE,
     PROGRAM_TYPE,
@@ -234,7 +233,7 @@ async def _run(
     where: tuple[str, ...],
     interrupts: Interrupts,
 ) -> ExitedProcesses | DetachedProcesses:
-    from wetware.cli.fleet import fleet
+    from wetware.cli.fleet_connection import fleet
     from wetware.cli.program_by_cid import find_cache_with_program
     from wetware.wasm.loading.cid import Cid
 

@@ -1,11 +1,29 @@
-"""The exception that ends a command without a result."""
+"""The exception that ends a command without a result, and the exit codes that it can carry."""
 
 from __future__ import annotations
 
-from wetware.cli.exit_codes import ExitCode
+from enum import IntEnum
+
 from wetware.errors import WetwareError
 
-__all__ = ["CommandError"]
+__all__ = ["CommandError", "ExitCode"]
+
+
+class ExitCode(IntEnum):
+    """The exit codes that `ww` itself produces."""
+
+    OK = 0
+    FAILED = 1
+    USAGE = 2
+    DEADLINE = 124
+    LIMIT = 125
+    NOT_RUNNABLE = 126
+    NOT_FOUND = 127
+    HANGUP = 129
+    INTERRUPTED = 130
+    TRAPPED = 134
+    KILLED = 137
+    TERMINATED = 143
 
 
 class CommandError(WetwareError):

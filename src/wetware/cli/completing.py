@@ -45,7 +45,7 @@ def node_completions(rows: list[NodeRow], prefix: str) -> list[CompletionItem]:
 
 
 def _query_cluster(ctx: click.Context, *, processes: bool) -> tuple[list[NodeRow], list[tuple[str, str]]]:
-    from wetware.cli.fleet import fleet
+    from wetware.cli.fleet_connection import fleet
 
     options = {name: ctx.params.get(name) for name in ("peers", "cluster_key")}
     options["peers"] = options["peers"] or ()

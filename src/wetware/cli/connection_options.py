@@ -24,6 +24,7 @@ __all__ = [
     "cluster_key_option",
     "find_cluster_key_file",
     "ns_option",
+    "where_option",
 ]
 
 F = TypeVar("F", bound="Callable[..., Any]")
@@ -86,6 +87,17 @@ def client_options(command: F) -> F:
     for option in (_timeout_option, cluster_key_option, ns_option, _peer_option):
         command = option(command)
     return command
+
+
+def where_option(command: Callable[..., Any]) -> Callable[..., Any]:
+    """Add the `--where` option to a command."""
+    return click.option(
+        "--where",
+        multiple=True,
+        metavar="KEY=VALUE",
+        help="Only nodes whose peer, host, server or meta key has this value; VALUE* matches a prefix. "
+        "Repeatable.",
+    )(command)
 
 
 def find_cluster_key_file(given: Path | None) -> Path | None:

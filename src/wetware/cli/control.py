@@ -92,7 +92,7 @@ def _apply_to_targets(
     action: Callable[[Fleet, Target], Awaitable[str]],
 ) -> ControlResult:
     from wetware.cli.app import as_command_error
-    from wetware.cli.fleet import fleet
+    from wetware.cli.fleet_connection import fleet
     from wetware.cli.render import error
 
     async def run_operation() -> ControlResult:
@@ -222,7 +222,7 @@ def wait(*, targets: tuple[Target, ...], **options: Any) -> WaitResult:
     --timeout limits only the time to reach them. The exit code is the first non-zero exit code among the
     processes, or 0.
     """
-    from wetware.cli.fleet import fleet
+    from wetware.cli.fleet_connection import fleet
 
     async def watch() -> WaitResult:
         async with fleet(**options) as cluster:

@@ -6,26 +6,9 @@ distinguish a guest's own 124 from a deadline, read the summary (`ww run --json`
 
 from __future__ import annotations
 
-from enum import IntEnum
+from wetware.cli.command_error import ExitCode
 
 __all__ = ["MEANINGS", "ExitCode", "markdown_table"]
-
-
-class ExitCode(IntEnum):
-    """The exit codes that `ww` itself produces."""
-
-    OK = 0
-    FAILED = 1
-    USAGE = 2
-    DEADLINE = 124
-    LIMIT = 125
-    NOT_RUNNABLE = 126
-    NOT_FOUND = 127
-    HANGUP = 129
-    INTERRUPTED = 130
-    TRAPPED = 134
-    KILLED = 137
-    TERMINATED = 143
 
 
 MEANINGS: dict[ExitCode, str] = {

@@ -14,14 +14,11 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
-import contextlib
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
-from wetware.cli.command_error import CommandError
-from wetware.cli.connection_options import cluster_connection
-from wetware.cli.exit_codes import ExitCode
+from wetware.cli.command_error import CommandError, ExitCode
 from wetware.cli.nodes import (
     NodeRow,
     NoNodeError,
@@ -36,14 +33,14 @@ from wetware.cluster.keys.identity import PeerId
 from wetware.errors import BrokenError, WetwareError
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
+    from collections.abc import Awaitable, Callable, Iterable
 
     from wetware.capnp.rpc.vat import Connection
     from wetware.client.remote import RemoteNode, RemoteProcess
     from wetware.cluster_client import ClusterClient
     from wetware.spawn.process_info import ProcessInfo
 
-__all__ = ["Fleet", "UnreachableNode", "fleet"]
+__all__ = ["Fleet", "UnreachableNode"]
 
 T = TypeVar("T")
 
@@ -239,18 +236,3 @@ class Fleet:
                 ) from None
 
         return await self.client.repeat(partial(self._query_node, row, find))
-
-
-@contextlib.asynccontextmanager
-async def fleet(*, timeout: float, **options: Any) -> AsyncIterator[Fleet]:  # noqa: ASYNC109 - an option of the command line
-    """Connect to the cluster that the command-line options select."""
-    async with cluster_connection(timeout=timeout, reconnect=True, **options) as client:
-        try:
-            async with asyncio.timeout(timeout):
-                rows = [NodeRow.of(record) for record in await client.nodes()]
-        except TimeoutError:
-            raise BrokenError(
-                f"connected to {client.node} at {client.address}, but it did not list the nodes within "
-                f"{timeout:g} s"
-            ) from None
-        yield Fleet(client, rows, timeout)

@@ -11,7 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from wetware.capnp.rpc.exceptions import UnimplementedError
-from wetware.cli.kv_members import read_status
+from wetware.cli.kv_status import read_status
 from wetware.cli.nodes import PEER_ID_PREFIX
 from wetware.errors import BrokenError, LocalError, WetwareError
 from wetware.schema.accounts_capnp import Accounts
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from wetware.cli.fleet import Fleet
-    from wetware.cli.kv_members import Status
+    from wetware.cli.kv_status import Status
     from wetware.client.remote import RemoteNode
     from wetware.schema.accounts_capnp import Monitor
 

@@ -19,10 +19,11 @@ from wetware.cli.connection_options import client_options, cluster_connection
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.job_items import FORMATS, read_items
 from wetware.cli.options import DURATION_TYPE
+from wetware.cli.plurals import pluralize
 from wetware.cli.ps import format_timestamp
 from wetware.cli.removal import Removal
 from wetware.cli.render import note
-from wetware.cli.results import Block, Fields, SilentResult, Table, Text, pluralize
+from wetware.cli.results import Block, Fields, SilentResult, Table, Text
 from wetware.cli.work import describe_why_waiting, queue_argument
 from wetware.cli.work_options import (
     file_option,

@@ -13,25 +13,20 @@ from wetware.cli.app import json_option
 from wetware.cli.command_error import CommandError
 from wetware.cli.connection_options import client_options, cluster_connection
 from wetware.cli.exit_codes import ExitCode
+from wetware.cli.kv_status import Status, read_status
 from wetware.cli.results import Block, SilentResult, Table, Text
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from wetware.kv import Store
 
-__all__ = ["Status", "read_status", "remove", "status"]
-
-_MEMBER_FIELDS = ("peer", "name", "role", "reachable", "lag", "revision", "keys", "bytes")
+__all__ = ["StatusResult", "remove", "status"]
 
 
 @dataclass(frozen=True, slots=True)
-class Status:
-    """The result of `ww kv status`: the store's id, one row per node or missing member, and any problems."""
+class StatusResult(Status):
+    """The result of `ww kv status`."""
 
-    store: str
-    nodes: Sequence[dict[str, Any]]
-    problems: Sequence[str]
     output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
@@ -70,22 +65,10 @@ def _table_cells(row: dict[str, Any]) -> tuple[str, ...]:
     )
 
 
-async def read_status(store: Store) -> Status:
-    """Request the status of a store."""
-    answer = await store.capability.status()
-    nodes = [
-        {name: getattr(node, name) for name in _MEMBER_FIELDS}
-        | {"member": f"{node.member:x}" if node.member else ""}
-        for node in answer.nodes
-    ]
-    local = [f"{node.name or node.peer}: {problem}" for node in answer.nodes for problem in node.problems]
-    return Status(answer.store, nodes, [*answer.problems, *local])
-
-
 @click.command(short_help="Show the members of the store.", epilog="Example: ww kv status --json")
 @client_options
 @json_option
-def status(**options: Any) -> Status:
+def status(**options: Any) -> StatusResult:
     """Show each replica's role, size and lag (in log entries), and any old replicas that were set aside."""
     from wetware.kv import store_of
 
@@ -93,7 +76,8 @@ def status(**options: Any) -> Status:
         async with cluster_connection(**options) as client:
             return await read_status(store_of(client.session))
 
-    return asyncio.run(request())
+    found = asyncio.run(request())
+    return StatusResult(found.store, found.nodes, found.problems)
 
 
 def _find_member_id(name: str, nodes: Sequence[dict[str, Any]]) -> int:

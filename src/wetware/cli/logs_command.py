@@ -57,7 +57,7 @@ def logs(
         show_file(find_log(target), follow=follow, raw=raw_output)
         return LogsResult()
     meant: Target = TARGET_TYPE.convert(target, None, ctx)
-    from wetware.cli.fleet import fleet
+    from wetware.cli.fleet_connection import fleet
 
     async def show() -> LogsResult:
         async with fleet(**options) as cluster:

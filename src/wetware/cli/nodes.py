@@ -13,17 +13,16 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from itertools import pairwise
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import click
 
-from wetware.cli.command_error import CommandError
-from wetware.cli.exit_codes import ExitCode
+from wetware.cli.command_error import CommandError, ExitCode
 from wetware.client.core.placement import Candidate, Condition
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
+    from collections.abc import Iterable, Sequence
 
     from wetware.schema.cluster_capnp import View_Record
 
@@ -36,7 +35,6 @@ __all__ = [
     "parse_condition",
     "parse_target",
     "short_names",
-    "where_option",
 ]
 
 INTERNAL_META_PREFIX: Final = "ww."
@@ -142,17 +140,6 @@ def parse_condition(text: str) -> Condition:
 def matches_conditions(row: NodeRow, conditions: Iterable[Condition]) -> bool:
     """Return whether a node matches all conditions."""
     return all(condition.holds(row.placement_candidate) for condition in conditions)
-
-
-def where_option(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Add the `--where` option to a command."""
-    return click.option(
-        "--where",
-        multiple=True,
-        metavar="KEY=VALUE",
-        help="Only nodes whose peer, host, server or meta key has this value; VALUE* matches a prefix. "
-        "Repeatable.",
-    )(command)
 
 
 class Target(NamedTuple):

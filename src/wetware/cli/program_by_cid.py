@@ -71,7 +71,7 @@ async def fetch(cid: Cid) -> bytes:
     Raises:
         CommandError: no node was reached, or none has the program.
     """
-    from wetware.cli.fleet import fleet
+    from wetware.cli.fleet_connection import fleet
     from wetware.cluster.net.dialer import UnreachableError
     from wetware.host.program_fetch import Fetcher
 

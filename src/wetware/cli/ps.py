@@ -12,15 +12,15 @@ import click
 
 from wetware.cli.app import json_option
 from wetware.cli.completing import complete_node
-from wetware.cli.connection_options import client_options
+from wetware.cli.connection_options import client_options, where_option
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.nodes import where_option
 from wetware.cli.process_selection import PROCESS_KEYS, Filter, Template
+from wetware.cli.processes import in_tree_order
 from wetware.cli.results import AbbreviatedCell, Block, Table, Text
 from wetware.process.states import EXITED
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping, Sequence
+    from collections.abc import Callable, Mapping, Sequence
 
     from wetware.cli.fleet import UnreachableNode
     from wetware.cli.nodes import NodeRow
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from wetware.spawn.process_info import ProcessInfo
     from wetware.work.services import ServiceState
 
-__all__ = ["ProcessListing", "in_tree_order", "process_json", "ps"]
+__all__ = ["ProcessListing", "process_json", "ps"]
 
 SERVICES_TIMEOUT_SECONDS = 2.0
 """How long to wait for the key-value store to list the services."""
@@ -127,36 +127,6 @@ def process_json(row: NodeRow, info: ProcessInfo) -> dict[str, object]:
     }
 
 
-def in_tree_order(infos: Iterable[ProcessInfo]) -> list[tuple[str, ProcessInfo]]:
-    """Return one node's processes in tree order, each with the branch lines to draw before its pid.
-
-    A process whose parent is not in the list is shown as a root. This happens if the account is not allowed
-    to see the parent.
-    """
-    by_pid = {info.pid: info for info in infos}
-    children: dict[int, list[ProcessInfo]] = {}
-    roots = []
-    for info in by_pid.values():
-        if info.ppid in by_pid and info.ppid != info.pid:
-            children.setdefault(info.ppid, []).append(info)
-        else:
-            roots.append(info)
-    out: list[tuple[str, ProcessInfo]] = []
-    waiting = [("", "", info) for info in reversed(roots)]
-    while waiting:
-        lead, below, info = waiting.pop()
-        out.append((lead, info))
-        mine = children.pop(info.pid, [])
-        last = len(mine) - 1
-        waiting += [
-            (below + ("└─" if number == last else "├─"), below + ("  " if number == last else "│ "), child)
-            for number, child in reversed(list(enumerate(mine)))
-        ]
-    # A faulty node could report a cycle of parents, which has no root. Show those processes too.
-    out += [("", info) for left in children.values() for info in left]
-    return out
-
-
 @click.command(short_help="List the processes of the whole cluster.", epilog="Example: ww ps --tree")
 @click.option("--all", "-a", "ended", is_flag=True, help="Include detached processes that have exited.")
 @click.option(
@@ -234,7 +204,7 @@ def ps(
 async def _list_processes(
     ended: bool, on: tuple[str, ...], where: tuple[str, ...], options: dict[str, Any]
 ) -> ProcessListing:
-    from wetware.cli.fleet import fleet
+    from wetware.cli.fleet_connection import fleet
 
     async with fleet(**options) as cluster:
         rows = cluster.select_nodes(on, where)

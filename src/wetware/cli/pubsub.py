@@ -12,7 +12,8 @@ import click
 
 from wetware.cli.app import JSON_FLAG_KEY, json_option
 from wetware.cli.connection_options import client_options, cluster_connection
-from wetware.cli.results import SilentResult, pluralize
+from wetware.cli.plurals import pluralize
+from wetware.cli.results import SilentResult
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Sequence

@@ -9,7 +9,7 @@ from wetware.base.records import record
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-__all__ = ["AbbreviatedCell", "Block", "Fields", "Result", "SilentResult", "Table", "Text", "pluralize"]
+__all__ = ["AbbreviatedCell", "Block", "Fields", "Result", "SilentResult", "Table", "Text"]
 
 
 @record(frozen=True, slots=True)
@@ -77,11 +77,6 @@ class Result(Protocol):
 
     def to_json(self) -> dict[str, object]:
         """Return the result as a JSON object. Its keys are part of the public interface."""
-
-
-def pluralize(number: int, one: str, many: str) -> str:
-    """Format a number with a singular or plural noun: `1 node`, `3 nodes`."""
-    return f"{number} {one if number == 1 else many}"
 
 
 class SilentResult:

@@ -18,8 +18,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from wetware.cli.command_error import CommandError
-from wetware.cli.exit_codes import ExitCode
+from wetware.cli.command_error import CommandError, ExitCode
 from wetware.cli.toolchains import run_compiler
 
 if TYPE_CHECKING:

@@ -12,9 +12,9 @@ import click
 
 from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.command_error import CommandError
-from wetware.cli.connection_options import client_options, cluster_connection
+from wetware.cli.connection_options import client_options, cluster_connection, where_option
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.nodes import MIN_SHORT_NAME_LENGTH, PEER_ID_PREFIX, where_option
+from wetware.cli.nodes import MIN_SHORT_NAME_LENGTH, PEER_ID_PREFIX
 from wetware.cli.options import (
     PROGRAM_TYPE,
     limit_arguments_from_options,

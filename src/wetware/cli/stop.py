@@ -175,7 +175,7 @@ def _namespace_hint(entries: Collection[Entry]) -> str:
 
 def _list_cluster_nodes(ns: str) -> list[NodeRow]:
     """Return the cluster's nodes as seen by a local node, or an empty list if none responds."""
-    from wetware.cli.fleet import fleet
+    from wetware.cli.fleet_connection import fleet
 
     async def query() -> list[NodeRow]:
         options: dict[str, Any] = {"peers": (), "ns": ns, "cluster_key": None, "timeout": 5.0}

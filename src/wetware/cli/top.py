@@ -12,12 +12,13 @@ import click
 from wetware.base.units import format_size
 from wetware.cli.app import JSON_FLAG_KEY, json_option
 from wetware.cli.completing import complete_process
-from wetware.cli.connection_options import client_options
+from wetware.cli.connection_options import client_options, where_option
 from wetware.cli.control import TARGET_TYPE
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.nodes import where_option
 from wetware.cli.options import DURATION_TYPE
-from wetware.cli.results import Block, Table, Text, pluralize
+from wetware.cli.plurals import pluralize
+from wetware.cli.processes import Usage, compute_cpu_usage
+from wetware.cli.results import Block, Table, Text
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -26,19 +27,10 @@ if TYPE_CHECKING:
     from wetware.cli.nodes import NodeRow, Target
     from wetware.spawn.process_info import ProcessInfo
 
-__all__ = ["CpuSample", "Usage", "compute_cpu_usage", "process_subtree", "top"]
+__all__ = ["CpuSample", "process_subtree", "top"]
 
 MIN_INTERVAL_SECONDS = 0.1
 MAX_ROWS = 20
-
-
-@dataclass(frozen=True, slots=True)
-class Usage:
-    """A process and its CPU usage between two samples, where 1.0 is one full core."""
-
-    row: NodeRow
-    info: ProcessInfo
-    share: float
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,26 +93,6 @@ class CpuSample:
         }
 
 
-def compute_cpu_usage(
-    rows: Iterable[NodeRow],
-    before: Mapping[str, Sequence[ProcessInfo]],
-    after: Mapping[str, Sequence[ProcessInfo]],
-    seconds: float,
-) -> list[Usage]:
-    """Compute each process's CPU usage between two samples, busiest first.
-
-    A process that started after the first sample is counted from its start. Its creation time distinguishes
-    it from an earlier process with the same pid.
-    """
-    usages = []
-    for row in rows:
-        known = {(info.pid, info.created): info.cpu for info in before.get(row.peer, ())}
-        for info in after.get(row.peer, ()):
-            used = info.cpu - known.get((info.pid, info.created), 0.0)
-            usages.append(Usage(row, info, max(used, 0.0) / seconds))
-    return sorted(usages, key=lambda usage: (-usage.share, usage.row.peer, usage.info.pid))
-
-
 def process_subtree(infos: Iterable[ProcessInfo], pid: int) -> list[ProcessInfo]:
     """Return a process and all its descendants."""
     infos = list(infos)
@@ -163,7 +135,7 @@ def top(
 async def _watch(
     target: Target | None, interval: float, once: bool, where: tuple[str, ...], options: dict[str, Any]
 ) -> CpuSample:
-    from wetware.cli.fleet import fleet
+    from wetware.cli.fleet_connection import fleet
     from wetware.cli.render import show
 
     async with fleet(**options) as cluster:

@@ -6,9 +6,8 @@ import time
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.cli.nodes import parse_target
-from wetware.cli.ps import in_tree_order
-from wetware.cli.results import pluralize
-from wetware.cli.top import compute_cpu_usage
+from wetware.cli.plurals import pluralize
+from wetware.cli.processes import compute_cpu_usage, in_tree_order
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.core.blob_cid import BlobCid
 

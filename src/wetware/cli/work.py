@@ -17,10 +17,11 @@ from wetware.cli.command_error import CommandError
 from wetware.cli.connection_options import client_options, cluster_connection
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.function_table import FunctionTable, PartialOutput
+from wetware.cli.plurals import pluralize
 from wetware.cli.ps import format_timestamp
 from wetware.cli.removal import Removal
 from wetware.cli.render import note
-from wetware.cli.results import Block, Table, Text, pluralize
+from wetware.cli.results import Block, Table, Text
 from wetware.work.core.functions import FUNCTIONS_QUEUE
 from wetware.work.core.timetable import SCHEDULE_PREFIX
 

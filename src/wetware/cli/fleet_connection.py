@@ -1,0 +1,32 @@
+"""Connects a command to all nodes of a cluster."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from typing import TYPE_CHECKING, Any
+
+from wetware.cli.connection_options import cluster_connection
+from wetware.cli.fleet import Fleet
+from wetware.cli.nodes import NodeRow
+from wetware.errors import BrokenError
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator
+
+__all__ = ["fleet"]
+
+
+@contextlib.asynccontextmanager
+async def fleet(*, timeout: float, **options: Any) -> AsyncIterator[Fleet]:  # noqa: ASYNC109 - an option of the command line
+    """Connect to the cluster that the command-line options select."""
+    async with cluster_connection(timeout=timeout, reconnect=True, **options) as client:
+        try:
+            async with asyncio.timeout(timeout):
+                rows = [NodeRow.of(record) for record in await client.nodes()]
+        except TimeoutError:
+            raise BrokenError(
+                f"connected to {client.node} at {client.address}, but it did not list the nodes within "
+                f"{timeout:g} s"
+            ) from None
+        yield Fleet(client, rows, timeout)
