@@ -4,8 +4,8 @@ import pytest
 from cluster_of_nodes import until
 from tenant_cluster import SLEEPER, TENANT, tenant_cluster
 
+from wetware.admin.command_error import CommandError
 from wetware.capnp.rpc.vat import local
-from wetware.cli.command_error import CommandError
 from wetware.cli.policy_file import PolicyFile
 from wetware.errors import LimitError, RemoteError, WetwareError
 from wetware.host.executor_capability import ExecutorFacade

@@ -15,9 +15,9 @@ import pytest
 from ww_process import START, environment
 
 from wetware import __version__
+from wetware.admin.command_error import CommandError
 from wetware.cli import app as app_module
 from wetware.cli.app import COMMANDS, run_command_line
-from wetware.cli.command_error import CommandError
 from wetware.cli.exit_codes import MEANINGS, ExitCode, markdown_table
 from wetware.errors import InternalError, LocalError
 

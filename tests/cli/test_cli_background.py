@@ -16,9 +16,9 @@ from types import SimpleNamespace
 import pytest
 from node_fleet import WAIT_SECONDS, until
 
+from wetware.admin.command_error import CommandError
 from wetware.cli import node_logs
 from wetware.cli.app import run_command_line
-from wetware.cli.command_error import CommandError
 from wetware.cli.node_logs import NodeLog, find_log
 from wetware.cli.start import start
 from wetware.cluster.keys.key_file import ephemeral_key

@@ -7,11 +7,11 @@ import pytest
 from tiny_wheels import make_wheel
 
 from guests import build as guests
+from wetware.admin.command_error import CommandError
 from wetware.base import compilers
-from wetware.cli import toolchains
 from wetware.cli.build import find_source
-from wetware.cli.command_error import CommandError
-from wetware.cli.toolchains import compile_c, compile_go
+from wetware.toolchains import compilers as toolchains
+from wetware.toolchains.compilers import compile_c, compile_go
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.python.bundle import bundle, unbundle
 

@@ -82,8 +82,8 @@ def test_clock_set_in_the_past_is_reported(monkeypatch):
 
 
 def test_ww_doctor_exits_with_0_even_if_compilers_are_missing(monkeypatch):
-    monkeypatch.setattr("wetware.cli.toolchains.find_go", lambda: None)
-    monkeypatch.setattr("wetware.cli.toolchains.find_zig", list)
+    monkeypatch.setattr("wetware.toolchains.compilers.find_go", lambda: None)
+    monkeypatch.setattr("wetware.toolchains.compilers.find_zig", list)
     found = [run_check("Go"), run_check("C and Zig")]
     assert [each.state for each in found] == ["missing", "missing"]
     assert all(each.todo for each in found)

@@ -7,7 +7,7 @@ import pytest
 from guests_fixtures import PYTHON_GUESTS
 from node_fleet import WAIT_SECONDS
 
-from wetware.cli.job_items import read_items
+from wetware.cli.work.job_items import read_items
 from wetware.errors import LocalError
 
 pytestmark = PYTHON_GUESTS

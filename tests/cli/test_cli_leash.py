@@ -5,7 +5,7 @@ import pytest
 from web_server import WebServer
 
 from wetware import Http
-from wetware.cli.command_error import CommandError
+from wetware.admin.command_error import CommandError
 from wetware.cli.leash_file import apply_leash_file
 from wetware.errors import LocalError, WetwareError
 

@@ -8,8 +8,8 @@ import sys
 
 import pytest
 
+from wetware.admin.command_error import CommandError
 from wetware.cli import new as new_module
-from wetware.cli.command_error import CommandError
 from wetware.cli.new import go_sdk_directory, project_files, project_name
 
 LANGUAGES = ["python", "go", "c"]

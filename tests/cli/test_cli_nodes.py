@@ -8,14 +8,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from wetware.cli.cluster_run_results import DetachedProcesses, ExitedProcesses
-from wetware.cli.command_error import CommandError
-from wetware.cli.completing import node_completions
-from wetware.cli.control import ControlResult, WaitResult
-from wetware.cli.exit_codes import ExitCode
-from wetware.cli.fleet import UnreachableNode
-from wetware.cli.ls import Nodes
-from wetware.cli.nodes import (
+from wetware.admin.command_error import CommandError
+from wetware.admin.fleet import UnreachableNode
+from wetware.admin.nodes import (
     NodeRow,
     Target,
     find_node,
@@ -24,7 +19,12 @@ from wetware.cli.nodes import (
     parse_target,
     short_names,
 )
-from wetware.cli.processes import compute_cpu_usage, in_tree_order
+from wetware.admin.processes import compute_cpu_usage, in_tree_order
+from wetware.cli.cluster.run_results import DetachedProcesses, ExitedProcesses
+from wetware.cli.completing import node_completions
+from wetware.cli.control import ControlResult, WaitResult
+from wetware.cli.exit_codes import ExitCode
+from wetware.cli.ls import Nodes
 from wetware.cli.ps import ProcessListing
 from wetware.cli.render import show
 from wetware.cli.streams import MAX_LINE_BYTES, Destination

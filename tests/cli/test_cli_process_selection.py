@@ -6,7 +6,7 @@ import click
 import pytest
 from node_fleet import HELLO, SLEEP, until
 
-from wetware.cli.nodes import NodeRow
+from wetware.admin.nodes import NodeRow
 from wetware.cli.process_selection import PROCESS_KEYS, Filter, Template
 from wetware.cli.ps import process_json
 from wetware.cli.render import escape_controls

@@ -8,10 +8,10 @@ import sys
 import pytest
 from ww_process import SRC
 
-from wetware.cli import rust_toolchain
+from wetware.admin.command_error import CommandError
 from wetware.cli.build import find_source
-from wetware.cli.command_error import CommandError
-from wetware.cli.rust_toolchain import compile_rust, find_rust, rust_install_hint
+from wetware.toolchains import rust as rust_toolchain
+from wetware.toolchains.rust import compile_rust, find_rust, rust_install_hint
 
 
 @pytest.fixture

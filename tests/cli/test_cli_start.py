@@ -13,8 +13,8 @@ import pytest
 from node_fleet import HELLO
 from ww_process import START, environment
 
+from wetware.admin.nodes import NodeRow, matches_conditions, parse_condition
 from wetware.base.secret_files import write_private
-from wetware.cli.nodes import NodeRow, matches_conditions, parse_condition
 
 CAP = 60
 

@@ -11,17 +11,17 @@ from http_client import Client, get
 from node_fleet import SPIN
 
 from wetware import Cluster, Node, connect, leash
+from wetware.admin.fleet import Fleet
+from wetware.admin.http_server import HttpServer
+from wetware.admin.nodes import NodeRow
 from wetware.base import plain_data
 from wetware.capnp.client import hook_of
 from wetware.cli.approve import cluster_approval_source
-from wetware.cli.fleet import Fleet
-from wetware.cli.http_server import HttpServer
-from wetware.cli.nodes import NodeRow
 from wetware.cli.ui import WebUi
-from wetware.cli.ui_programs import ProgramViews
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.addresses import Address
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.dashboard.programs import ProgramViews
 from wetware.leashes.approvals.control_sockets import ControlConnections
 from wetware.process.reasons import Exited
 from wetware.schema.host_object_capnp import HostObject

@@ -8,13 +8,13 @@ import pytest
 from tenant_cluster import tenant_cluster
 
 from wetware import RemoteNode
+from wetware.admin.fleet import Fleet
+from wetware.admin.health import ClusterHealth
+from wetware.admin.kv_status import Status
+from wetware.admin.nodes import NodeRow
 from wetware.capnp.wire.framing import frame
-from wetware.cli.cluster_checks import CLUSTER_CHECKS, ClusterCheckRunner
-from wetware.cli.fleet import Fleet
-from wetware.cli.health import ClusterHealth
-from wetware.cli.kv_status import Status
+from wetware.cli.cluster.checks import CLUSTER_CHECKS, ClusterCheckRunner
 from wetware.cli.ls import Nodes
-from wetware.cli.nodes import NodeRow
 from wetware.errors import LocalError
 from wetware.kv.metrics import store_metrics
 from wetware.schema.core_capnp import Session

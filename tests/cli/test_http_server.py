@@ -5,8 +5,8 @@ import asyncio
 import pytest
 
 from wetware import Cluster, Node
-from wetware.cli import http_server
-from wetware.cli.http_server import HttpServer, Response
+from wetware.admin import http_server
+from wetware.admin.http_server import HttpServer, Response
 from wetware.cli.metrics import metrics_server
 from wetware.cluster.net.addresses import Address
 from wetware.cluster.net.runtime_directory import RuntimeDirectory

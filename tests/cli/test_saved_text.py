@@ -6,8 +6,8 @@ import re
 
 import pytest
 
+from wetware.admin.command_error import CommandError
 from wetware.base.text import BomDecoder, NotTextError, decode_text, normalize_pem, numbered_lines, strip_bom
-from wetware.cli.command_error import CommandError
 from wetware.cli.options import read_environment_file
 from wetware.cli.policy_file import PolicyFile
 from wetware.cluster.keys.cluster_key import ClusterKey

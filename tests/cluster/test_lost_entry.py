@@ -3,8 +3,8 @@
 import pytest
 from node_fleet import HELLO, SLEEP, finish, until
 
-from wetware.cli.cluster_run_results import ExitedProcesses
-from wetware.cli.nodes import NodeRow
+from wetware.admin.nodes import NodeRow
+from wetware.cli.cluster.run_results import ExitedProcesses
 from wetware.process.reasons import NodeLost
 
 

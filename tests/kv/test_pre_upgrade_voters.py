@@ -6,7 +6,7 @@ import pytest
 from store_nodes import Nodes
 from store_world import Host, simulated
 
-from wetware.cli.kv_status import read_status
+from wetware.admin.kv_status import read_status
 from wetware.cluster.core.policy import Grant, Policy
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.kv.core.group import ReplicaState

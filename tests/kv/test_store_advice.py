@@ -3,7 +3,7 @@
 import pytest
 from click.testing import CliRunner
 
-from wetware.cli.kv import txn
+from wetware.cli.kv.commands import txn
 from wetware.kv import CompactedError, Store
 from wetware.kv.core import keyspace
 from wetware.kv.server import StoreService

@@ -7,7 +7,7 @@ import pytest
 from node_fleet import SLEEP
 
 from wetware import Cluster, Extension, Node, Policy, connect
-from wetware.cli.command_error import CommandError
+from wetware.admin.command_error import CommandError
 from wetware.cli.policy_file import PolicyFile
 from wetware.cluster.core.policy import LEASHABLE_GRANTS
 from wetware.cluster.keys.key_file import ephemeral_key

@@ -8,7 +8,7 @@ import pytest
 from guests_fixtures import PYTHON_GUESTS
 
 from wetware import Node
-from wetware.cli import mcp_server
+from wetware.mcp import server as mcp_server
 from wetware.wasm.wasi.setup import Directory
 
 pytest.importorskip("mcp")

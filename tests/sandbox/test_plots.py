@@ -8,7 +8,7 @@ import native_python
 import pytest
 
 from wetware import Limits
-from wetware.cli import mcp_server
+from wetware.mcp import server as mcp_server
 from wetware.wasm.python import data_package
 
 pytestmark = [

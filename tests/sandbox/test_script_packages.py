@@ -7,7 +7,7 @@ from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 from tiny_wheels import make_wheel
 
-from wetware.cli.command_error import CommandError
+from wetware.admin.command_error import CommandError
 from wetware.cli.script_packages import bundle_script_packages
 from wetware.sandbox import packages
 from wetware.sandbox.packages import script_with_packages

@@ -5,7 +5,7 @@ import json
 
 from node_fleet import WAIT_SECONDS, until
 
-from wetware.cli.kv_status import read_status
+from wetware.admin.kv_status import read_status
 
 
 def has_three_voters(rows, revision=0, max_lag=0):

@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
 import click
 
+from wetware.admin.command_error import CommandError
+from wetware.admin.plurals import pluralize
 from wetware.base.units import format_size
 from wetware.cli.app import LazyGroup, json_option
-from wetware.cli.command_error import CommandError
 from wetware.cli.connection_options import client_options, cluster_connection
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.plurals import pluralize
 from wetware.cli.results import AbbreviatedCell, Block, Fields, Table, Text
 from wetware.errors import LocalError
 

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, cast
 import click
 
 from wetware import __version__
-from wetware.cli.command_error import CommandError
+from wetware.admin.command_error import CommandError
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.termination import acknowledge_interrupt
 from wetware.errors import InternalError, WetwareError
@@ -57,14 +57,18 @@ COMMANDS = {
     "pause": ("wetware.cli.control", "pause", "Pause processes until `ww resume`."),
     "resume": ("wetware.cli.control", "resume", "Resume paused processes."),
     "wait": ("wetware.cli.control", "wait", "Wait for processes to exit."),
-    "cluster": ("wetware.cli.cluster", "cluster", "Run programs on the cluster, use topics, manage keys."),
+    "cluster": (
+        "wetware.cli.cluster.commands",
+        "cluster",
+        "Run programs on the cluster, use topics, manage keys.",
+    ),
     "cap": ("wetware.cli.cap", "cap", "Inspect and manage a node's capability store."),
-    "kv": ("wetware.cli.kv", "kv", "Use the cluster's key-value store."),
-    "service": ("wetware.cli.service", "service", "Keep replicas of a program running on the cluster."),
-    "job": ("wetware.cli.job", "job", "Run durable jobs: queues, results and schedules."),
-    "function": ("wetware.cli.function", "function", "Start and manage durable functions."),
-    "work": ("wetware.cli.work", "work", "Inspect and manage the cluster's jobs."),
-    "secret": ("wetware.cli.secret", "secret", "Store secrets for jobs and services."),
+    "kv": ("wetware.cli.kv.commands", "kv", "Use the cluster's key-value store."),
+    "service": ("wetware.cli.work.service", "service", "Keep replicas of a program running on the cluster."),
+    "job": ("wetware.cli.work.job", "job", "Run durable jobs: queues, results and schedules."),
+    "function": ("wetware.cli.work.function", "function", "Start and manage durable functions."),
+    "work": ("wetware.cli.work.commands", "work", "Inspect and manage the cluster's jobs."),
+    "secret": ("wetware.cli.work.secret", "secret", "Store secrets for jobs and services."),
     "whoami": ("wetware.cli.account", "whoami", "Show your account, its grants and its usage."),
     "account": ("wetware.cli.account", "account", "List and purge accounts."),
     "blob": ("wetware.cli.blob", "blob", "Upload, download and manage files on nodes."),

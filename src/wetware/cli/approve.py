@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import click
 
+from wetware.admin.command_error import CommandError
 from wetware.base.units import format_duration
 from wetware.cli.app import json_option
-from wetware.cli.command_error import CommandError
 from wetware.cli.connection_options import client_options, cluster_connection
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.render import note

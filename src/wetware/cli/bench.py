@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Literal, cast
 
 import click
 
+from wetware.admin.command_error import CommandError
 from wetware.cli.app import json_option
-from wetware.cli.command_error import CommandError
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.render import note
 from wetware.cli.results import Block, Table, Text

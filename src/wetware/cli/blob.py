@@ -14,13 +14,13 @@ from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
 import click
 
+from wetware.admin.command_error import CommandError
+from wetware.admin.plurals import pluralize
 from wetware.base.units import format_size
 from wetware.cli.app import LazyGroup, json_option
-from wetware.cli.command_error import CommandError
 from wetware.cli.completing import complete_node
 from wetware.cli.connection_options import client_options
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.plurals import pluralize
 from wetware.cli.progress import Progress
 from wetware.cli.removal import Removal
 from wetware.cli.results import Block, SilentResult, Table, Text
@@ -28,8 +28,8 @@ from wetware.cli.results import Block, SilentResult, Table, Text
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Mapping, Sequence
 
-    from wetware.cli.fleet import Fleet
-    from wetware.cli.nodes import NodeRow
+    from wetware.admin.fleet import Fleet
+    from wetware.admin.nodes import NodeRow
     from wetware.client.blob_distributor import ProgressCallback
     from wetware.schema.blobs_capnp import Blob
     from wetware.services.blobs.client import Blobs

@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING, Literal
 
 import click
 
+from wetware.admin.command_error import CommandError
 from wetware.base.units import format_size
 from wetware.cli.app import json_option
-from wetware.cli.command_error import CommandError
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.results import Block, Fields, Table
-from wetware.cli.toolchains import C_SUFFIXES, compile_c, compile_go, compile_zig
 from wetware.cli.waiting import WaitIndicator
+from wetware.toolchains.compilers import C_SUFFIXES, compile_c, compile_go, compile_zig
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -257,7 +257,7 @@ def _compile_to_wasm(source: Source) -> bytes:
         if source.language == "go":
             compile_go(str(source.files[0]) if source.files else ".", source.folder, output)
         elif source.language == "rust":
-            from wetware.cli.rust_toolchain import compile_rust
+            from wetware.toolchains.rust import compile_rust
 
             compile_rust(source.files[0] if source.files else None, source.folder, output)
         elif source.language == "zig":

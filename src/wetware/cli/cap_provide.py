@@ -17,8 +17,8 @@ from typing import TYPE_CHECKING, Any, Final, Literal
 
 import click
 
+from wetware.admin.command_error import CommandError
 from wetware.cli.app import json_option
-from wetware.cli.command_error import CommandError
 from wetware.cli.connection_options import client_options, cluster_connection
 from wetware.cli.interrupts import interruptible
 from wetware.cli.network import network_options, pop_network_options

@@ -1,4 +1,4 @@
-"""The checks that `ww doctor` runs on this machine. The checks of a cluster are in `cluster_checks.py`.
+"""The checks that `ww doctor` runs on this machine. The checks of a cluster are in `cluster/checks.py`.
 
 Conventions:
 
@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, Literal
 
-from wetware.cli.cluster_checks import CLUSTER_CHECKS, ClusterCheckRunner
+from wetware.cli.cluster.checks import CLUSTER_CHECKS, ClusterCheckRunner
 from wetware.errors import WetwareError
 
 if TYPE_CHECKING:
@@ -225,21 +225,21 @@ def _check_python() -> Outcome:
 
 
 def _check_go() -> Outcome:
-    from wetware.cli.toolchains import find_go, go_install_hint
+    from wetware.toolchains.compilers import find_go, go_install_hint
 
     found = find_go()
     return ("ok", found, "") if found else ("missing", "no compiler", go_install_hint())
 
 
 def _check_c() -> Outcome:
-    from wetware.cli.toolchains import find_zig, zig_install_hint
+    from wetware.toolchains.compilers import find_zig, zig_install_hint
 
     found = find_zig()
     return ("ok", found[-1], "") if found else ("missing", "no compiler", zig_install_hint())
 
 
 def _check_rust() -> Outcome:
-    from wetware.cli.rust_toolchain import find_rust, rust_install_hint
+    from wetware.toolchains.rust import find_rust, rust_install_hint
 
     found = find_rust()
     if found is None:

@@ -14,7 +14,7 @@ from click.shell_completion import CompletionItem
 if TYPE_CHECKING:
     import click
 
-    from wetware.cli.nodes import NodeRow
+    from wetware.admin.nodes import NodeRow
 
 __all__ = ["complete_node", "complete_process"]
 
@@ -35,7 +35,7 @@ def complete_process(ctx: click.Context, _parameter: click.Parameter, prefix: st
 
 def node_completions(rows: list[NodeRow], prefix: str) -> list[CompletionItem]:
     """Return completions by short name and by host, omitting hosts that have several nodes."""
-    from wetware.cli.nodes import short_names
+    from wetware.admin.nodes import short_names
 
     short = short_names(rows)
     hosts = [row.host for row in rows]

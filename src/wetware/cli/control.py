@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import click
 
+from wetware.admin.nodes import parse_target
 from wetware.cli.app import json_option
 from wetware.cli.completing import complete_process
 from wetware.cli.connection_options import client_options
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.nodes import parse_target
 from wetware.cli.options import TextParamType
 from wetware.cli.results import Block, Table, Text
 from wetware.errors import LocalError, OutcomeUnknownError, WetwareError
@@ -20,8 +20,8 @@ from wetware.errors import LocalError, OutcomeUnknownError, WetwareError
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
 
-    from wetware.cli.fleet import Fleet
-    from wetware.cli.nodes import Target
+    from wetware.admin.fleet import Fleet
+    from wetware.admin.nodes import Target
     from wetware.client.remote import RemoteProcess
     from wetware.process.reasons import ExitReason
 

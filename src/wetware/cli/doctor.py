@@ -57,7 +57,7 @@ def doctor(**options: Any) -> Health:
     finding is optional, or could not be checked.
     """
     from wetware.cli.checks import CHECKS, run_check
-    from wetware.cli.cluster_checks import ClusterCheckRunner
+    from wetware.cli.cluster.checks import ClusterCheckRunner
 
     survey = ClusterCheckRunner(options)
     return Health([run_check(what, survey) for what in CHECKS])

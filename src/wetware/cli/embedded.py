@@ -18,8 +18,8 @@ import sys
 import time
 from typing import TYPE_CHECKING, Literal
 
+from wetware.admin.command_error import CommandError
 from wetware.base.records import field, record
-from wetware.cli.command_error import CommandError
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.interrupts import SIGNALS, Interrupts, interruptible
 from wetware.cli.loading import INSPECT_HINT, translate_load_errors

@@ -6,7 +6,7 @@ distinguish a guest's own 124 from a deadline, read the summary (`ww run --json`
 
 from __future__ import annotations
 
-from wetware.cli.command_error import ExitCode
+from wetware.admin.command_error import ExitCode
 
 __all__ = ["MEANINGS", "ExitCode", "markdown_table"]
 

@@ -6,9 +6,9 @@ import asyncio
 import contextlib
 from typing import TYPE_CHECKING, Any
 
+from wetware.admin.fleet import Fleet
+from wetware.admin.nodes import NodeRow
 from wetware.cli.connection_options import cluster_connection
-from wetware.cli.fleet import Fleet
-from wetware.cli.nodes import NodeRow
 from wetware.errors import BrokenError
 
 if TYPE_CHECKING:

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Literal
 
 import click
 
+from wetware.admin.command_error import CommandError
 from wetware.base.units import format_size
 from wetware.cli.app import json_option
-from wetware.cli.command_error import CommandError
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.options import PROGRAM_TYPE
 from wetware.cli.results import Block, Fields, Table

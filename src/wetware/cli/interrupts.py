@@ -15,7 +15,7 @@ import os
 import signal
 from typing import TYPE_CHECKING, TypeVar
 
-from wetware.cli.command_error import CommandError
+from wetware.admin.command_error import CommandError
 from wetware.cli.exit_codes import ExitCode
 
 if TYPE_CHECKING:

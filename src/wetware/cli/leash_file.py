@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import click
 
-from wetware.cli.command_error import CommandError
+from wetware.admin.command_error import CommandError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

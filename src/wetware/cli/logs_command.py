@@ -17,7 +17,7 @@ from wetware.cli.results import SilentResult
 from wetware.cli.streams import escape_filter_for, write_and_flush
 
 if TYPE_CHECKING:
-    from wetware.cli.nodes import Target
+    from wetware.admin.nodes import Target
     from wetware.client.reconnecting import ReconnectingProcess
 
 __all__ = ["logs"]

@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import click
 
+from wetware.admin.nodes import NodeRow, matches_conditions, parse_condition, short_names
 from wetware.cli.app import json_option
 from wetware.cli.connection_options import client_options, cluster_connection, where_option
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.nodes import NodeRow, matches_conditions, parse_condition, short_names
 from wetware.cli.results import AbbreviatedCell, Block, Table
 
 if TYPE_CHECKING:

@@ -43,7 +43,7 @@ def mcp(
     network = [place.partition("=")[0] for place in (*options["http"], *options["connect"])]
     http, tcp, objects = apply_leash_file(*pop_network_options(options), options.pop("rules"))
     try:
-        from wetware.cli.mcp_server import server
+        from wetware.mcp.server import server
     except ModuleNotFoundError as error:
         if error.name is None or error.name.partition(".")[0] != "mcp":
             raise

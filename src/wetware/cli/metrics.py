@@ -25,8 +25,8 @@ from prometheus_client.core import (
 from prometheus_client.registry import Collector
 
 from wetware import __version__
+from wetware.admin.http_server import HttpServer, Request, Response
 from wetware.base.metrics import Histogram, Metric
-from wetware.cli.http_server import HttpServer, Request, Response
 from wetware.errors import WetwareError
 
 if TYPE_CHECKING:

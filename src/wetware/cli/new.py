@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING, Final, Literal
 import click
 
 import wetware
+from wetware.admin.command_error import CommandError
 from wetware.cli.app import json_option
-from wetware.cli.command_error import CommandError
 from wetware.cli.results import Block, Table, Text
-from wetware.cli.toolchains import find_go, go_install_hint
+from wetware.toolchains.compilers import find_go, go_install_hint
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -101,7 +101,7 @@ def new(*, language: Literal["python", "go", "c", "rust"], directory: str) -> Ne
     if language == "go" and find_go() is None:
         warning = f"no Go compiler was found: {go_install_hint()}"
     if language == "rust":
-        from wetware.cli.rust_toolchain import find_rust, rust_install_hint
+        from wetware.toolchains.rust import find_rust, rust_install_hint
 
         if find_rust() is None:
             warning = f"no Rust compiler with a WASI target was found: {rust_install_hint()}"

@@ -15,9 +15,9 @@ import sys
 import time
 from typing import TYPE_CHECKING, Final
 
-from wetware.cli.command_error import CommandError
+from wetware.admin.command_error import CommandError
+from wetware.admin.nodes import PEER_ID_PREFIX
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.nodes import PEER_ID_PREFIX
 from wetware.cli.streams import escape_filter_for, write_and_flush
 
 if TYPE_CHECKING:

@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Final
 
+from wetware.admin.command_error import CommandError
 from wetware.base.text import decode_text
-from wetware.cli.command_error import CommandError
 from wetware.cluster.core.policy import Policy
 from wetware.errors import LocalError
 from wetware.features import grant_names

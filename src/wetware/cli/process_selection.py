@@ -21,7 +21,7 @@ from wetware.process.states import EXITED, DisplayState
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
 
-    from wetware.cli.nodes import NodeRow
+    from wetware.admin.nodes import NodeRow
 
 __all__ = ["PROCESS_KEYS", "Filter", "Template", "node_matches_name"]
 

@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from wetware.cli.command_error import CommandError
+from wetware.admin.command_error import CommandError
 from wetware.cli.exit_codes import ExitCode
 
 if TYPE_CHECKING:
-    from wetware.cli.fleet import Fleet
+    from wetware.admin.fleet import Fleet
     from wetware.client.remote import RemoteNode
     from wetware.schema.process_capnp import BytecodeCache
     from wetware.wasm.loading.cid import Cid

@@ -10,20 +10,20 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import click
 
+from wetware.admin.processes import in_tree_order
 from wetware.cli.app import json_option
 from wetware.cli.completing import complete_node
 from wetware.cli.connection_options import client_options, where_option
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.process_selection import PROCESS_KEYS, Filter, Template
-from wetware.cli.processes import in_tree_order
 from wetware.cli.results import AbbreviatedCell, Block, Table, Text
 from wetware.process.states import EXITED
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
-    from wetware.cli.fleet import UnreachableNode
-    from wetware.cli.nodes import NodeRow
+    from wetware.admin.fleet import UnreachableNode
+    from wetware.admin.nodes import NodeRow
     from wetware.cluster_client import ClusterClient
     from wetware.spawn.process_info import ProcessInfo
     from wetware.work.services import ServiceState

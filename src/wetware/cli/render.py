@@ -16,7 +16,7 @@ import re
 import sys
 from typing import TYPE_CHECKING, TextIO
 
-from wetware.cli.command_error import CommandError
+from wetware.admin.command_error import CommandError
 from wetware.cli.results import AbbreviatedCell, Block, Fields, Result, Text
 
 if TYPE_CHECKING:

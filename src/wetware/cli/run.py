@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any, BinaryIO, Literal, TextIO
 
 import click
 
+from wetware.admin.command_error import CommandError
 from wetware.cli.app import as_command_error, json_option
-from wetware.cli.command_error import CommandError
 from wetware.cli.leash_file import apply_leash_file, leash_option
 from wetware.cli.network import network_options, pop_network_options
 from wetware.cli.options import (

@@ -32,7 +32,7 @@ def bundle_script_packages(program: Path | bytes, name: str) -> Path | bytes:
         source.decode("latin-1")
     ):
         return program
-    from wetware.cli.command_error import CommandError
+    from wetware.admin.command_error import CommandError
     from wetware.cli.exit_codes import ExitCode
     from wetware.cli.waiting import WaitIndicator
     from wetware.errors import WetwareError

@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, ClassVar, Literal
 
 import click
 
+from wetware.admin.command_error import CommandError
 from wetware.base.units import format_size
 from wetware.cli.app import LazyGroup, json_option
-from wetware.cli.command_error import CommandError
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.removal import Removal
 from wetware.cli.results import Block, Fields, SilentResult, Table, Text

@@ -23,8 +23,8 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import click
 
+from wetware.admin.command_error import CommandError
 from wetware.cli.app import JSON_FLAG_KEY, json_option
-from wetware.cli.command_error import CommandError
 from wetware.cli.connection_options import (
     ADDRESS,
     LISTEN_ADDRESS_TYPE,

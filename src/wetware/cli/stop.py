@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import click
 
+from wetware.admin.command_error import CommandError
+from wetware.admin.nodes import PEER_ID_PREFIX, NodeRow, NoNodeError, find_node, short_names
 from wetware.cli.app import json_option
-from wetware.cli.command_error import CommandError
 from wetware.cli.completing import complete_node
 from wetware.cli.connection_options import ns_option
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.nodes import PEER_ID_PREFIX, NodeRow, NoNodeError, find_node, short_names
 from wetware.cli.options import DURATION_TYPE
 from wetware.cli.results import SilentResult
 from wetware.errors import WetwareError

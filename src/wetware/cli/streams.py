@@ -14,7 +14,7 @@ import stat
 import sys
 from typing import TYPE_CHECKING, Final
 
-from wetware.cli.command_error import CommandError
+from wetware.admin.command_error import CommandError
 
 if TYPE_CHECKING:
     from typing import BinaryIO

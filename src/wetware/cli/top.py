@@ -9,6 +9,8 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import click
 
+from wetware.admin.plurals import pluralize
+from wetware.admin.processes import Usage, compute_cpu_usage
 from wetware.base.units import format_size
 from wetware.cli.app import JSON_FLAG_KEY, json_option
 from wetware.cli.completing import complete_process
@@ -16,15 +18,13 @@ from wetware.cli.connection_options import client_options, where_option
 from wetware.cli.control import TARGET_TYPE
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.options import DURATION_TYPE
-from wetware.cli.plurals import pluralize
-from wetware.cli.processes import Usage, compute_cpu_usage
 from wetware.cli.results import Block, Table, Text
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
-    from wetware.cli.fleet import Fleet, UnreachableNode
-    from wetware.cli.nodes import NodeRow, Target
+    from wetware.admin.fleet import Fleet, UnreachableNode
+    from wetware.admin.nodes import NodeRow, Target
     from wetware.spawn.process_info import ProcessInfo
 
 __all__ = ["CpuSample", "process_subtree", "top"]

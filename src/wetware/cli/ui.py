@@ -1,4 +1,4 @@
-"""`ww ui`: a live view of the cluster in a browser. `ui_server.py` has the routes, and `page/` the page."""
+"""`ww ui`: a live view of the cluster in a browser. `dashboard/` has the routes and the page."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from wetware.cli.results import SilentResult
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
-    from wetware.cli.ui_server import WebUi
+    from wetware.dashboard.server import WebUi
 
 __all__ = ["WebUi", "ui"]
 
@@ -25,7 +25,7 @@ def __getattr__(name: str) -> Any:
     """Import `WebUi` at its first use, because `ww --help` imports this module too."""
     if name != "WebUi":
         raise AttributeError(name)
-    from wetware.cli.ui_server import WebUi
+    from wetware.dashboard.server import WebUi
 
     return WebUi
 
@@ -66,15 +66,15 @@ def ui(*, listen: str, opens: bool, approvals_only: bool, **options: Any) -> UiR
 
 
 async def _serve(listen: str, opens: bool, approvals_only: bool, options: dict[str, Any]) -> None:
+    from wetware.admin.fleet import Fleet
+    from wetware.admin.http_server import HttpServer
+    from wetware.admin.nodes import NodeRow
     from wetware.cli.approve import cluster_approval_source
-    from wetware.cli.fleet import Fleet
-    from wetware.cli.http_server import HttpServer
-    from wetware.cli.nodes import NodeRow
-    from wetware.cli.ui_programs import ProgramViews
-    from wetware.cli.ui_server import WebUi
     from wetware.cluster.environment import default_peers
     from wetware.cluster.net.addresses import parse_address
     from wetware.cluster.net.dialer import UnreachableError
+    from wetware.dashboard.programs import ProgramViews
+    from wetware.dashboard.server import WebUi
     from wetware.leashes.approvals.control_sockets import ControlConnections
 
     address = parse_address(listen, default_port=0)

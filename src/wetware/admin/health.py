@@ -1,0 +1,218 @@
+"""Queries the health of a cluster from a client, for the reports of `ww ui` and `ww doctor`."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import re
+import time
+from collections import Counter
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, TypeVar
+
+from wetware.admin.kv_status import read_status
+from wetware.admin.nodes import PEER_ID_PREFIX
+from wetware.capnp.rpc.exceptions import UnimplementedError
+from wetware.errors import BrokenError, LocalError, WetwareError
+from wetware.schema.accounts_capnp import Accounts
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from wetware.admin.fleet import Fleet
+    from wetware.admin.kv_status import Status
+    from wetware.client.remote import RemoteNode
+    from wetware.schema.accounts_capnp import Monitor
+
+__all__ = ["ClusterHealth", "problem_report"]
+
+T = TypeVar("T")
+
+MAX_REMEMBERED_NODE_NAMES: Final = 10_000
+_NO_LEADER_MESSAGE: Final = "the store has no leader"
+# A quoted peer id is text to paste into a policy, and must not be replaced with a name.
+_PEER_ID_PATTERN: Final = re.compile(rf'(?<!"){PEER_ID_PREFIX}\w{{44}}')
+
+
+def problem_report(kind: str, title: str, detail: str, *target: str) -> dict[str, Any]:
+    """Build a problem report in the same format as those from nodes (`work/monitor/problems.py`)."""
+    return {"kind": kind, "title": title, "detail": detail, "target": target, "since": 0.0}
+
+
+async def _call_monitor(call: Callable[[Monitor], Awaitable[T]], node: RemoteNode) -> T:
+    if not node.session.accounts:
+        raise UnimplementedError("the node does not support account administration")
+    return await call((await node.session.accounts._as(Accounts).monitor()).monitor)  # noqa: SLF001 - a cast
+
+
+class ClusterHealth:
+    """Queries a cluster for its problems.
+
+    Attributes:
+        fleet: the cluster.
+        account: the peer id of the account that has logged in.
+    """
+
+    def __init__(self, fleet: Fleet) -> None:
+        self.fleet = fleet
+        self.account = str(fleet.client.key.peer)
+        self._names: dict[str, str] = {}
+        self._update_node_names()
+
+    # --- names
+    async def refresh(self) -> None:
+        """Update the list of nodes."""
+        await self._within_timeout(self.fleet.refresh_nodes())
+        self._update_node_names()
+
+    def _update_node_names(self) -> None:
+        # Names of nodes that have left are retained, because attempts and errors still refer to them.
+        if len(self._names) > MAX_REMEMBERED_NODE_NAMES:
+            self._names.clear()
+        claimed = {
+            row.peer: next(iter(row.placement_candidate.values("name")), "") for row in self.fleet.rows
+        }
+        count = Counter(claimed.values())
+        for peer, name in claimed.items():
+            self._names[peer] = name if name and count[name] == 1 else self.fleet.short[peer]
+
+    def node_name(self, peer: str) -> str:
+        """Return a node's `node_name` metadata if it is unique, or else a prefix of its peer id."""
+        return self._names.get(peer) or peer.removeprefix(PEER_ID_PREFIX)[:6]
+
+    def replace_ids_with_names(self, text: str) -> str:
+        """Replace the peer ids of known nodes in a message with their names."""
+        return _PEER_ID_PATTERN.sub(lambda match: self._names.get(match[0], match[0]), text)
+
+    # --- work
+    async def call_monitor(self, call: Callable[[Monitor], Awaitable[T]]) -> T:
+        """Make an idempotent call to a node's `Monitor`."""
+        return await self._call_with_node_fallback(partial(_call_monitor, call))
+
+    async def _call_with_node_fallback(self, call: Callable[[RemoteNode], Awaitable[T]]) -> T:
+        """Make an idempotent call to the connected node. If that node is too old, use a newer node."""
+        client = self.fleet.client
+
+        async def attempt(node: RemoteNode) -> T:
+            recent = [row.peer for row in self.fleet.rows if row.version]
+            if recent and node.peer not in recent:
+                node = await client.at(recent[0])
+            try:
+                return await call(node)
+            except UnimplementedError:
+                raise LocalError(
+                    f"node {self.node_name(node.peer)} is too old to report this: upgrade it"
+                ) from None
+
+        return await self._within_timeout(client.repeat(attempt))
+
+    async def _within_timeout(self, call: Awaitable[T]) -> T:
+        try:
+            async with asyncio.timeout(self.fleet.timeout):
+                return await call
+        except TimeoutError:
+            raise BrokenError(f"the cluster did not respond within {self.fleet.timeout:g} s") from None
+
+    async def work_overview(self) -> dict[str, Any]:
+        """Return the totals and problems of the jobs, services and functions visible to this account."""
+        return self._parse_monitor_report((await self.call_monitor(lambda monitor: monitor.overview())).json)
+
+    async def list_work_page(self, **query: Any) -> dict[str, Any]:
+        """Return one page of a list. The arguments are those of `Monitor.list`."""
+        return self._parse_monitor_report(
+            (await self.call_monitor(lambda monitor: monitor.list(**query))).json
+        )
+
+    def _parse_monitor_report(self, text: str) -> dict[str, Any]:
+        report: dict[str, Any] = json.loads(text)
+        for row in report["rows"]:
+            own = row["account"] == self.account
+            row["owner"] = "" if own else row["owner"] or row["account"].removeprefix(PEER_ID_PREFIX)[:6]
+            row["detail"] = self.replace_ids_with_names(row.get("detail", ""))
+            row["node"] = self.node_name(row.get("node", ""))
+        return report
+
+    # --- the key-value store
+    async def kv_store_status(self) -> Status:
+        """Return the status of the key-value store. Raises `WetwareError` if the account may not see it."""
+        status = await self._call_with_node_fallback(lambda node: read_status(node.store))
+        for row in status.nodes:
+            if row["peer"] and row["name"]:
+                self._names.setdefault(row["peer"], row["name"])
+        return status
+
+    def kv_store_problems(self, status: Status) -> list[dict[str, Any]]:
+        """Return the problems that the key-value store reports, with causes listed before their effects."""
+        found = []
+        leaderless = [text for text in status.problems if text.startswith(_NO_LEADER_MESSAGE)]
+        for text in status.problems:
+            if text not in leaderless:
+                # Only the node that reports is named, because remedies contain peer ids to copy.
+                node, colon, rest = text.partition(": ")
+                detail = f"{self.node_name(node)}{colon}{rest}" if _PEER_ID_PATTERN.fullmatch(node) else text
+                found.append(problem_report("store", "The key-value store needs attention", detail, "store"))
+        voters = [row for row in status.nodes if row["role"] in ("leader", "voter")]
+        lost = [self.node_name(row["peer"]) or row["member"] for row in voters if not row["reachable"]]
+        if lost:
+            reachable, quorum = len(voters) - len(lost), len(voters) // 2 + 1
+            title = f"The key-value store has lost {'a voter' if reachable >= quorum else 'its quorum'}"
+            detail = "; ".join(f"voter {name} is unreachable" for name in lost)
+            detail += f" ({reachable} of {len(voters)} reachable, {quorum} needed)"
+            found.insert(0, problem_report("store", title, "; ".join([detail, *leaderless]), "store"))
+        else:
+            found += [
+                problem_report("store", "The key-value store has no leader", text, "store")
+                for text in leaderless
+            ]
+        return found
+
+    # --- clocks
+    async def clock_offsets(self) -> dict[str, tuple[float, float]]:
+        """Return each node's clock offset from this machine as (lower bound, upper bound), keyed by peer id.
+
+        The two bounds differ by the round-trip time. Nodes that are too old or unreachable are omitted.
+        """
+
+        async def measure(monitor: Monitor) -> tuple[float, float]:
+            sent = time.time()
+            reported = (await monitor.clock()).time
+            return reported - time.time(), reported - sent
+
+        return (await self.fleet.query_nodes_concurrently(self.fleet.rows, partial(_call_monitor, measure)))[
+            0
+        ]
+
+    # --- everything
+    async def overview(self) -> dict[str, Any]:
+        """Return the problems of the key-value store and of jobs, services and functions.
+
+        A failure to read either report is returned as a problem too.
+        """
+        problems: list[dict[str, Any]] = []
+        lost: list[str] = []
+        await self.refresh()
+        granted = {extra.name for extra in self.fleet.client.session.extra}
+        try:
+            status = await self.kv_store_status()
+            problems += self.kv_store_problems(status)
+            listed = {row.peer for row in self.fleet.rows}
+            gone = [row for row in status.nodes if row["member"] and row["peer"] not in listed]
+            lost = [self.node_name(row["peer"]) or row["member"] for row in gone]
+        except BrokenError as error:
+            problems.append(
+                problem_report("store", "The key-value store cannot be checked", str(error), "store")
+            )
+        except WetwareError:
+            pass  # only accounts with the whole store may see its status; the store's view shows the error
+        work: dict[str, Any] = {"totals": None, "rows": [], "counts": {}}
+        try:
+            work = await self.work_overview() if "jobs" in granted else work
+        except WetwareError as error:
+            problems.append(problem_report("monitor", "Work cannot be checked", str(error), "nodes"))
+        return {
+            "problems": problems + work["rows"],
+            "counts": {**Counter(each["kind"] for each in problems), **work["counts"]},
+            "totals": work["totals"],
+            "nodes": len(self.fleet.rows),
+            "lost": lost,
+        }

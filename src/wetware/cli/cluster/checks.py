@@ -1,0 +1,132 @@
+"""The checks of `ww doctor` on a running cluster: its store, clocks, versions and work."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import defaultdict
+from functools import cached_property
+from typing import TYPE_CHECKING, Any, Final
+
+from wetware.errors import LocalError, WetwareError
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Mapping
+
+    from wetware.admin.health import ClusterHealth
+    from wetware.cli.checks import Outcome
+
+__all__ = ["CLUSTER_CHECKS", "ClusterCheckRunner"]
+
+MAX_CLOCK_SKEW_SECONDS: Final = 2.0
+TIMEOUT_SECONDS: Final = 15.0
+_BLOCKING_PROBLEM_KINDS: Final = ("crash_loop", "unavailable", "blocked", "overdue_schedule")
+"""The kinds of problems that fail the check. A healthy cluster also has failed jobs and open approvals."""
+
+
+async def _check_store(health: ClusterHealth) -> Outcome:
+    status = await health.kv_store_status()
+    if problems := health.kv_store_problems(status):
+        return "wrong", "; ".join(each["detail"] for each in problems), "ww kv status"
+    return "ok", "no problems", ""
+
+
+def _require_view_grant(health: ClusterHealth) -> None:
+    if not health.fleet.client.session.view:
+        raise LocalError("this account needs the grant 'view' to list the nodes")
+
+
+async def _check_clocks(health: ClusterHealth) -> Outcome:
+    _require_view_grant(health)
+    # Clients compute due times too, so this machine's clock is compared as well.
+    offsets = {health.node_name(peer): bounds for peer, bounds in (await health.clock_offsets()).items()}
+    unchecked = len(health.fleet.rows) - len(offsets)
+    offsets["this machine"] = 0.0, 0.0
+    ahead = max(offsets, key=lambda name: offsets[name][0])
+    behind = min(offsets, key=lambda name: offsets[name][1])
+    # This is the smallest difference that fits the measurements, so a slow network causes no false alarm.
+    if (skew := offsets[ahead][0] - offsets[behind][1]) > MAX_CLOCK_SKEW_SECONDS:
+        found = (
+            f"the clock of {ahead} is {skew:.0f} s ahead of that of {behind}, so work starts at wrong times"
+        )
+        return "wrong", found, "timedatectl set-ntp true, on both"
+    if unchecked:
+        return "missing", f"cannot check {unchecked} of the nodes, which are too old or unreachable", ""
+    return "ok", f"the clocks agree within {MAX_CLOCK_SKEW_SECONDS:g} s", ""
+
+
+async def _check_versions(health: ClusterHealth) -> Outcome:
+    _require_view_grant(health)
+    nodes = defaultdict(list)
+    for row in health.fleet.rows:
+        nodes[row.version or "an older version"].append(health.node_name(row.peer))
+    if len(nodes) == 1 and all(row.version for row in health.fleet.rows):
+        return "ok", f"all nodes run {next(iter(nodes))}", ""
+    found = "; ".join(f"{version} on {', '.join(names)}" for version, names in nodes.items())
+    return "missing", found, "upgrade the older nodes"
+
+
+async def _check_for_stuck_work(health: ClusterHealth) -> Outcome:
+    stuck, others = [], []
+    for each in (await health.work_overview())["rows"]:
+        title = f"{each['title']}, account {each['owner']}" if each["owner"] else each["title"]
+        if each["kind"] in _BLOCKING_PROBLEM_KINDS:
+            stuck.append(f"{title} ({each['detail']})")
+        else:
+            others.append(title)
+    found = "; ".join([*(stuck or ["nothing is stuck"]), *others])
+    return "wrong" if stuck else "ok", found, "ww ui" if stuck or others else ""
+
+
+CLUSTER_CHECKS: Final[dict[str, Callable[[ClusterHealth], Awaitable[Outcome]]]] = {
+    "store": _check_store,
+    "node clocks": _check_clocks,
+    "node versions": _check_versions,
+    "work": _check_for_stuck_work,
+}
+
+
+class ClusterCheckRunner:
+    """Runs all `CLUSTER_CHECKS` over one connection, the first time that any result is requested.
+
+    Args:
+        options: the options of `client_options`. Without peers, the namespace's local nodes are checked.
+    """
+
+    def __init__(self, options: Mapping[str, Any] | None = None) -> None:
+        self._options = {"peers": (), "cluster_key": None, "timeout": TIMEOUT_SECONDS, **(options or {})}
+
+    @cached_property
+    def outcomes(self) -> dict[str, Outcome]:
+        """The outcome of each check."""
+        from wetware.cluster.environment import default_namespace
+        from wetware.cluster.net.runtime_directory import RuntimeDirectory
+
+        ns = self._options.get("ns") or default_namespace()
+        if not self._options["peers"]:
+            running = sorted({entry.ns for entry in RuntimeDirectory().entries()})
+            if ns not in running:
+                todo = f"use --ns {' or --ns '.join(running)}" if running else ""
+                absent: Outcome = "missing", f"no node of the namespace {ns!r} runs here", todo
+                return dict.fromkeys(CLUSTER_CHECKS, absent)
+        return asyncio.run(self._check(ns))
+
+    async def _check(self, ns: str) -> dict[str, Outcome]:
+        from wetware.admin.fleet import Fleet
+        from wetware.admin.health import ClusterHealth
+        from wetware.cli.connection_options import cluster_connection
+
+        outcomes: dict[str, Outcome] = {}
+        try:
+            async with cluster_connection(**{**self._options, "ns": ns}, reconnect=True) as client:
+                health = ClusterHealth(Fleet(client, [], self._options["timeout"]))
+                if client.session.view:  # the store and the work can be checked without it
+                    await health.refresh()
+                for name, check in CLUSTER_CHECKS.items():
+                    try:
+                        outcomes[name] = await check(health)
+                    except WetwareError as error:  # the account lacks a grant, or the node is too old
+                        outcomes[name] = "missing", f"cannot check: {error}", ""
+        except WetwareError as error:
+            failed: Outcome = "wrong" if self._options["peers"] else "missing", f"cannot check: {error}", ""
+            return dict.fromkeys(CLUSTER_CHECKS, failed) | outcomes
+        return outcomes

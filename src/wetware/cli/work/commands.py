@@ -1,0 +1,365 @@
+"""`ww work`: list, inspect, retry and remove jobs. These commands are also available in `ww job`."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import time
+from collections import Counter
+from dataclasses import asdict, dataclass
+from typing import TYPE_CHECKING, Any, ClassVar, Literal
+
+import click
+
+from wetware.admin.command_error import CommandError
+from wetware.admin.plurals import pluralize
+from wetware.base.units import format_duration
+from wetware.cli.app import LazyGroup, json_option
+from wetware.cli.connection_options import client_options, cluster_connection
+from wetware.cli.exit_codes import ExitCode
+from wetware.cli.ps import format_timestamp
+from wetware.cli.removal import Removal
+from wetware.cli.render import note
+from wetware.cli.results import Block, Table, Text
+from wetware.cli.work.function_table import FunctionTable, PartialOutput
+from wetware.work.core.functions import FUNCTIONS_QUEUE
+from wetware.work.core.timetable import SCHEDULE_PREFIX
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Mapping, Sequence
+
+    from wetware.cluster_client import ClusterClient
+    from wetware.work.core.timetable import Timetable
+    from wetware.work.core.waiting import WaitingReason
+    from wetware.work.jobs import JobResult, Jobs, JobState
+
+__all__ = [
+    "JobList",
+    "Output",
+    "QueueList",
+    "RetryResult",
+    "describe_why_waiting",
+    "logs",
+    "ls",
+    "retry",
+    "rm",
+    "work",
+]
+
+
+class _Commands(LazyGroup):
+    table: ClassVar[Mapping[str, tuple[str, str, str]]] = {  # type: ignore[misc]  # each group has its own
+        "ls": ("wetware.cli.work.commands", "ls", "List queues, or the jobs of one."),
+        "logs": ("wetware.cli.work.commands", "logs", "Show the output of a job."),
+        "retry": ("wetware.cli.work.commands", "retry", "Retry failed jobs."),
+        "rm": ("wetware.cli.work.commands", "rm", "Remove jobs and their results."),
+    }
+
+
+class _WorkOrJobCommand(click.Command):
+    """A command that `ww work` and `ww job` share. Its help example uses the group that the user typed."""
+
+    def format_epilog(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        group = ctx.parent.info_name if ctx.parent else "work"
+        formatter.write_paragraph()
+        with formatter.indentation():
+            formatter.write_text(str(self.epilog).replace("ww work", f"ww {group}"))
+
+
+@click.group(cls=_Commands, epilog="Example: ww work ls summaries")
+def work() -> None:
+    """List, inspect, retry and remove durable jobs; `ww job` has further commands (docs/jobs.md)."""
+
+
+queue_argument = click.argument("queue")
+
+
+@contextlib.asynccontextmanager
+async def _open_job_queue(queue: str, options: dict[str, Any]) -> AsyncIterator[Jobs]:
+    async with cluster_connection(reconnect=True, **options) as client:
+        yield await client.jobs(queue)
+
+
+async def _warn_if_queue_is_missing(client: ClusterClient, queue: str) -> None:
+    if queue not in await client.queues():
+        note(f"there is no queue {queue!r}; `ww job ls` lists the queues")
+
+
+def _percent_finished(count: Counter[str]) -> str:
+    """Return the percentage of jobs that have finished."""
+    return f"{100 * (count['done'] + count['failed']) // count.total()} %" if count.total() else ""
+
+
+@dataclass(frozen=True, slots=True)
+class QueueList:
+    """The queues of this account, with the number of jobs in each state."""
+
+    queues: Mapping[str, Counter[str]]
+    output_stream: Literal["stdout", "stderr"] = "stdout"
+
+    @property
+    def exit_code(self) -> int:
+        """Always 0, even if there are no queues."""
+        return ExitCode.OK
+
+    def output_blocks(self) -> Sequence[Block]:
+        """Return a table of the queues."""
+        states = ("waiting", "running", "done", "failed")
+        rows = [
+            (name, *(str(count[state]) for state in states), _percent_finished(count))
+            for name, count in self.queues.items()
+        ]
+        return [Table("queues", ("queue", *states, "progress"), rows)]
+
+    def to_json(self) -> dict[str, object]:
+        """Return the number of jobs by queue and state."""
+        return {"queues": {name: dict(count) for name, count in self.queues.items()}}
+
+
+def describe_why_waiting(job: JobState) -> str:
+    """Return why a job has not started, and since when it has been waiting."""
+    reasons = [
+        f"{each} (since {format_timestamp(each.since)})" if each.since else str(each) for each in job.waiting
+    ]
+    if time.time() < job.due < time.time() + 1e10:  # a later date could not be formatted
+        reasons.insert(0, f"{'next attempt' if job.begun else 'not before'} {format_timestamp(job.due)}")
+    return "; ".join(reasons)
+
+
+def _describe_timetable(times: Timetable) -> str:
+    return f"every {format_duration(times.every)}" if times.every else f"{times.cron} ({times.zone})"
+
+
+@dataclass(frozen=True, slots=True)
+class JobList:
+    """The jobs of a queue, and its schedules."""
+
+    jobs: Sequence[JobState]
+    schedules: Mapping[str, Timetable]
+    waiting: Sequence[WaitingReason] = ()
+    output_stream: Literal["stdout", "stderr"] = "stdout"
+
+    @property
+    def exit_code(self) -> int:
+        """Always 0, even if there are no jobs."""
+        return ExitCode.OK
+
+    def output_blocks(self) -> Sequence[Block]:
+        """Return a table of the jobs."""
+        rows = [
+            (
+                job.key,
+                job.state,
+                str(job.begun),
+                describe_why_waiting(job) if job.reason is None else str(job.reason),
+            )
+            for job in self.jobs
+        ]
+        jobs = Table("jobs", ("key", "state", "tries", "end"), rows)
+        if not self.schedules:
+            return [jobs]
+        times = [
+            (key, _describe_timetable(each), format_timestamp(each.due))
+            for key, each in self.schedules.items()
+        ]
+        held = [
+            Text(f"{each.task} waits: {each}")
+            for each in self.waiting
+            if each.task.startswith(SCHEDULE_PREFIX)
+        ]
+        return [jobs, Table("schedules", ("key", "times", "next"), times), *held]
+
+    def to_json(self) -> dict[str, object]:
+        """Return the jobs and the schedules."""
+        return {
+            "jobs": [
+                {
+                    "key": job.key,
+                    "state": job.state,
+                    "tries": job.begun,
+                    "waiting": [asdict(each) for each in job.waiting],
+                    "reason": job.reason and {**job.reason.to_dict(), "text": str(job.reason)},
+                }
+                for job in self.jobs
+            ],
+            "schedules": [
+                {"key": key, "times": _describe_timetable(each), "next": each.due}
+                for key, each in self.schedules.items()
+            ],
+        }
+
+
+@click.command(
+    cls=_WorkOrJobCommand,
+    short_help="List queues, or the jobs of one.",
+    epilog="Example: ww work ls summaries",
+)
+@click.argument("queue", required=False)
+@client_options
+@json_option
+def ls(*, queue: str | None, **options: Any) -> QueueList | JobList | FunctionTable:
+    """List the queues of this account, or the jobs of QUEUE.
+
+    The queue `functions` lists durable functions.
+    """
+
+    async def fetch() -> QueueList | JobList | FunctionTable:
+        async with cluster_connection(reconnect=True, **options) as client:
+            if queue == FUNCTIONS_QUEUE and (functions := [each async for each in client.functions.states()]):
+                return FunctionTable(functions)
+            if queue is not None:
+                jobs = await client.jobs(queue)
+                await _warn_if_queue_is_missing(client, queue)
+                return JobList(
+                    [state async for state in jobs.states()], await jobs.schedules(), await jobs.waiting()
+                )
+            found = {}
+            for name in await client.queues():
+                states = [state.state async for state in (await client.jobs(name)).states()]
+                if name == FUNCTIONS_QUEUE:
+                    states += [each.state async for each in client.functions.states()]
+                found[name] = Counter[str](states)
+            return QueueList(found)
+
+    return asyncio.run(fetch())
+
+
+@dataclass(frozen=True, slots=True)
+class Output:
+    """The output and the exit reason of a job."""
+
+    result: JobResult
+    output_stream: Literal["stdout", "stderr"] = "stdout"
+
+    @property
+    def exit_code(self) -> int:
+        """Always 0, even if the job failed."""
+        return ExitCode.OK
+
+    def output_blocks(self) -> Sequence[Block]:
+        """Return the output and the exit reason."""
+        texts = (self.result.stdout, self.result.stderr, str(self.result.reason))
+        return [Text(text.removesuffix("\n")) for text in texts if text]
+
+    def to_json(self) -> dict[str, object]:
+        """Return the job's stdout, stderr and exit reason as JSON."""
+        reason = self.result.reason
+        return {
+            "stdout": self.result.stdout,
+            "stderr": self.result.stderr,
+            "reason": {**reason.to_dict(), "text": str(reason)},
+        }
+
+
+@click.command(
+    cls=_WorkOrJobCommand,
+    short_help="Show the output of a job.",
+    epilog="Example: ww work logs summaries ada",
+)
+@queue_argument
+@click.argument("key")
+@client_options
+@json_option
+def logs(*, queue: str, key: str, **options: Any) -> Output | PartialOutput:
+    """Show the tail of stdout and stderr from the last attempt of job KEY, once the job has finished."""
+
+    async def fetch() -> JobResult | PartialOutput | None:
+        async with cluster_connection(reconnect=True, **options) as client:
+            if queue == FUNCTIONS_QUEUE:
+                if (written := await client.functions.output(key)) is not None:
+                    return PartialOutput(*written)
+                if (result := await client.functions.result(key)) is not None:
+                    return result
+            return await (await client.jobs(queue)).result(key)
+
+    result = asyncio.run(fetch())
+    if isinstance(result, PartialOutput):
+        return result
+    if result is None:
+        raise CommandError(
+            f"{queue} has no result for {key!r}",
+            exit_code=ExitCode.NOT_FOUND,
+            hint=f"`ww work ls {queue}` lists its jobs",
+        )
+    return Output(result)
+
+
+@dataclass(frozen=True, slots=True)
+class RetryResult:
+    """The number of failed jobs that were requeued."""
+
+    count: int
+    output_stream: Literal["stdout", "stderr"] = "stdout"
+
+    @property
+    def exit_code(self) -> int:
+        """Always 0, even if no job was retried."""
+        return ExitCode.OK
+
+    def output_blocks(self) -> Sequence[Block]:
+        """Return a one-line summary."""
+        return [Text(f"{pluralize(self.count, 'job', 'jobs')} again")]
+
+    def to_json(self) -> dict[str, object]:
+        """Return the number of retried jobs as JSON."""
+        return {"again": self.count}
+
+
+@click.command(
+    cls=_WorkOrJobCommand, short_help="Retry failed jobs.", epilog="Example: ww work retry summaries"
+)
+@queue_argument
+@click.argument("keys", metavar="[KEY]...", nargs=-1)
+@client_options
+@json_option
+def retry(*, queue: str, keys: tuple[str, ...], **options: Any) -> RetryResult:
+    """Retry the failed jobs with these keys, or all failed jobs. This resets their attempt counts."""
+
+    async def fetch() -> RetryResult:
+        async with _open_job_queue(queue, options) as jobs:
+            return RetryResult(await jobs.retry(*keys))
+
+    return asyncio.run(fetch())
+
+
+class RemovedJobs(Removal):
+    """The result of `ww job rm`: the removed jobs, and the keys that were not found."""
+
+    JSON_KEY = "removed"
+
+
+@click.command(
+    cls=_WorkOrJobCommand,
+    short_help="Remove jobs and their results.",
+    epilog="Example: ww work rm summaries ada",
+)
+@queue_argument
+@click.argument("keys", metavar="[KEY]...", nargs=-1)
+@click.option(
+    "--all", "everything", is_flag=True, help="Remove the whole queue, with its program and schedules."
+)
+@client_options
+@json_option
+def rm(*, queue: str, keys: tuple[str, ...], everything: bool, **options: Any) -> RemovedJobs:
+    """Remove jobs and their results. Running jobs are stopped."""
+    if bool(keys) == everything:
+        raise click.UsageError("specify either job keys or --all, but not both")
+
+    async def remove() -> RemovedJobs:
+        async with cluster_connection(reconnect=True, **options) as client:
+            jobs: Any = await client.jobs(queue)
+            await _warn_if_queue_is_missing(client, queue)
+            existing = {state.key async for state in jobs.states()}
+            functions = None
+            if queue == FUNCTIONS_QUEUE and not existing:
+                jobs = functions = client.functions
+                existing = {state.name async for state in jobs.states()}
+            if everything:
+                await (jobs.clear() if functions is None else functions.remove(*existing))
+                return RemovedJobs(sorted(existing), [])
+            await jobs.remove(*keys)
+            return RemovedJobs(
+                [key for key in keys if key in existing], [key for key in keys if key not in existing]
+            )
+
+    return asyncio.run(remove())

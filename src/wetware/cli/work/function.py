@@ -1,0 +1,283 @@
+"""`ww function`: start, inspect, answer and cancel durable functions."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, ClassVar, Literal, TypeVar
+
+import click
+
+from wetware.admin.command_error import CommandError
+from wetware.base.text import decode_text
+from wetware.cli.app import LazyGroup, json_option
+from wetware.cli.connection_options import client_options, cluster_connection
+from wetware.cli.exit_codes import ExitCode
+from wetware.cli.removal import Removal
+from wetware.cli.results import Block, Text
+from wetware.cli.work.function_table import FunctionTable
+from wetware.cli.work.job import attempt_tables
+from wetware.cli.work.options import read_input, source_options, source_spec
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Mapping, Sequence
+
+    from wetware.cluster_client import ClusterClient
+
+__all__ = ["answer", "cancel", "function", "ls", "register", "rm", "show", "start"]
+
+T = TypeVar("T")
+_CONNECTION_OPTIONS = ("peers", "ns", "cluster_key", "timeout")
+
+
+class _Commands(LazyGroup):
+    table: ClassVar[Mapping[str, tuple[str, str, str]]] = {  # type: ignore[misc]  # each group has its own
+        "start": ("wetware.cli.work.function", "start", "Start a function."),
+        "register": ("wetware.cli.work.function", "register", "Register a function, to be started by name."),
+        "ls": ("wetware.cli.work.function", "ls", "List functions and what they wait for."),
+        "show": ("wetware.cli.work.function", "show", "Show a function's state, output and result."),
+        "answer": ("wetware.cli.work.function", "answer", "Send an answer that a function is waiting for."),
+        "cancel": ("wetware.cli.work.function", "cancel", "Cancel functions, and keep their results."),
+        "rm": ("wetware.cli.work.function", "rm", "Remove functions and their results."),
+    }
+
+
+@click.group(cls=_Commands, epilog="Example: ww function start --name april refund.py 300")
+def function() -> None:
+    """Durable functions: Python that is suspended while it waits (docs/functions.md)."""
+
+
+@dataclass(frozen=True, slots=True)
+class Outcome:
+    """The result of a `ww function` command, as terminal output and as JSON."""
+
+    shown: Sequence[Block]
+    fields: dict[str, object]
+    output_stream: Literal["stdout", "stderr"] = "stdout"
+
+    @property
+    def exit_code(self) -> int:
+        """Always 0, regardless of the function's state."""
+        return ExitCode.OK
+
+    def output_blocks(self) -> Sequence[Block]:
+        """Return the output for the terminal."""
+        return self.shown
+
+    def to_json(self) -> dict[str, object]:
+        """Return the JSON object."""
+        return self.fields
+
+
+def _call_with_client(call: Callable[[ClusterClient], Awaitable[T]], options: Mapping[str, Any]) -> T:
+    async def run() -> T:
+        async with cluster_connection(reconnect=True, **options) as client:
+            return await call(client)
+
+    return asyncio.run(run())
+
+
+def _parse_json_or_text(word: str) -> object:
+    try:
+        return json.loads(word)
+    except ValueError:
+        return word
+
+
+def _read_source(file: str) -> str:
+    """Return the source code in `file`, or `file` itself if it is the name of a registered function."""
+    from importlib.util import decode_source
+
+    if file.isidentifier() and not Path(file).is_file():
+        return file
+    try:
+        return decode_source(Path(file).read_bytes())
+    except (OSError, SyntaxError, ValueError) as error:
+        raise CommandError(
+            f"cannot read {file}: {getattr(error, 'strerror', None) or error}",
+            exit_code=ExitCode.NOT_FOUND,
+            hint="give a Python file in UTF-8, or the name of a registered function",
+        ) from None
+
+
+@click.command(short_help="Start a function.", epilog="Example: ww function start --name april refund.py 300")
+@click.argument("file")
+@click.argument("arguments", nargs=-1)
+@click.option("--name", default="", help="The instance name. With it, repeating the command is harmless.")
+@source_options
+@client_options
+@json_option
+def start(*, file: str, arguments: tuple[str, ...], name: str, **given: Any) -> Outcome:
+    """Start the last function defined in FILE, or a registered function, and print the instance name.
+
+    Each of the ARGUMENTS is parsed as JSON if possible, and is otherwise passed as text.
+    """
+    source, options = _read_source(file), {key: given.pop(key) for key in _CONNECTION_OPTIONS}
+
+    async def call(client: ClusterClient) -> str:
+        spec = await source_spec(client, given)
+        return await client.functions.start(source, *map(_parse_json_or_text, arguments), name=name, **spec)
+
+    started = _call_with_client(call, options)
+    return Outcome([Text(started)], {"name": started})
+
+
+@click.command(
+    short_help="Register a function, to be started by name.", epilog="Example: ww function register refund.py"
+)
+@click.argument("file", metavar="FILE")
+@click.option("--name", default="", help="The name to register; by default the function's own.")
+@click.option("--remove", is_flag=True, help="Unregister a function; give its name in place of FILE.")
+@source_options
+@client_options
+@json_option
+def register(*, file: str, name: str, remove: bool, **given: Any) -> Outcome:
+    """Register the last function in FILE, and print its name.
+
+    `ww function start NAME` and programs with the capability `functions` can then start it.
+    """
+    options = {key: given.pop(key) for key in _CONNECTION_OPTIONS}
+
+    async def call(client: ClusterClient) -> Outcome:
+        if not remove:
+            source = decode_text(read_input(file), file, python=True)
+            registered = await client.functions.register(
+                source, name=name, **await source_spec(client, given)
+            )
+            return Outcome([Text(registered)], {"name": registered})
+        if file not in await client.functions.registered():
+            raise CommandError(f"no function is registered as {file!r}", exit_code=ExitCode.NOT_FOUND)
+        await client.functions.unregister(file)
+        return Outcome([], {"name": file})
+
+    return _call_with_client(call, options)
+
+
+@click.command(short_help="List functions and what they wait for.", epilog="Example: ww function ls")
+@client_options
+@json_option
+def ls(**options: Any) -> FunctionTable:
+    """List the functions of this account."""
+
+    async def call(client: ClusterClient) -> FunctionTable:
+        return FunctionTable([state async for state in client.functions.states()])
+
+    return _call_with_client(call, options)
+
+
+@click.command(
+    short_help="Show a function's state, output and result.", epilog="Example: ww function show april"
+)
+@click.argument("name")
+@click.option("--wait", is_flag=True, help="Wait until the function has ended.")
+@client_options
+@json_option
+def show(*, name: str, wait: bool, **options: Any) -> Outcome:
+    """Show the state, output and return value of function NAME."""
+
+    async def call(client: ClusterClient) -> Outcome:
+        functions = client.functions
+        if wait:
+            await functions.wait(name)
+        table = FunctionTable([state async for state in functions.states() if state.name == name])
+        if not table.functions:
+            raise CommandError(
+                f"there is no function {name!r}",
+                exit_code=ExitCode.NOT_FOUND,
+                hint="`ww function ls` lists them",
+            )
+        listed: Any = table.to_json()["functions"]
+        stdout, stderr = await functions.output(name) or ("", "")
+        fields, value = {**listed[0], "value": None, "value_repr": "", "files": []}, ""
+        if (result := await functions.result(name)) is not None:
+            stdout, stderr = result.stdout, result.stderr
+            value = result.value_repr or ("" if result.value is None else repr(result.value))
+            fields |= {
+                "value": _json_value_or_none(result.value),
+                "value_repr": value,
+                "files": sorted(result.files),
+            }
+        texts = [
+            Text(text.removesuffix("\n")) for text in (stdout, stderr, value and f"value: {value}") if text
+        ]
+        attempts = () if result is None else result.attempts
+        fields["attempts"] = [each._asdict() for each in attempts]
+        return Outcome(
+            [*table.output_blocks(), *attempt_tables(attempts), *texts],
+            {**fields, "stdout": stdout, "stderr": stderr},
+        )
+
+    return _call_with_client(call, options)
+
+
+def _json_value_or_none(value: object) -> object:
+    """Return the value if it is JSON-serializable, otherwise None."""
+    try:
+        json.dumps(value, allow_nan=False)
+    except (TypeError, ValueError):
+        return None
+    return value
+
+
+@click.command(
+    short_help="Send an answer that a function is waiting for.",
+    epilog="Example: ww function answer april/1 12",
+)
+@click.argument("address")
+@click.argument("value", default="null")
+@client_options
+@json_option
+def answer(*, address: str, value: str, **options: Any) -> Outcome:
+    """Send VALUE to the function whose `expect` call is waiting at ADDRESS.
+
+    VALUE is parsed as JSON if possible, and is otherwise sent as text. To answer a question that is addressed
+    to a person, use `ww approve`.
+    """
+    _call_with_client(lambda client: client.functions.answer(address, _parse_json_or_text(value)), options)
+    return Outcome([], {"address": address})
+
+
+class CancelledFunctions(Removal):
+    """The result of `ww function cancel`: the cancelled functions, and the finished or unknown ones."""
+
+    JSON_KEY = "cancelled"
+
+
+@click.command(
+    short_help="Cancel functions, and keep their results.", epilog="Example: ww function cancel april"
+)
+@click.argument("names", metavar="NAME...", nargs=-1, required=True)
+@client_options
+@json_option
+def cancel(*, names: tuple[str, ...], **options: Any) -> CancelledFunctions:
+    """Cancel unfinished functions. Each has ten seconds to run its `finally` blocks."""
+
+    async def call(client: ClusterClient) -> CancelledFunctions:
+        done = [name for name in dict.fromkeys(names) if await client.functions.cancel(name)]
+        return CancelledFunctions(done, [name for name in names if name not in done])
+
+    return _call_with_client(call, options)
+
+
+class RemovedFunctions(Removal):
+    """The result of `ww function rm`: the removed functions, and the names that were not found."""
+
+    JSON_KEY = "removed"
+
+
+@click.command(short_help="Remove functions and their results.", epilog="Example: ww function rm april")
+@click.argument("names", metavar="NAME...", nargs=-1, required=True)
+@client_options
+@json_option
+def rm(*, names: tuple[str, ...], **options: Any) -> RemovedFunctions:
+    """Stop functions at once, without cleanup, and delete their results."""
+
+    async def call(client: ClusterClient) -> RemovedFunctions:
+        known = {state.name async for state in client.functions.states()}
+        found = [name for name in names if name in known]
+        await client.functions.remove(*found)
+        return RemovedFunctions(found, [name for name in names if name not in known])
+
+    return _call_with_client(call, options)

@@ -1,0 +1,322 @@
+"""`ww job`: set up queues, and add, inspect and cancel their jobs."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from dataclasses import asdict, dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, ClassVar, Literal, TypeVar
+
+import click
+
+from wetware.admin.command_error import CommandError
+from wetware.admin.plurals import pluralize
+from wetware.base import plain_data
+from wetware.base.text import decode_text
+from wetware.base.units import format_duration, format_size
+from wetware.cli.app import LazyGroup, json_option
+from wetware.cli.connection_options import client_options, cluster_connection
+from wetware.cli.exit_codes import ExitCode
+from wetware.cli.options import DURATION_TYPE
+from wetware.cli.ps import format_timestamp
+from wetware.cli.removal import Removal
+from wetware.cli.render import note
+from wetware.cli.results import Block, Fields, SilentResult, Table, Text
+from wetware.cli.work.commands import describe_why_waiting, queue_argument
+from wetware.cli.work.job_items import FORMATS, read_items
+from wetware.cli.work.options import (
+    file_option,
+    read_file_options,
+    read_input,
+    secret_option,
+    source_options,
+    source_spec,
+)
+from wetware.errors import LocalError
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Mapping, Sequence
+
+    from wetware.work.jobs import Attempt, JobResult, Jobs, JobState
+
+__all__ = ["add", "attempt_tables", "cancel", "job", "schedule", "show", "use"]
+
+T = TypeVar("T")
+
+_CONNECTION_OPTIONS = ("peers", "ns", "cluster_key", "timeout")
+
+
+class _Commands(LazyGroup):
+    table: ClassVar[Mapping[str, tuple[str, str, str]]] = {  # type: ignore[misc]  # each group has its own
+        "use": ("wetware.cli.work.job", "use", "Set the program and the settings of a queue."),
+        "add": ("wetware.cli.work.job", "add", "Add jobs from arguments, a file or stdin."),
+        "ls": ("wetware.cli.work.commands", "ls", "List queues, or the jobs of one."),
+        "show": ("wetware.cli.work.job", "show", "Show a job's state, attempts and result."),
+        "logs": ("wetware.cli.work.commands", "logs", "Show the output of a job."),
+        "cancel": ("wetware.cli.work.job", "cancel", "Cancel waiting or running jobs."),
+        "retry": ("wetware.cli.work.commands", "retry", "Retry failed jobs."),
+        "rm": ("wetware.cli.work.commands", "rm", "Remove jobs and their results."),
+        "schedule": ("wetware.cli.work.job", "schedule", "Add a job at regular times."),
+    }
+
+
+@click.group(cls=_Commands, epilog="Example: ww job add summaries ada bob")
+def job() -> None:
+    """Durable jobs, which the cluster stores until they finish (docs/jobs.md)."""
+
+
+def _call_with_queue(queue: str, options: Mapping[str, Any], call: Callable[[Jobs], Awaitable[T]]) -> T:
+    async def run() -> T:
+        async with cluster_connection(
+            reconnect=True, **{name: options[name] for name in _CONNECTION_OPTIONS}
+        ) as client:
+            return await call(await client.jobs(queue))
+
+    return asyncio.run(run())
+
+
+_priority_option = click.option("--priority", type=int, default=0, help="Higher priorities start first.")
+
+
+@click.command(
+    short_help="Set the program and the settings of a queue.", epilog="Example: ww job use summaries count.py"
+)
+@queue_argument
+@click.argument("file", type=click.Path())
+@click.option(
+    "--max-attempts",
+    type=click.IntRange(1),
+    default=1,
+    help="The maximum number of attempts for each job; by default 1.",
+)
+@click.option("--concurrency", type=click.IntRange(1), help="The maximum number of jobs that run at a time.")
+@click.option("--rate", help="The maximum rate of starts, such as 10/m.")
+@click.option("--keep", type=DURATION_TYPE, help="How long results are stored; by default until removed.")
+@secret_option
+@source_options
+@client_options
+@json_option
+def use(*, queue: str, file: str, **given: Any) -> SilentResult:
+    """Set FILE as the program that runs for each job of QUEUE.
+
+    Python source reads the job's item from the variable `item`, and its last expression is the job's value. A
+    WebAssembly program gets the item as its arguments. Unlike with `ww run`, the default --deadline is 30
+    seconds.
+    """
+    options = {name: given.pop(name) for name in _CONNECTION_OPTIONS}
+    spec = {name: given.pop(name) for name in ("max_attempts", "concurrency", "rate", "keep")}
+    content = read_input(file)
+    program = decode_text(content, file, python=True) if file == "-" or file.endswith(".py") else Path(file)
+
+    async def declare() -> None:
+        async with cluster_connection(reconnect=True, **options) as client:
+            await (await client.jobs(queue)).use(program, **spec, **await source_spec(client, given))
+
+    asyncio.run(declare())
+    return SilentResult()
+
+
+@dataclass(frozen=True, slots=True)
+class AddResult(SilentResult):
+    """The result of `ww job add`: how many jobs were added, and how many keys already existed."""
+
+    added: int
+    existing: int
+    output_stream: Literal["stdout", "stderr"] = "stdout"
+
+    def output_blocks(self) -> Sequence[Block]:
+        """Return a one-line summary."""
+        existing = f"; {self.existing} already existed" if self.existing else ""
+        return [Text(f"added {pluralize(self.added, 'job', 'jobs')}{existing}")]
+
+    def to_json(self) -> dict[str, object]:
+        """Return the numbers of added and already existing jobs as JSON."""
+        return {"added": self.added, "existing": self.existing}
+
+
+@click.command(
+    short_help="Add jobs from arguments, a file or stdin.",
+    epilog="Example: ww job add mails --from people.csv",
+)
+@queue_argument
+@click.argument("keys", metavar="[KEY]...", nargs=-1)
+@click.option("--from", "source", type=click.Path(), help="Read items from a file; - is stdin.")
+@click.option(
+    "--format",
+    "form",
+    type=click.Choice(FORMATS),
+    help="The input format; by default inferred from the file suffix, or `lines` for stdin.",
+)
+@click.option(
+    "--key", "field", metavar="FIELD", help="The field that holds the job key; by default the first."
+)
+@file_option
+@_priority_option
+@click.option("--delay", type=DURATION_TYPE, help="How long the jobs wait before they may start.")
+@client_options
+@json_option
+def add(*, queue: str, keys: tuple[str, ...], source: str | None, **given: Any) -> AddResult:
+    """Add one job for each KEY, and one for each item in the --from file.
+
+    A job that is given as KEY gets the key as its item.
+    """
+    if not keys and source is None:
+        raise click.UsageError("no jobs were given: pass job keys, or a file with --from (- for stdin)")
+    items: dict[str, Any] = {key: key for key in keys}
+    if source is not None:
+        items |= read_items(
+            read_input(source), "stdin" if source == "-" else source, given["form"], given["field"]
+        )
+    files = dict.fromkeys(items, read_file_options(given["files"]))
+
+    async def add_all(jobs: Jobs) -> int:
+        added = await jobs.add(items, priority=given["priority"], delay=given["delay"] or 0, files=files)
+        await jobs.warn_if_waiting()
+        if not await jobs.has_program():
+            note(
+                f"the queue {queue} has no program, so its jobs wait: set one with `ww job use {queue} FILE`"
+            )
+        return added
+
+    added = _call_with_queue(queue, given, add_all)
+    return AddResult(added, len(items) - added)
+
+
+def attempt_tables(attempts: Sequence[Attempt]) -> list[Table]:
+    """Return a table of the attempts, or no table if there are none."""
+    rows = [
+        (
+            str(number),
+            node,
+            format_timestamp(start),
+            format_duration(max(end - start, 0)) if end else "",
+            error,
+        )
+        for number, node, start, end, error in attempts
+    ]
+    return [Table("attempts", ("attempt", "node", "started", "duration", "error"), rows)] if rows else []
+
+
+@dataclass(frozen=True, slots=True)
+class JobDetails(SilentResult):
+    """A job's state and attempts, and its result if it has one."""
+
+    state: JobState
+    result: JobResult | None
+    output_stream: Literal["stdout", "stderr"] = "stdout"
+
+    def output_blocks(self) -> Sequence[Block]:
+        """Return the fields, and a table of the attempts."""
+        state, result = self.state, self.result
+        rows = [("key", state.key), ("state", state.state), ("waiting", describe_why_waiting(state))]
+        if result is not None:
+            files = "\n".join(f"{name} ({format_size(len(data))})" for name, data in result.files.items())
+            rows += [("end", str(result.reason)), ("value", result.value_repr or repr(result.value))]
+            rows += [("files", files)]
+        return [Fields([row for row in rows if row[1]]), *attempt_tables(state.attempts)]
+
+    def to_json(self) -> dict[str, object]:
+        """Return the job as JSON. Bytes in the value become `{"$bytes": BASE64}`."""
+        state, result = self.state, self.result
+        value = plain_data.encode(result and result.value, large_numbers=True)
+        return {
+            "key": state.key,
+            "state": state.state,
+            "waiting": [asdict(each) for each in state.waiting],
+            "attempts": [each._asdict() for each in state.attempts],
+            "reason": state.reason and {**state.reason.to_dict(), "text": str(state.reason)},
+            "value": json.loads(value, parse_constant=str),
+            "files": {name: len(data) for name, data in (result.files if result else {}).items()},
+        }
+
+
+@click.command(short_help="Show a job's state, attempts and result.", epilog="Example: ww job show mails ada")
+@queue_argument
+@click.argument("key")
+@click.option("--save", type=click.Path(path_type=Path), help="Write the result's files to this directory.")
+@client_options
+@json_option
+def show(*, queue: str, key: str, save: Path | None, **options: Any) -> JobDetails:
+    """Show the state, attempts, value and files of job KEY. For a waiting job, also show the reason."""
+
+    async def read(jobs: Jobs) -> JobDetails:
+        if (state := await jobs.state(key)) is None:
+            hint = f"`ww job ls {queue}` lists its jobs"
+            raise CommandError(f"{queue} has no job {key!r}", exit_code=ExitCode.NOT_FOUND, hint=hint)
+        return JobDetails(state, await jobs.result(key))
+
+    shown = _call_with_queue(queue, options, read)
+    if save is not None:
+        if shown.result is None:
+            raise CommandError(f"the job {key!r} is {shown.state.state}, and has no files yet")
+        _save_files(shown.result.files, save)
+    return shown
+
+
+def _save_files(files: Mapping[str, bytes], directory: Path) -> None:
+    for name, content in files.items():
+        path = directory / name
+        if not path.resolve().is_relative_to(directory.resolve()):  # the name comes from untrusted code
+            raise LocalError(f"the file {name!r} would be saved outside of {directory}")
+        try:
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_bytes(content)
+        except OSError as error:
+            raise LocalError(f"cannot write {path}: {error.strerror}") from None
+
+
+class CancelledJobs(Removal):
+    """The result of `ww job cancel`: the cancelled jobs, and the keys that had no unfinished job."""
+
+    JSON_KEY = "cancelled"
+
+
+@click.command(short_help="Cancel waiting or running jobs.", epilog="Example: ww job cancel mails ada")
+@queue_argument
+@click.argument("keys", metavar="KEY...", nargs=-1, required=True)
+@client_options
+@json_option
+def cancel(*, queue: str, keys: tuple[str, ...], **options: Any) -> CancelledJobs:
+    """Cancel unfinished jobs. A cancelled job counts as failed, so `ww job retry` can run it again."""
+
+    async def cancel_all(jobs: Jobs) -> CancelledJobs:
+        cancelled = [key for key in keys if await jobs.cancel(key)]
+        return CancelledJobs(cancelled, [key for key in keys if key not in cancelled])
+
+    return _call_with_queue(queue, options, cancel_all)
+
+
+@click.command(
+    short_help="Add a job at regular times.", epilog="Example: ww job schedule reports all --cron @daily"
+)
+@queue_argument
+@click.argument("key")
+@click.argument("item", required=False)
+@click.option("--every", type=DURATION_TYPE, help="The interval between two jobs.")
+@click.option("--cron", default="", help="A cron expression such as '0 3 * * mon-fri', or @daily.")
+@click.option("--zone", default="UTC", show_default=True, help="The time zone of the cron expression.")
+@click.option("--skip-if-running", is_flag=True, help="Skip a run while the previous job is unfinished.")
+@_priority_option
+@click.option("--remove", is_flag=True, help="Remove the schedule.")
+@client_options
+@json_option
+def schedule(*, queue: str, key: str, item: str | None, remove: bool, **given: Any) -> SilentResult:
+    """Create or replace the schedule KEY, which adds a job with ITEM as its input at each run time.
+
+    `ww job ls QUEUE` lists the schedules of a queue.
+    """
+    if [given["every"] is not None, bool(given["cron"]), remove].count(True) != 1:
+        raise click.UsageError("specify exactly one of --every, --cron and --remove")
+
+    async def change(jobs: Jobs) -> None:
+        if not remove:
+            names = ("every", "cron", "zone", "priority", "skip_if_running")
+            await jobs.schedule(key, item, **{name: given[name] for name in names})
+        elif key in await jobs.schedules():
+            await jobs.unschedule(key)
+        else:
+            raise CommandError(f"{queue} has no schedule {key!r}", exit_code=ExitCode.NOT_FOUND)
+
+    _call_with_queue(queue, given, change)
+    return SilentResult()

@@ -1,0 +1,141 @@
+"""The data that `ww ui` shows about nodes, processes and blobs."""
+
+from __future__ import annotations
+
+import time
+from typing import TYPE_CHECKING, Any, Final
+
+from wetware.admin.nodes import parse_target
+from wetware.admin.plurals import pluralize
+from wetware.admin.processes import compute_cpu_usage, in_tree_order
+from wetware.services.blobs.client import blobs_of
+from wetware.services.blobs.core.blob_cid import BlobCid
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from wetware.admin.health import ClusterHealth
+    from wetware.admin.nodes import Target
+    from wetware.client.remote import RemoteNode
+    from wetware.schema.blobs_capnp import Blob
+    from wetware.spawn.process_info import ProcessInfo
+
+__all__ = ["PROCESS_ACTIONS", "ClusterViews"]
+
+PROCESS_ACTIONS: Final = ("kill", "pause", "resume")
+MAX_TEXT_LENGTH: Final = 300
+MAX_LOG_BYTES: Final = 64 * 1024
+MAX_LOG_READS: Final = 32
+MIN_CPU_SAMPLE_SECONDS: Final = 1.0
+
+
+class ClusterViews:
+    """Builds the JSON for the web UI's cluster pages, and performs the UI's actions on processes."""
+
+    def __init__(self, health: ClusterHealth) -> None:
+        self._health = health
+        self._fleet = health.fleet
+        self._previous: tuple[float, Mapping[str, Sequence[ProcessInfo]]] = (0.0, {})
+
+    async def state(self) -> dict[str, Any]:
+        """Return all nodes and their process trees, with the CPU usage since the previous call."""
+        fleet, name = self._fleet, self._health.node_name
+        await self._health.refresh()
+        rows = fleet.rows
+        found, unreachable = await fleet.processes(rows)
+        now = time.monotonic()
+        (then, before), self._previous = self._previous, (now, found)
+        usages = (
+            compute_cpu_usage(rows, before, found, max(now - then, MIN_CPU_SAMPLE_SECONDS)) if before else []
+        )
+        share = {(usage.row.peer, usage.info.pid): usage.share for usage in usages}
+        errors = {each.row.peer: each.why for each in unreachable}
+        processes = [
+            {
+                "key": f"{info.pid}@{row.peer}",
+                "pid": info.pid,
+                "on": name(row.peer),
+                "lead": lead,
+                "command": _shorten(" ".join((info.name, *info.args))),
+                "state": info.state,
+                "share": share.get((row.peer, info.pid), 0.0),
+                "memory": info.memory,
+            }
+            for row in rows
+            for lead, info in in_tree_order(found.get(row.peer, ()))
+        ]
+        nodes = [
+            {
+                "key": row.peer,
+                "peer": row.peer,
+                "name": name(row.peer),
+                "host": row.host,
+                "version": row.version,
+                "addresses": list(row.addresses),
+                "meta": [_shorten(entry) for entry in row.meta],
+                "processes": len(found.get(row.peer, ())),
+                "share": sum(usage.share for usage in usages if usage.row is row),
+                "store": row.has_store,
+                "votes": row.is_voter,
+                "why": errors.get(row.peer, ""),
+            }
+            for row in rows
+        ]
+        return {
+            "summary": f"{pluralize(len(processes), 'process', 'processes')} on "
+            f"{pluralize(len(rows), 'node', 'nodes')}, {sum(share.values()) * 100:.0f} % CPU",
+            "problem": "; ".join(f"{name(peer)}: {error}" for peer, error in errors.items()),
+            "processes": processes,
+            "nodes": nodes,
+        }
+
+    async def kv_store_status(self) -> dict[str, Any]:
+        """Return the members and the problems of the key-value store."""
+        status = await self._health.kv_store_status()
+        members = [
+            {**row, "name": self._health.node_name(row["peer"]) or row["member"] or row["name"]}
+            for row in status.nodes
+        ]
+        return {"store": status.store, "members": members, "problems": self._health.kv_store_problems(status)}
+
+    async def blobs(self) -> dict[str, Any]:
+        """Return the blobs of all nodes, named ones first."""
+
+        async def list_blobs(node: RemoteNode) -> list[Blob]:
+            return await blobs_of(node.session).list()
+
+        found, _ = await self._fleet.query_nodes_concurrently(self._fleet.rows, list_blobs)
+        blobs: dict[str, dict[str, Any]] = {}
+        for peer, stored in found.items():
+            for blob in stored:
+                cid = str(BlobCid(bytes(blob.cid)))
+                row = blobs.setdefault(cid, {"key": cid, "name": "", "size": blob.size, "on": []})
+                row["name"] = row["name"] or _shorten(blob.name)
+                row["on"].append(self._health.node_name(peer))
+        return {"blobs": sorted(blobs.values(), key=lambda row: (not row["name"], row["name"], row["key"]))}
+
+    async def output(self, target: str) -> dict[str, Any]:
+        """Return the most recent output that a node has captured for the process `PID@NODE`."""
+        process = await self._fleet.reconnecting_process(parse_target(target))
+        text = ""
+        for stderr in (False, True):
+            tail, offset = b"", 0
+            for _ in range(MAX_LOG_READS):  # bounded, because the process may write faster than this reads
+                start, chunk, ended = await process.log(stderr=stderr, offset=offset)
+                tail, offset = (tail + chunk)[-MAX_LOG_BYTES:], start + len(chunk)
+                if ended or not chunk:
+                    break
+            text += tail.decode(errors="replace")
+        return {"text": text}
+
+    async def apply_action(self, action: str, target: Target) -> None:
+        """Apply one of `PROCESS_ACTIONS` to a process."""
+        if action == "kill":
+            await (await self._fleet.reconnecting_process(target)).kill()
+        else:
+            process = await self._fleet.process(target)
+            await (process.pause() if action == "pause" else process.resume())
+
+
+def _shorten(text: str) -> str:
+    return text if len(text) <= MAX_TEXT_LENGTH else f"{text[:MAX_TEXT_LENGTH]} …"

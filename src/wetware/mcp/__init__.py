@@ -1,0 +1,1 @@
+"""The Model Context Protocol server that `ww mcp` runs. `server.py` requires the `mcp` extra."""

@@ -1,0 +1,1 @@
+"""Finds and runs the compilers that build guests from C, C++, Go, Rust and Zig."""
