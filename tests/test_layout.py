@@ -5,6 +5,8 @@ from collections import Counter
 from functools import cache
 from pathlib import Path
 
+import wetware
+
 SRC = Path(__file__).parent.parent / "src" / "wetware"
 
 TESTS = Path(__file__).parent
@@ -32,6 +34,20 @@ def imports_at_run_time(tree: ast.Module) -> set[str]:
             found.add(node.module.split(".")[0])
         pending += ast.iter_child_nodes(node)
     return found
+
+
+def test_only_commands_import_public_names_from_the_root_package():
+    """The root package loads these names dynamically, so import-linter does not see the dependency."""
+    wrong = [
+        f"{name}: {alias.name}"
+        for name in MODULES
+        if not name.startswith("cli/")
+        for node in ast.walk(tree_of(name))
+        if isinstance(node, ast.ImportFrom) and node.module == "wetware"
+        for alias in node.names
+        if alias.name in wetware.__all__ and alias.name != "__version__"
+    ]
+    assert not wrong, "import these names from the modules that define them"
 
 
 def test_core_modules_do_not_import_io_clock_or_random_modules():

@@ -1,6 +1,7 @@
 """wetware: run WebAssembly programs and untrusted Python as isolated processes with object capabilities.
 
-The names below are imported on first use, so that `import wetware` is fast.
+The names below are imported on first use, so that `import wetware` is fast. Their types are in
+`__init__.pyi`: every module may import this one for `__version__`, so this one must not import them back.
 """
 
 from __future__ import annotations
@@ -8,49 +9,9 @@ from __future__ import annotations
 import atexit
 import sys
 from importlib import import_module
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from wetware._moved import install
-
-if TYPE_CHECKING:
-    from wetware.blocking import run
-    from wetware.capnp.rpc.membrane import Membrane
-    from wetware.client.failover import FailoverSpawner, Roaming
-    from wetware.client.remote import RemoteNode, RemoteProcess
-    from wetware.client.supervisor import Backoff, Child, Supervisor
-    from wetware.cluster.core.policy import Policy
-    from wetware.cluster_client import ClusterClient, connect
-    from wetware.cluster_node import Cluster
-    from wetware.errors import WetwareError
-    from wetware.host.extension import Extension
-    from wetware.kv.client import Store
-    from wetware.leashes.leash import leash
-    from wetware.node import (
-        Dir,
-        Limits,
-        Node,
-        NotFoundError,
-        NotRunnableError,
-        Process,
-        ProcessInfo,
-        Program,
-        UnreadableError,
-    )
-    from wetware.pool.pool import Pool
-    from wetware.protocols import DataAccess, ProcessHandle, WorkAccess
-    from wetware.sandbox.interpreter import Interpreter
-    from wetware.sandbox.result import Result
-    from wetware.services.blobs.client import Blobs
-    from wetware.services.channels import Channel
-    from wetware.services.http.capability import Http
-    from wetware.services.tcp.capability import Tcp
-    from wetware.serving.settings import Serve
-    from wetware.spawn.host_objects import call_number, exported, idempotency_key
-    from wetware.spawn.spec import SpawnSpec
-    from wetware.spawn.usage import Usage
-    from wetware.work.functions import Functions
-    from wetware.work.jobs import Jobs
-    from wetware.work.services import Service
 
 __all__ = [
     "Backoff",

@@ -8,7 +8,7 @@ import os
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from types import TracebackType
-from typing import TYPE_CHECKING, Final, Self, Unpack
+from typing import TYPE_CHECKING, Final, Self, Unpack, cast
 
 from wetware.base.records import record
 from wetware.base.renamed import renamed_keywords
@@ -325,7 +325,8 @@ class Node(WorkMethods):
             from wetware.serving.sites import reserve_address
 
             sites = self.features.serving.sites  # first, so that a failure leaves no address reserved
-            address = await reserve_address(serve if isinstance(serve, Serve) else Serve(serve), loader)
+            settings = serve if isinstance(serve, Serve) else Serve(cast("str", serve))
+            address = await reserve_address(settings, loader)
             return sites.open(address, plan)
         return await runs.start_soon(plan)
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Protocol
+
+from wetware.process.handle import ProcessHandle
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable
-
     from wetware.client.reconnecting import ReconnectingProcess
     from wetware.client.remote import RemoteNode, RemoteProcess
     from wetware.cluster_client import ClusterClient
@@ -14,7 +14,6 @@ if TYPE_CHECKING:
     from wetware.kv.client import Store
     from wetware.node import Node
     from wetware.pool.pool import Pool
-    from wetware.process.reasons import ExitReason
     from wetware.services.blobs.client import Blobs
     from wetware.work.functions import Functions
     from wetware.work.jobs import Jobs
@@ -61,31 +60,6 @@ class WorkAccess(DataAccess, Protocol):
 
     def pool(self, *, per_node_concurrency: int | None = None) -> Pool:
         """Return a pool that runs Python code or programs on the available nodes."""
-
-
-class ProcessHandle(Protocol):
-    """The methods that `Process`, `RemoteProcess` and the result of `ClusterClient.process` share."""
-
-    def kill(self) -> Awaitable[None]:
-        """Kill the process and its descendants."""
-
-    def pause(self, *, force: bool = False) -> Awaitable[None]:
-        """Pause the process."""
-
-    def resume(self) -> Awaitable[None]:
-        """Resume the process."""
-
-    def link(self, other: Any) -> Awaitable[None]:
-        """Link two processes: if either one exits, the other is killed."""
-
-    def unlink(self, other: Any) -> Awaitable[None]:
-        """Remove a link."""
-
-    async def wait(self) -> int:
-        """Wait until the process exits, and return its exit code."""
-
-    async def monitor(self) -> ExitReason:
-        """Wait until the process exits, and return the reason."""
 
 
 if TYPE_CHECKING:

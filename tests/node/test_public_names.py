@@ -17,6 +17,14 @@ def test_every_public_name_resolves_and_is_listed(name):
     assert name in dir(wetware)
 
 
+def test_type_stub_exports_the_same_objects_as_the_package():
+    stub = {}
+    exec(Path(wetware.__file__).with_suffix(".pyi").read_text(), stub)
+    assert stub["__all__"] == wetware.__all__
+    different = [name for name in wetware.__all__ if stub.get(name) is not getattr(wetware, name)]
+    assert different == ["__version__"]  # the stub declares only its type
+
+
 def test_unknown_name_raises_attribute_error():
     with pytest.raises(AttributeError, match="module 'wetware' has no attribute 'Nodes'"):
         wetware.Nodes  # noqa: B018 - asking for it is the test

@@ -34,11 +34,11 @@ if TYPE_CHECKING:
 
     from wetware import Node, Process, Program
     from wetware.cli.options import Grant
+    from wetware.host.web_applications import RunningSite
     from wetware.process.reasons import ExitReason
     from wetware.services.http.capability import Http
     from wetware.services.tcp.capability import Tcp
     from wetware.serving.settings import Serve
-    from wetware.serving.site import Site
     from wetware.wasm.streams.shared_output import SharedOutput
 
 __all__ = ["RunRequest", "RunResult", "run_embedded", "unrunnable_program_hint"]
@@ -245,7 +245,7 @@ async def _load_and_run(
     )
 
 
-def _announce_site(site: Site, interrupts: Interrupts) -> None:
+def _announce_site(site: RunningSite, interrupts: Interrupts) -> None:
     """Print a web application's address once it is ready, and make the first signal stop it gracefully."""
     from wetware.cli.render import note
     from wetware.serving.settings import DRAIN_GRACE_SECONDS

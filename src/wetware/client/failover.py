@@ -38,9 +38,9 @@ from wetware.schema.cluster_capnp import View_Handler_Server
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
+    from wetware.client.connections import FailoverClient
     from wetware.client.core.placement import Condition
     from wetware.client.remote import RemoteProcess
-    from wetware.cluster_client import ClusterClient
     from wetware.schema.cluster_capnp import View_Record
     from wetware.services.blobs.program_source import ProgramSource
     from wetware.wasm.loading.cid import Cid
@@ -129,7 +129,7 @@ class RemoteCluster:
 class ClientClusterView(RemoteCluster):
     """A client's view of a cluster, which survives the loss of the node that the client is connected to."""
 
-    def __init__(self, client: ClusterClient) -> None:
+    def __init__(self, client: FailoverClient) -> None:
         super().__init__(RemoteNode(client.session))
         self._client = client
 

@@ -12,7 +12,7 @@ from wetware.kv.client import Store, store_of
 from wetware.services.blobs.client import Blobs, blobs_of
 
 if TYPE_CHECKING:
-    from wetware.cluster_client import ClusterClient
+    from wetware.client.connections import FailoverClient
     from wetware.kv.core.transaction import Committed, Event, Item
     from wetware.schema.blobs_capnp import Blobs as BlobsClient
     from wetware.schema.core_capnp import Session
@@ -29,7 +29,7 @@ class FailoverStore(Store):
 
     __slots__ = ("_client", "_session", "_store")
 
-    def __init__(self, client: ClusterClient, prefix: str = "", *, read_only: bool = False) -> None:
+    def __init__(self, client: FailoverClient, prefix: str = "", *, read_only: bool = False) -> None:
         self._client = client
         self.scope = (prefix, read_only)
         self._session: Session | None = None
@@ -70,7 +70,7 @@ class FailoverBlobs(Blobs):
 
     __slots__ = ("_client",)
 
-    def __init__(self, client: ClusterClient) -> None:
+    def __init__(self, client: FailoverClient) -> None:
         self._client = client
         blobs_of(client.session)  # raises now if blobs were not granted
 

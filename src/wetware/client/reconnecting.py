@@ -28,8 +28,8 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from wetware.capnp.rpc.vat import Connection
+    from wetware.client.connections import FailoverClient
     from wetware.client.remote import RemoteNode, RemoteProcess
-    from wetware.cluster_client import ClusterClient
     from wetware.process.reasons import ExitReason
 
 __all__ = ["GoneError", "ProcessNodeLostError", "ReconnectingProcess", "find_process"]
@@ -57,7 +57,7 @@ class ReconnectingProcess:
         address: the process's name: `pid@peer id`.
     """
 
-    def __init__(self, client: ClusterClient, process: RemoteProcess, through: Connection) -> None:
+    def __init__(self, client: FailoverClient, process: RemoteProcess, through: Connection) -> None:
         self.address = process.address
         self._client = client
         self._process = process
@@ -185,7 +185,7 @@ class ReconnectingProcess:
         return f"<process {self.address}>"
 
 
-async def find_process(client: ClusterClient, address: str) -> ReconnectingProcess:
+async def find_process(client: FailoverClient, address: str) -> ReconnectingProcess:
     """Look up a process by `pid@peer id`. Raises the same errors as `ClusterClient.process`."""
     number, _, peer = address.partition("@")
     if not (number.isascii() and number.isdecimal() and len(number) <= 10):

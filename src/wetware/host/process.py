@@ -36,8 +36,8 @@ if TYPE_CHECKING:
     from wetware.host.executor import Executor
     from wetware.host.guest_connection import GuestConnection
     from wetware.host.spawn_plan import SpawnPlan
-    from wetware.protocols import ProcessHandle
-    from wetware.serving.site import Site
+    from wetware.host.web_applications import RunningSite
+    from wetware.process.handle import ProcessHandle
     from wetware.spawn.process_info import ProcessInfo
     from wetware.wasm.isolation.guest import IsolatedGuest
     from wetware.wasm.streams.channel import Channel
@@ -94,7 +94,7 @@ class Process:
     numbered: bool
     connection: GuestConnection | None
     """The process's Cap'n Proto connection to this host, or None if it has none."""
-    site: Site | None
+    site: RunningSite | None
     """The site that serves the program's HTTP requests, or None if it is not a web application."""
 
     above: tuple[Usage, ...]

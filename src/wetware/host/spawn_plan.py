@@ -18,11 +18,11 @@ from wetware.wasm.wasi.setup import normalize_granted_directories
 
 if TYPE_CHECKING:
     from wetware.cluster.keys.identity import PeerId
+    from wetware.host.web_applications import ServeSettings
     from wetware.process.entry import Entry
     from wetware.process.owner import Owner
     from wetware.schema.cluster_capnp import View
     from wetware.services.outbound.grants import HttpGrant, TcpGrant
-    from wetware.serving.settings import Serve
     from wetware.spawn.usage import Usage
     from wetware.wasm.isolation.code import WorkerCode
     from wetware.wasm.loading.compiled_cache import CompiledCache
@@ -73,7 +73,7 @@ class NodeSpawnSpec(ProcessSpec, total=False):
     trace: Callable[[str], None] | None
     http: HttpGrant
     tcp: TcpGrant
-    serve: str | Serve | None
+    serve: str | ServeSettings | None
     usage: Usage | None
     isolation: Literal["shared", "process"]
 

@@ -53,7 +53,7 @@ if TYPE_CHECKING:
     from wetware.kv.core.transaction import Committed, Event, Item, Lease, Transaction
     from wetware.kv.embedded import EmbeddedEngine
     from wetware.kv.engine import Engine
-    from wetware.sandbox.snapshots.session_copies import SessionReplicator
+    from wetware.kv.session_replicas import SessionReplicas
     from wetware.schema.store_capnp import Member
     from wetware.services.blobs.server import NodeBlobs
 
@@ -96,7 +96,7 @@ class ClusterStore:
         data: Path | None,
         blobs: NodeBlobs[Any],
         etcd: str = "",
-        sessions: SessionReplicator | None = None,
+        sessions: SessionReplicas | None = None,
     ) -> None:
         self.service: StoreService[PeerId] = StoreService(lambda: self, self.recover)
         self.blobs = ReferencedBlobs(blobs, self)
@@ -161,7 +161,7 @@ class ClusterStore:
         self.own.join(self._neighbours)
         self.blobs.start_replicating(self._neighbours)
         if self.sessions is not None:
-            self.sessions.neighbours = self._neighbours
+            self.sessions.set_neighbours(self._neighbours)
         self._monitor_task = asyncio.create_task(self._monitor_nodes_and_quorum(), name="store monitor")
         self._replica_check_task = asyncio.create_task(
             self._check_replica(self._neighbours), name="replica checks"
@@ -185,7 +185,7 @@ class ClusterStore:
         await self.close()
         self._neighbours = self._remote = None
         if self.sessions is not None:
-            self.sessions.neighbours = None
+            self.sessions.set_neighbours(None)
 
     async def close(self) -> None:
         """Stop this node's replica, and disconnect from etcd."""

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from wetware.host.guest_sessions import Guests
     from wetware.kv.cluster_names import ClusterNames
     from wetware.kv.cluster_store import ClusterStore
-    from wetware.sandbox.snapshots.session_copies import SessionReplicator
+    from wetware.kv.session_replicas import SessionReplicas
 
 __all__ = ["KvExtension"]
 
@@ -40,7 +40,7 @@ class KvExtension(Extension):
     _cluster: ClusterContext
 
     def __init__(
-        self, guests: Guests, data: Path | None, etcd: str, sessions: Callable[[], SessionReplicator]
+        self, guests: Guests, data: Path | None, etcd: str, sessions: Callable[[], SessionReplicas]
     ) -> None:
         self._guests = guests
         self._data = data

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from wetware.capnp.rpc.exceptions import FailedError
 from wetware.capnp.rpc.vat import local
@@ -136,7 +136,7 @@ class SiteServer(Site_Server):
                 "no application is running at this address: spawn one, and pass the capability that "
                 "`reserve` returned as the `serve` argument"
             )
-        return self._leader.site
+        return cast("Site", self._leader.site)  # only `Sites.open` sets it
 
     async def url(self, *, context: Any) -> Any:
         return {"url": self._site.address}

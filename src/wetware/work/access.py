@@ -19,9 +19,9 @@ from wetware.work.core.replicas import RUN_PREFIX, SERVICE_KEY
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
 
+    from wetware.client.connections import RequestSender
     from wetware.client.remote import RemoteNode
     from wetware.kv.server import StoreService
-    from wetware.work_methods import RemoteWorkMethods
 
     _Check = Callable[[str, Mapping[str, Any]], Awaitable[str]]
 
@@ -60,7 +60,7 @@ class Access(Protocol):
 class ClientAccess:
     """An `Access` through a client, which fails over to another node."""
 
-    def __init__(self, client: RemoteWorkMethods) -> None:
+    def __init__(self, client: RequestSender) -> None:
         self._client = client
 
     async def call_with_record_store(self, request: Callable[[Store], Awaitable[T]], /) -> T:

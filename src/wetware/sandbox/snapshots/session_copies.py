@@ -54,6 +54,10 @@ class SessionReplicator:
         self._blobs = blobs
         self.neighbours: Neighbours | None = None
 
+    def set_neighbours(self, neighbours: Neighbours | None) -> None:
+        """Set the other nodes when this node joins a cluster, and None when it leaves."""
+        self.neighbours = neighbours
+
     async def replicate(self, cid: BlobCid, owner: str, copies: int, expires: float) -> None:
         """Replicate a local session until `copies` nodes, including this one, store it.
 

@@ -12,14 +12,23 @@ from wetware.spawn.spec import capability_of
 if TYPE_CHECKING:
     from wetware.capnp.client import Client
     from wetware.capnp.runtime import Server
-    from wetware.leashes.leash import Leash
     from wetware.services.http.capability import Http
     from wetware.services.tcp.capability import Tcp
     from wetware.spawn.usage import Usage
     from wetware.wasm.wasi2.sockets import Network
 
-    HttpGrant = str | Sequence[str] | Http | Leash | None
-    TcpGrant = str | Sequence[str] | Tcp | Leash | None
+    class RevocableProxy(Protocol):
+        """A proxy for a capability: a `Leash`."""
+
+        @property
+        def client(self) -> Client:
+            """The capability whose calls pass through the proxy."""
+
+        def revoke(self, reason: str = ...) -> None:
+            """Make all further calls fail."""
+
+    HttpGrant = str | Sequence[str] | Http | RevocableProxy | None
+    TcpGrant = str | Sequence[str] | Tcp | RevocableProxy | None
 
 __all__ = [
     "HTTP_GRANT",

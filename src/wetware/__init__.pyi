@@ -1,0 +1,91 @@
+# The types of the names that `__init__.py` imports on first use.
+
+from wetware.blocking import run
+from wetware.capnp.rpc.membrane import Membrane
+from wetware.client.failover import FailoverSpawner, Roaming
+from wetware.client.remote import RemoteNode, RemoteProcess
+from wetware.client.supervisor import Backoff, Child, Supervisor
+from wetware.cluster.core.policy import Policy
+from wetware.cluster_client import ClusterClient, connect
+from wetware.cluster_node import Cluster
+from wetware.errors import WetwareError
+from wetware.host.extension import Extension
+from wetware.kv.client import Store
+from wetware.leashes.leash import leash
+from wetware.node import (
+    Dir,
+    Limits,
+    Node,
+    NotFoundError,
+    NotRunnableError,
+    Process,
+    ProcessInfo,
+    Program,
+    UnreadableError,
+)
+from wetware.pool.pool import Pool
+from wetware.protocols import DataAccess, ProcessHandle, WorkAccess
+from wetware.sandbox.interpreter import Interpreter
+from wetware.sandbox.result import Result
+from wetware.services.blobs.client import Blobs
+from wetware.services.channels import Channel
+from wetware.services.http.capability import Http
+from wetware.services.tcp.capability import Tcp
+from wetware.serving.settings import Serve
+from wetware.spawn.host_objects import call_number, exported, idempotency_key
+from wetware.spawn.spec import SpawnSpec
+from wetware.spawn.usage import Usage
+from wetware.work.functions import Functions
+from wetware.work.jobs import Jobs
+from wetware.work.services import Service
+
+__all__ = [
+    "Backoff",
+    "Blobs",
+    "Channel",
+    "Child",
+    "Cluster",
+    "ClusterClient",
+    "DataAccess",
+    "Dir",
+    "Extension",
+    "FailoverSpawner",
+    "Functions",
+    "Http",
+    "Interpreter",
+    "Jobs",
+    "Limits",
+    "Membrane",
+    "Node",
+    "NotFoundError",
+    "NotRunnableError",
+    "Policy",
+    "Pool",
+    "Process",
+    "ProcessHandle",
+    "ProcessInfo",
+    "Program",
+    "RemoteNode",
+    "RemoteProcess",
+    "Result",
+    "Roaming",
+    "Serve",
+    "Service",
+    "SpawnSpec",
+    "Store",
+    "Supervisor",
+    "Tcp",
+    "UnreadableError",
+    "Usage",
+    "WetwareError",
+    "WorkAccess",
+    "__version__",
+    "call_number",
+    "connect",
+    "exported",
+    "idempotency_key",
+    "leash",
+    "run",
+]
+
+__version__: str

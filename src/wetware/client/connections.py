@@ -1,0 +1,46 @@
+"""The interfaces through which handles reach a cluster. `ClusterClient` implements both."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Protocol, TypeVar
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from wetware.capnp.rpc.vat import Connection
+    from wetware.client.remote import RemoteNode
+    from wetware.cluster.keys.identity import PeerId
+    from wetware.schema.cluster_capnp import View_Record
+    from wetware.schema.core_capnp import Session
+
+__all__ = ["FailoverClient", "RequestSender"]
+
+T = TypeVar("T")
+
+
+class RequestSender(Protocol):
+    """Sends requests to a node: a `ClusterClient`, which retries them on another node, or a `RemoteNode`."""
+
+    async def repeat(self, question: Callable[[RemoteNode], Awaitable[T]]) -> T:
+        """Send an idempotent request to a node."""
+
+
+class FailoverClient(RequestSender, Protocol):
+    """A client that is logged in to one node, and fails over to another if that one is lost."""
+
+    @property
+    def session(self) -> Session:
+        """The session on the current node."""
+
+    @property
+    def connection(self) -> Connection:
+        """The connection to the current node."""
+
+    async def nodes(self) -> list[View_Record]:
+        """Return the cluster's nodes."""
+
+    async def reached(self) -> RemoteNode:
+        """Return the connected node. After a lost connection, wait until another node is found."""
+
+    async def at(self, peer: PeerId | str) -> RemoteNode:
+        """Return a node of the cluster."""
