@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final, TypedDict
 
 from wetware.admin.nodes import parse_target
 from wetware.admin.plurals import pluralize
@@ -29,6 +29,13 @@ MAX_LOG_READS: Final = 32
 MIN_CPU_SAMPLE_SECONDS: Final = 1.0
 
 
+class _BlobRow(TypedDict):
+    key: str
+    name: str
+    size: int
+    on: list[str]
+
+
 class ClusterViews:
     """Builds the JSON for the web UI's cluster pages, and performs the UI's actions on processes."""
 
@@ -37,7 +44,7 @@ class ClusterViews:
         self._fleet = health.fleet
         self._previous: tuple[float, Mapping[str, Sequence[ProcessInfo]]] = (0.0, {})
 
-    async def state(self) -> dict[str, Any]:
+    async def state(self) -> dict[str, object]:
         """Return all nodes and their process trees, with the CPU usage since the previous call."""
         fleet, name = self._fleet, self._health.node_name
         await self._health.refresh()
@@ -89,7 +96,7 @@ class ClusterViews:
             "nodes": nodes,
         }
 
-    async def kv_store_status(self) -> dict[str, Any]:
+    async def kv_store_status(self) -> dict[str, object]:
         """Return the members and the problems of the key-value store."""
         status = await self._health.kv_store_status()
         members = [
@@ -98,14 +105,14 @@ class ClusterViews:
         ]
         return {"store": status.store, "members": members, "problems": self._health.kv_store_problems(status)}
 
-    async def blobs(self) -> dict[str, Any]:
+    async def blobs(self) -> dict[str, object]:
         """Return the blobs of all nodes, named ones first."""
 
         async def list_blobs(node: RemoteNode) -> list[Blob]:
             return await blobs_of(node.session).list()
 
         found, _ = await self._fleet.query_nodes_concurrently(self._fleet.rows, list_blobs)
-        blobs: dict[str, dict[str, Any]] = {}
+        blobs: dict[str, _BlobRow] = {}
         for peer, stored in found.items():
             for blob in stored:
                 cid = str(BlobCid(bytes(blob.cid)))
@@ -114,7 +121,7 @@ class ClusterViews:
                 row["on"].append(self._health.node_name(peer))
         return {"blobs": sorted(blobs.values(), key=lambda row: (not row["name"], row["name"], row["key"]))}
 
-    async def output(self, target: str) -> dict[str, Any]:
+    async def output(self, target: str) -> dict[str, object]:
         """Return the most recent output that a node has captured for the process `PID@NODE`."""
         process = await self._fleet.reconnecting_process(parse_target(target))
         text = ""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LocalError, WetwareError
 from wetware.leashes.approvals.control_sockets import ControlConnections
@@ -38,11 +38,12 @@ class ProgramViews:
             lambda: {**{name: each.questions for name, each in self._found.items()}, **self._cluster}
         )
 
-    async def state(self) -> dict[str, Any]:
+    async def state(self) -> dict[str, object]:
         """Return the open approval requests, the unreachable request sources, and the capability proxies."""
         self._found = await self._sockets.rescan()
-        requests, *leashes = await asyncio.gather(
-            self._requests.list(), *(_list_program_leashes(name, each) for name, each in self._found.items())
+        requests, leashes = await asyncio.gather(
+            self._requests.list(),
+            asyncio.gather(*(_list_program_leashes(name, each) for name, each in self._found.items())),
         )
         now = time.time()
         return {
@@ -85,7 +86,7 @@ class ProgramViews:
         await asyncio.gather(*(each.leashes.revoke(id=leash) for each in connections))
 
 
-async def _list_program_leashes(program: str, socket: ControlConnection) -> list[dict[str, Any]]:
+async def _list_program_leashes(program: str, socket: ControlConnection) -> list[dict[str, object]]:
     try:
         async with asyncio.timeout(LIST_TIMEOUT_SECONDS):
             found = (await socket.leashes.list()).leashes

@@ -19,7 +19,7 @@ import json
 import time
 from http import HTTPStatus
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 from urllib.parse import parse_qsl, quote, unquote, urlencode
 
 from wetware.admin.health import ClusterHealth
@@ -64,15 +64,15 @@ class _HttpError(LocalError):
 class _CachedQuery:
     """Shares one recent result of a query among all callers."""
 
-    def __init__(self, query: Callable[[], Coroutine[Any, Any, dict[str, Any]]]) -> None:
+    def __init__(self, query: Callable[[], Coroutine[object, None, dict[str, object]]]) -> None:
         self._query = query
-        self._task: asyncio.Task[dict[str, Any]] | None = None
+        self._task: asyncio.Task[dict[str, object]] | None = None
         self._started = 0.0
 
     def clear(self) -> None:
         self._task = None
 
-    async def get(self) -> dict[str, Any]:
+    async def get(self) -> dict[str, object]:
         now = time.monotonic()
         if self._task is None or (self._task.done() and now - self._started > QUERY_CACHE_SECONDS):
             self._task, self._started = asyncio.create_task(self._query()), now
@@ -157,7 +157,7 @@ class WebUi:
             raise _HttpError(HTTPStatus.CONFLICT, "no cluster was running when `ww ui` started")
         return self._connected
 
-    async def _route(self, request: Request) -> dict[str, Any]:
+    async def _route(self, request: Request) -> dict[str, object]:
         fields = dict(parse_qsl(request.query))
         match request.method, request.path:
             case "GET", "/overview":
@@ -187,10 +187,10 @@ class WebUi:
                 return await self._run_action(request)
         raise _HttpError(HTTPStatus.NOT_FOUND, "not found")
 
-    async def _read_programs(self) -> dict[str, Any]:
+    async def _read_programs(self) -> dict[str, object]:
         return {} if self._programs is None else await self._programs.state()
 
-    async def _read_overview(self) -> dict[str, Any]:
+    async def _read_overview(self) -> dict[str, object]:
         # The cluster comes first: an approval that it lists must already be among the requests.
         health = {} if self._connected is None else await self._connected.health.overview()
         mode = "approvals" if self._approvals_only else "local" if self._connected is None else "cluster"
@@ -199,7 +199,7 @@ class WebUi:
             overview["leashes"] = []
         return overview
 
-    async def _read_state(self) -> dict[str, Any]:
+    async def _read_state(self) -> dict[str, object]:
         state = _STATE_WITHOUT_CLUSTER if self._connected is None else await self._connected.cluster.state()
         return {"cluster": self._connected is not None, **state, **await self._read_programs()}
 
@@ -229,7 +229,7 @@ class WebUi:
         return Response(HTTPStatus.OK, body, "application/octet-stream", headers)
 
     # --- actions
-    async def _run_action(self, request: Request) -> dict[str, Any]:
+    async def _run_action(self, request: Request) -> dict[str, object]:
         try:
             action = self._parse_action(json.loads(request.body))
         except _HttpError:
@@ -246,7 +246,7 @@ class WebUi:
             self._state.clear()
         return {}
 
-    def _parse_action(self, fields: Mapping[str, Any]) -> Awaitable[None]:
+    def _parse_action(self, fields: Mapping[str, object]) -> Awaitable[None]:
         """Validate a request for a UI action, and return the action without running it."""
         what = fields["what"]
         if self._programs is not None and what == "answer":
@@ -262,7 +262,9 @@ class WebUi:
         if what in WORK_ACTIONS:
             return self._require_cluster_views.work.apply_action(what, WorkItemRef.parse(fields))
         if what in PROCESS_ACTIONS:
-            return self._require_cluster_views.cluster.apply_action(what, parse_target(fields["process"]))
+            views, process = self._require_cluster_views.cluster, fields["process"]
+            if isinstance(process, str):
+                return views.apply_action(what, parse_target(process))
         raise ValueError(what)
 
 
@@ -277,5 +279,5 @@ def _static_files() -> dict[str, Response]:
     return {"/": files.pop("/index.html"), **files}
 
 
-def _json_response(status: HTTPStatus, content: dict[str, Any]) -> Response:
+def _json_response(status: HTTPStatus, content: dict[str, object]) -> Response:
     return Response(status, json.dumps(content).encode(), "application/json")

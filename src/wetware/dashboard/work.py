@@ -8,7 +8,7 @@ import pprint
 from collections import Counter
 from dataclasses import asdict
 from pathlib import PurePosixPath
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
 
 from wetware.errors import LocalError
 from wetware.kv.client import Store
@@ -85,7 +85,7 @@ class WorkItemRef(NamedTuple):
     name: str
 
     @classmethod
-    def parse(cls, fields: Mapping[str, Any]) -> WorkItemRef:
+    def parse(cls, fields: Mapping[str, object]) -> WorkItemRef:
         """Parse a reference to a job, function, service or schedule from the fields of a request."""
         return cls(*(str(fields.get(name, "")) for name in cls._fields))
 
@@ -143,7 +143,7 @@ class WorkViews:
             lambda records: records.get(key)
         )
 
-    async def describe(self, subject: WorkItemRef) -> dict[str, Any]:
+    async def describe(self, subject: WorkItemRef) -> dict[str, object]:
         """Return the details of a job, function, service or schedule. Raises `NotFoundError`."""
         views = {
             "job": self._describe_job,
@@ -155,13 +155,13 @@ class WorkViews:
             raise NotFoundError(f"unknown kind {subject.kind[:40]!r}: use one of {', '.join(views)}")
         return await views[subject.kind](subject)
 
-    def _describe_waiting_reason(self, waiting: WaitingReason) -> dict[str, Any]:
+    def _describe_waiting_reason(self, waiting: WaitingReason) -> dict[str, object]:
         return {
             "text": self._health.replace_ids_with_names(str(waiting)),
             "since": _finite_seconds(waiting.since),
         }
 
-    def _describe_attempts(self, attempts: Iterable[Attempt]) -> list[dict[str, Any]]:
+    def _describe_attempts(self, attempts: Iterable[Attempt]) -> list[dict[str, object]]:
         return [
             {
                 "number": attempt.number,
@@ -192,7 +192,7 @@ class WorkViews:
             self._last_result = (subject, result.version), result
         return self._last_result[1]
 
-    def _describe_result(self, subject: WorkItemRef, result: JobResult) -> dict[str, Any]:
+    def _describe_result(self, subject: WorkItemRef, result: JobResult) -> dict[str, object]:
         def url(**part: str) -> str:
             return self._content_url({**subject._asdict(), "version": str(result.version), **part})
 
@@ -242,11 +242,11 @@ class WorkViews:
         return content.encode(errors="replace") if isinstance(content, str) else content
 
     # --- the views
-    async def _describe_job(self, subject: WorkItemRef) -> dict[str, Any]:
+    async def _describe_job(self, subject: WorkItemRef) -> dict[str, object]:
         state = await self._queue(subject).state(subject.name)
         if state is None:
             raise NotFoundError(f"queue {subject.queue!r} has no job {subject.name!r}")
-        view: dict[str, Any] = {
+        view: dict[str, object] = {
             "state": state.state,
             "reasons": [self._describe_waiting_reason(each) for each in state.waiting],
             "attempts": self._describe_attempts(state.attempts),
@@ -264,7 +264,7 @@ class WorkViews:
             }
         return view
 
-    async def _function(self, subject: WorkItemRef) -> dict[str, Any]:
+    async def _function(self, subject: WorkItemRef) -> dict[str, object]:
         # The function is read first: if it ends meanwhile, its result is found next.
         record = await self._read_work_record(subject, FUNCTION_PREFIX)
         if record is None:
@@ -318,7 +318,7 @@ class WorkViews:
             "stderr": stderr,
         }
 
-    async def _service(self, subject: WorkItemRef) -> dict[str, Any]:
+    async def _service(self, subject: WorkItemRef) -> dict[str, object]:
         state, health = await Service(self._account_access_for(subject), subject.name).state(), self._health
         replicas = [
             asdict(each) | {"node": health.node_name(each.process.partition("@")[2])} for each in state.copies
@@ -338,7 +338,7 @@ class WorkViews:
             raise NotFoundError(f"queue {subject.queue!r} has no schedule {subject.name!r}")
         return schedule
 
-    async def _describe_schedule(self, subject: WorkItemRef) -> dict[str, Any]:
+    async def _describe_schedule(self, subject: WorkItemRef) -> dict[str, object]:
         schedule = await self._read_timetable(subject)
         return {
             "every": _finite_seconds(schedule.every),
@@ -347,7 +347,7 @@ class WorkViews:
             "item": _format_value(schedule.item),
         }
 
-    async def summary(self) -> dict[str, Any]:
+    async def summary(self) -> dict[str, object]:
         """Return a one-line summary of each of this account's services and queues.
 
         This also works with nodes that run an earlier version of wetware.

@@ -16,7 +16,7 @@ import base64
 import json
 from collections import OrderedDict
 from contextlib import asynccontextmanager
-from typing import TYPE_CHECKING, Annotated, Any, Final, Unpack
+from typing import TYPE_CHECKING, Annotated, Any, Final, Unpack, cast
 
 from mcp.server.mcpserver import MCPServer
 from mcp.server.mcpserver.exceptions import ToolError
@@ -34,6 +34,7 @@ from wetware.base.uninterrupted import uninterrupted
 from wetware.base.units import format_duration, format_size
 from wetware.errors import WetwareError
 from wetware.sandbox.run import with_default_limits
+from wetware.wasm.wasi.setup import normalize_granted_directories
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Mapping, Sequence
@@ -78,7 +79,7 @@ class _Sessions:
 
     def __init__(self, node: Node | RemoteNode, spec: RunSpec, *, keep: bool) -> None:
         self._node = node
-        self._spec: Any = spec
+        self._spec = spec
         self._keep = keep
         self._interpreters: OrderedDict[str, Interpreter] = OrderedDict()
         self._close_reasons: OrderedDict[str, str] = OrderedDict()  # why a session closed, until reported
@@ -92,14 +93,16 @@ class _Sessions:
         ):  # without the lock, two calls with a new name would start two interpreters
             return await uninterrupted(self._get_or_start(name))
 
-    async def run(self, python: Interpreter, source: str, **inputs: Any) -> Result:
+    async def run(
+        self, python: Interpreter, source: str, *, stdin: str, files: Mapping[str, str] | None
+    ) -> Result:
         """Run a snippet in a separate task, so that cancelling the call cancels the snippet exactly once.
 
         anyio delivers a cancellation again in every event loop iteration. Waiting for the snippet to stop in
         the cancelled task would therefore busy-loop. That would starve the interpreter, which is killed if it
         does not respond in time.
         """
-        task = asyncio.create_task(python.run(source, **inputs))
+        task = asyncio.create_task(python.run(source, stdin=stdin, files=files))
         self._running.add(task)
         task.add_done_callback(self._running.discard)
         try:
@@ -117,10 +120,13 @@ class _Sessions:
                 await self._end(
                     *self._interpreters.popitem(last=False), f"{MAX_SESSIONS} others were used since"
                 )
-            kept: Any = {"keep": name} if self._keep else {}
-            python = await self._node.interpreter(
-                idle=IDLE_TIMEOUT_SECONDS, **kept, **self._spec
-            ).__aenter__()
+            if self._keep:  # only a local node has this argument
+                python = cast("Node", self._node).interpreter(
+                    idle=IDLE_TIMEOUT_SECONDS, keep=name, **self._spec
+                )
+            else:
+                python = self._node.interpreter(idle=IDLE_TIMEOUT_SECONDS, **self._spec)
+            python = await python.__aenter__()
         self._interpreters[name] = python
         return python, self._close_reasons.pop(name, "")
 
@@ -194,7 +200,7 @@ def server(
 
 def _describe_grants(network: Sequence[str], functions: Sequence[str], spec: RunSpec) -> str:
     """Describe the grants and limits for the model."""
-    dirs: Any = spec.get("dirs") or ()
+    dirs = normalize_granted_directories(spec.get("dirs"))
     given = [f"the package {package}" for package in spec.get("packages") or ()]
     given += [f"the directory {each.guest}, to {'write' if each.writable else 'read'}" for each in dirs]
     given += [f"network connections to {place}" for place in network]
@@ -209,7 +215,7 @@ def _describe_grants(network: Sequence[str], functions: Sequence[str], spec: Run
     )
 
 
-def _response(result: Result, described: dict[str, Any]) -> CallToolResult:
+def _response(result: Result, described: dict[str, object]) -> CallToolResult:
     """Build the response: the result as JSON, plus the displayed images."""
     text = TextContent(text=json.dumps(described, ensure_ascii=False))
     images = [image for forms in result.display if (image := _image(forms)) is not None]
@@ -228,7 +234,7 @@ def _image(forms: Mapping[str, str | bytes]) -> ContentBlock | None:
     return EmbeddedResource(resource=resource)
 
 
-def _result_json(result: Result) -> dict[str, Any]:
+def _result_json(result: Result) -> dict[str, object]:
     """Return a result as JSON, omitting empty fields."""
     files, others = {}, {}
     for name, content in result.files.items():

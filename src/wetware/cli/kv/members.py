@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Literal
 import click
 
 from wetware.admin.command_error import CommandError
-from wetware.admin.kv_status import Status, read_status
+from wetware.admin.kv_status import MemberStatus, Status, read_status
 from wetware.base.units import format_size
 from wetware.cli.app import json_option
 from wetware.cli.connection_options import client_options, cluster_connection
@@ -53,7 +53,7 @@ class StatusResult(Status):
         return {"store": self.store, "nodes": list(self.nodes), "problems": list(self.problems)}
 
 
-def _table_cells(row: dict[str, Any]) -> tuple[str, ...]:
+def _table_cells(row: MemberStatus) -> tuple[str, ...]:
     identity = (row["name"] or row["peer"] or "-", row["member"] or "-", row["role"])
     if not row["reachable"]:
         return (*identity, "no", "-", "-", "-", "-")
@@ -80,7 +80,7 @@ def status(**options: Any) -> StatusResult:
     return StatusResult(found.store, found.nodes, found.problems)
 
 
-def _find_member_id(name: str, nodes: Sequence[dict[str, Any]]) -> int:
+def _find_member_id(name: str, nodes: Sequence[MemberStatus]) -> int:
     from wetware.admin.nodes import PEER_ID_PREFIX
 
     members = [row for row in nodes if row["role"] in ("leader", "voter", "learner")]
