@@ -368,7 +368,7 @@ def coverage() -> int:
 
 
 def with_engine(version: str, pyproject: str, capi: str) -> tuple[str, str]:
-    """Rewrite the texts of pyproject.toml and wasm/unsafe/capi.py to require another wasmtime; "" allows any."""
+    """Rewrite the texts of pyproject.toml and capi.py to require another wasmtime; "" allows any."""
     wanted = f"wasmtime=={version}" if version else "wasmtime"
     pyproject, found = re.subn(r'"wasmtime\b[^"]*"', f'"{wanted}"', pyproject)
     if version:

@@ -2,6 +2,7 @@
 
 import ast
 import ctypes
+import re
 import struct
 from pathlib import Path
 
@@ -11,6 +12,7 @@ from wasmtime import _bindings as declared
 import wetware
 from wetware.wasm.unsafe import capi
 
+ROOT = Path(__file__).parents[2]
 SRC = Path(wetware.__file__).parent
 UNSAFE = SRC / "wasm" / "unsafe"
 MEMORY = "wasm/unsafe/memory.py"
@@ -241,3 +243,30 @@ def test_function_types_match_the_installed_wasmtime():
 )
 def test_callback_types_match_the_installed_wasmtime(ours, name):
     assert shape_of(ours) == shape_of(getattr(declared, name))
+
+
+# --- SECURITY.md ---
+def auditors_table(heading):
+    """Return the cells of each row of the table under a heading."""
+    section = (ROOT / "SECURITY.md").read_text(encoding="utf-8").partition(f"### {heading}\n")[2]
+    rows = re.findall(r"(?m)^\| (.*) \|$", section.partition("\n#")[0])[2:]
+    assert rows
+    return [row.split(" | ") for row in rows]
+
+
+def test_trusted_code_is_no_larger_than_documented():
+    listed = set()
+    for role, cell, stated in auditors_table("Trusted code"):
+        paths = [SRC / "wasm" / name for name in re.findall(r"`(.+?)`", cell)]
+        lines = sum(len(path.read_text().splitlines()) for path in paths)
+        assert lines <= int(stated.replace(",", "")), role
+        listed.update(paths)
+    assert set(UNSAFE.glob("*.py")) - listed == {UNSAFE / "__init__.py"}
+
+
+def test_every_invariant_names_tests_that_exist():
+    sources = "".join(path.read_text(encoding="utf-8") for path in (ROOT / "tests").rglob("test_*.py"))
+    for invariant, cell in auditors_table("Invariants"):
+        names = re.findall(r"`(test_\w+)`", cell)
+        assert names, invariant
+        assert [name for name in names if f"def {name}(" not in sources] == []
