@@ -126,9 +126,12 @@ async def test_types_on_which_the_c_api_would_panic_are_refused(node, kind):
         await node.load(importing(FILES, "newer-function", types.Signature((types.ValueType(kind),))))
 
 
-async def test_component_with_too_many_imports_is_refused(node):
-    imports = " ".join(f'(import "wasi:io/poll@0.2.{n}" (instance))' for n in range(MAX_IMPORTED_ITEMS + 1))
-    text = f'(component {imports} (instance $cli) (export "wasi:cli/run@0.2.0" (instance $cli)))'
+@pytest.mark.parametrize(("instances", "functions"), [(1, MAX_IMPORTED_ITEMS), (50, 50)])
+async def test_component_with_too_many_imports_is_refused(node, instances, functions):
+    kind = " ".join(f'(export "f{n}" (func))' for n in range(functions))
+    imports = " ".join(f'(import "wasi:io/poll@0.2.{n}" (instance (type $t)))' for n in range(instances))
+    exports = '(instance $cli) (export "wasi:cli/run@0.2.0" (instance $cli))'
+    text = f"(component (type $t (instance {kind})) {imports} {exports})"
     with pytest.raises(NotRunnableError, match=f"the limit is {MAX_IMPORTED_ITEMS}"):
         await node.load(text.encode())
 

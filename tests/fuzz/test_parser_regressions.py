@@ -173,7 +173,7 @@ def test_archive_with_bzip2_or_lzma_is_unpacked_only_as_far_as_it_declares(metho
     bomb = archive_of(bytes(4 << 20), 10)
     tracemalloc.start()
     try:
-        with pytest.raises(BundleError, match="checksum"):
+        with pytest.raises(BundleError, match="declared size" if method == zipfile.ZIP_BZIP2 else "checksum"):
             unbundle(bomb)
         assert tracemalloc.get_traced_memory()[1] < 1 << 20
     finally:

@@ -336,6 +336,9 @@ async def test_damaged_or_forged_saved_session_does_not_harm_the_node(node, tmp_
     async with node.interpreter(start=await node.blobs.put(copy)) as python:
         result = await python.run("open('a', 'w')")
     assert "the files of the saved session cannot be restored: read-only" in str(result.reason)
+    (copy / "session.json").write_text(json.dumps(json.loads(description) | {"pages": []}))
+    with pytest.raises(InvalidSessionError, match="not a saved session, or it is corrupt"):
+        await go_on(await node.blobs.put(copy))
     (copy / "session.json").write_text(description)
     pages = copy / "pages" / "0"
     content = pages.read_bytes()

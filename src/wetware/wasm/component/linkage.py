@@ -47,8 +47,8 @@ __all__ = [
 
 RUN_INTERFACE: Final = "wasi:cli/run"
 
-MAX_IMPORTED_ITEMS: Final = 500
-"""The maximum number of a component's imports, and of the functions and types in each."""
+MAX_IMPORTED_ITEMS: Final = 2000
+"""The maximum total of a component's imports, and of their functions and types. All of WASI has about 300."""
 _MAX_LISTED_EXPORTS: Final = 8
 
 
@@ -123,8 +123,8 @@ def check_import_types(engine: Engine, component: Component, modules: int = 0) -
                     if not imports.has_type(interface.functions[imported], table[name], numbered=numbered)
                 ]
             return problems
-    except OverflowError as error:
-        problem = f"the component imports {error} items in one place, but the limit is {MAX_IMPORTED_ITEMS}"
+    except OverflowError:
+        problem = f"the component imports too many functions and types: the limit is {MAX_IMPORTED_ITEMS}"
         return [UnknownInterfaceError(f"{problem}; build it for the world wasi:cli/command")]
 
 

@@ -6,8 +6,8 @@ Invariants:
    Each process has its own interpreter, with no data from any other process.
 2. The files are encoded once for all processes. A frequently run program skips `load`: its processes start
    from an image taken after an earlier `load`. A program can run its own code during `load`, so the host
-   takes no image if that process has received anything of its own but its name (`Caller.has_own_data`). An
-   image with preloaded modules does not even have the name (`preloading.py`).
+   takes no image if that process has received anything of its own but its name, the time or random numbers
+   (`Caller.has_own_data`). An image with preloaded modules does not even have the name (`preloading.py`).
 3. The program's modules are compiled once for all processes (`module_code.py`). Only a few sources are passed
    to `load` (`_files_to_load`), so packages that are never imported take none of a process's memory.
 4. A persistent interpreter returns from `run`, and is called again (`go-on`) for each request on its standard

@@ -194,8 +194,8 @@ def _checked_text(found: Any) -> str:
 
 
 def _decode_pages(found: Any, memory: int, sizes: Mapping[str, int]) -> list[PlacedPages]:
-    if len(found) > MAX_PAGE_RANGES:
-        raise ValueError("too many pages")
+    if not 0 < len(found) <= MAX_PAGE_RANGES:  # an interpreter that has started has changed some pages
+        raise ValueError("it has no memory pages, or too many")
     pages, end = [], 0
     for run in found:
         begin, count, file, first = map(_checked_number, run)

@@ -28,7 +28,11 @@ def read_entry(archive: zipfile.ZipFile, entry: zipfile.ZipInfo) -> bytes:
     if entry.compress_type == zipfile.ZIP_BZIP2:
         import bz2
 
-        content = bz2.BZ2Decompressor().decompress(packed, entry.file_size)
+        decompressor = bz2.BZ2Decompressor()
+        content = decompressor.decompress(packed, entry.file_size + 1)
+        # A block of 900 kB is decoded even for one byte, so many short entries would otherwise take minutes.
+        if len(content) > entry.file_size:
+            raise zipfile.BadZipFile(f"{entry.filename[:80]!r} is larger than its declared size")
     else:
         content = _unpack_lzma(packed, entry.file_size)
     if zlib.crc32(content) != entry.CRC:

@@ -64,15 +64,15 @@ class ImportedInterface(NamedTuple):
 class ComponentImports:
     """The imported instances of a component, as wasmtime has validated them. Use it in a `with` statement.
 
-    Raises `OverflowError` if the component or one of its instances has more than `max_items` items,
-    apart from `modules` imported core modules.
+    Raises `OverflowError` if the imports and their items number more than `max_items` together, apart from
+    `modules` imported core modules.
 
     Attributes:
         interfaces: The instances, in the order of their imports.
     """
 
     def __init__(self, engine: NativeEngine, component: Component, max_items: int, modules: int) -> None:
-        self._engine, self._max_items = engine, max_items
+        self._engine, self._items_left = engine, max_items + modules
         self._owned: list[Buffer] = []  # the items, which own the pointers below
         self._functions: list[int] = []
         self._resources: dict[str, list[int]] = {}
@@ -81,7 +81,7 @@ class ComponentImports:
         self.interfaces: list[ImportedInterface] = []
         whole = capi.component_type(component.handle)  # SAFETY: the component is open; deleted once
         try:
-            for name, kind, instance in self._items(whole, *capi.COMPONENT_IMPORTS, modules):
+            for name, kind, instance in self._items(whole, *capi.COMPONENT_IMPORTS):
                 if kind == capi.COMPONENT_ITEM_INSTANCE:
                     self._add_interface(name, instance)
         except BaseException:
@@ -107,13 +107,15 @@ class ComponentImports:
         return read_native(capi.pointer_in(self._out), capi.pointer_in(self._out, 8)).decode()
 
     def _items(
-        self, of: int, count: Callable[..., int], nth: Callable[..., int], exempt: int = 0
+        self, of: int, count: Callable[..., int], nth: Callable[..., int]
     ) -> Iterator[tuple[str, int, int]]:
         """Yield the name, the kind and the type's pointer of each import or export."""
         engine, out = self._engine.handle, self._out.address
         # Finding the nth item takes n steps, so a long list would block the thread for minutes.
-        if (total := count(of, engine)) > self._max_items + exempt:
-            raise OverflowError(total)
+        total = count(of, engine)  # SAFETY: each caller passes a live type
+        self._items_left -= total
+        if self._items_left < 0:
+            raise OverflowError
         for index in range(total):
             if nth(of, engine, index, out, out + 8, out + 16):  # SAFETY: three out-pointers
                 name, extern, item = (

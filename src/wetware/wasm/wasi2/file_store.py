@@ -32,8 +32,8 @@ from wetware.wasm.wasi2.file_store_wrappers import (
     RESULT_ADDRESS,
     SECOND_PATH_ADDRESS,
     TEXT_ADDRESS,
-    WRAPPER_PARAMETERS,
     build_wasi_wrapper_module,
+    wrapper_function,
 )
 from wetware.wasm.wasi2.file_types import (
     DEFAULT_UMASK,
@@ -144,9 +144,7 @@ class FileStore:
         self._last_stat = None
         function = self._functions.get(name)
         if function is None:
-            function = self._functions[name] = HelperFunction(
-                self._instance, name.encode(), WRAPPER_PARAMETERS[name]
-            )
+            function = self._functions[name] = wrapper_function(self._instance, name)
         if errno := function(*arguments):
             raise FileError(errno)
 

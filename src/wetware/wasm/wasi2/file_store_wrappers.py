@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from wetware.wasm.component.bytes_as_text import decoder_wat, encoder_wat
+from wetware.wasm.unsafe.store import HelperFunction, Instance
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import MAX_LISTING_BYTES
 from wetware.wasm.wasi2.file_types import MAX_PATH_BYTES
@@ -16,8 +17,8 @@ __all__ = [
     "RESULT_ADDRESS",
     "SECOND_PATH_ADDRESS",
     "TEXT_ADDRESS",
-    "WRAPPER_PARAMETERS",
     "build_wasi_wrapper_module",
+    "wrapper_function",
 ]
 
 RESULT_ADDRESS: Final = 0  # results, up to 64 bytes
@@ -44,12 +45,17 @@ _WASI_FUNCTIONS: Final = (
     *("path_rename", "path_symlink", "path_unlink_file"),
 )
 _TYPE_BY_LETTER: Final = {"i": "i32", "l": "i64"}
-WRAPPER_PARAMETERS: Final = {
+_WRAPPER_PARAMETERS: Final = {
     **{name: abi.SIGNATURES[name] for name in _WASI_FUNCTIONS},
     "read_text": "iil",
     "write_text": "iil",
 }
 """The parameters of each exported function. They must match the module: the calls are not type-checked."""
+
+
+def wrapper_function(instance: Instance, name: str) -> HelperFunction:
+    """Return an exported function of an instance of the wrapper module."""
+    return HelperFunction(instance, name.encode(), _WRAPPER_PARAMETERS[name])
 
 
 def build_wasi_wrapper_module() -> bytes:
