@@ -26,6 +26,8 @@ from pathlib import Path
 
 FENCE = re.compile(r"^```python.*?\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 DOTTED = re.compile(r"(python3? -m )?\b(wetware(?:\.[a-z_0-9]+)*(?:\.[A-Z]\w*)?)")
+CLICK_DIRECTIVE = re.compile(r"^\.\. click:: .*$", re.MULTILINE)
+"""It tells Sphinx where the commands are defined. Readers never see that module's name."""
 GO_DECLARATION = re.compile(
     r"^(?:func (?:\(\w+ \*?[A-Z]\w*\) )?[A-Z]\w*\(.*?(?= \{$)|type [A-Z]\w* \w+)", re.MULTILINE
 )
@@ -114,7 +116,7 @@ def documented(root):
         if path.suffix == ".md":
             for block in FENCE.findall(text):
                 found |= names_in_code(textwrap.dedent(block))
-            for run, dotted in DOTTED.findall(text):
+            for run, dotted in DOTTED.findall(CLICK_DIRECTIVE.sub("", text)):
                 module, _, last = dotted.rpartition(".")
                 found.add((module, last) if last[:1].isupper() else (dotted, None if run else ""))
         elif path.name.endswith((".py", ".py.txt")):

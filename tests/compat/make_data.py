@@ -1,6 +1,6 @@
 """Writes data with one version of wetware, for the tests of all later versions to read.
 
-    python tests/compat/versions.py 4 tests/compat/make_data.py tests/compat/data_v4
+    python tests/compat/versions.py 5 tests/compat/make_data.py tests/compat/data_v5
 
 The folder will contain:
 
@@ -12,6 +12,7 @@ The folder will contain:
 - `node/blobs` (since format 2): a directory, and half of another whose transfer was interrupted.
 - `node/store` (since format 3): the node's store replica, and one that it has replaced.
 - `work` (since format 4): another node's directory, with a secret, jobs, schedules and a service.
+  Since format 5, it also has a registered function, and a job with durable capabilities.
 - `cache`: one compiled program, of which only the name is valid.
 - `sent`: messages and tokens, as bytes.
 - `programs`: a C program and a Python program with a generated module, both from `ww build`.
@@ -24,7 +25,6 @@ All keys in it were generated for these tests, and are used nowhere else.
 import asyncio
 import hashlib
 import json
-import os
 import shutil
 import subprocess
 import sys
@@ -32,7 +32,7 @@ import tempfile
 from importlib import import_module
 from pathlib import Path
 
-from versions import LOOPBACK, NodeProcess, environment, run_program, ww
+from versions import LOOPBACK, NodeProcess, environment, run_program, with_clock_set_back, ww
 
 import wetware
 from wetware.capnp import Sealer, SturdyRefs, Vat, frame
@@ -57,7 +57,7 @@ from wetware.raft.log import DurableLog, LogConfig
 from wetware.raft.node import Options, RaftNode
 from wetware.raft.node.core.codec import encode_batch as encode_messages
 from wetware.schema.raft_capnp import Raft
-from wetware.services.blobs.incoming import Incoming
+from wetware.services.blobs.incoming import IncomingBlob
 from wetware.services.blobs.local_files import scan
 from wetware.services.blobs.store import BlobStore
 from wetware.services.pubsub.core.topics import Batch
@@ -190,7 +190,7 @@ def make_node(folder):
         assert node.stop() == 0
         peer = node.peer
         interrupted = scan(half)
-        transfer = Incoming(BlobStore(folder / "node" / "blobs"), interrupted.cid, interrupted.manifest)
+        transfer = IncomingBlob(BlobStore(folder / "node" / "blobs"), interrupted.cid, interrupted.manifest)
         transfer.write(0, 1, interrupted.read_pieces(0, 1))
         transfer.close()
     shown = json.loads(ww(env, "cluster", "key", "show", "--json"))
@@ -206,13 +206,8 @@ def make_node(folder):
 
 def make_work(folder):
     """Write the directory of a node that has unfinished work; return facts for `expected.json`."""
-    env = environment(TREE, folder)
     with tempfile.TemporaryDirectory() as name:
-        # With the clock set back, every delay and schedule is overdue for tests from the first day on.
-        Path(name, "sitecustomize.py").write_text(
-            "import time\nreal = time.time\ntime.time = lambda: real() - 400 * 86400\n"
-        )
-        env["PYTHONPATH"] += os.pathsep + name
+        env = with_clock_set_back(environment(TREE, folder), Path(name))
         with NodeProcess(env, "--data", folder / "work", *LOOPBACK) as node:
             facts = json.loads(run_program(env, "write_work.py"))
             assert node.stop() == 0

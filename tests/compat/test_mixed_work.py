@@ -10,9 +10,9 @@ import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
 from memory_cluster import SLEEP
 from versions import (
+    LATEST_WORK_FIRST,
     LOOPBACK,
     ROOT,
-    WORK_FORMATS,
     NodeProcess,
     checkout_or_skip,
     client_of,
@@ -50,7 +50,7 @@ def name_server(name, arrivals):
             server.shutdown()
 
 
-@pytest.mark.parametrize("version", WORK_FORMATS)
+@pytest.mark.parametrize("version", LATEST_WORK_FIRST)
 @pytest.mark.parametrize(("entry", "keeper"), [("old", "new"), ("new", "old")])
 async def test_old_and_new_nodes_share_jobs_and_suspended_functions(version, entry, keeper, tmp_path):
     """Work is submitted through `entry`; `keeper` holds the store, and finishes what it can resume."""
@@ -79,18 +79,22 @@ async def test_old_and_new_nodes_share_jobs_and_suspended_functions(version, ent
             states = [state async for state in functions.states()]
             for state in states:
                 await functions.answer(f"{state.name}/1", "go")
-            # An old node skips what a current node has started, instead of failing it.
-            skipped = [each.name for each in states if keeper == "old" and f"{each.name}/1" not in each.asks]
+            # A node of format 4 skips what a current node has started, instead of failing it.
+            skips = keeper == "old" and version == 4
+            skipped = [each.name for each in states if skips and f"{each.name}/1" not in each.asks]
             results = [await functions.wait(each.name) for each in states if each.name not in skipped]
             if skipped:
                 assert [await functions.result(name) for name in skipped] == [None] * len(skipped)
                 await asyncio.to_thread(start, "new", "--blobs", tmp_path / "later")
                 results += [await functions.wait(name) for name in skipped]
         assert all(result.ok for result in results), results
-        assert {tuple(result.value) for result in results} == {("old", "go", keeper), ("new", "go", "new")}
+        assert {tuple(result.value) for result in results} == {
+            ("old", "go", keeper),
+            ("new", "go", "new" if skips else keeper),
+        }
 
 
-@pytest.mark.parametrize("version", WORK_FORMATS)
+@pytest.mark.parametrize("version", LATEST_WORK_FIRST)
 @pytest.mark.parametrize("client", ["old", "new"])
 def test_service_moves_between_old_and_new_nodes(version, client, tmp_path):
     """Only current nodes record the runs of replicas. Old nodes and clients must ignore those records."""

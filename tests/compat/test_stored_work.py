@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from versions import (
+    LATEST_WORK_FIRST,
     LOOPBACK,
     ROOT,
     WORK_FORMATS,
@@ -22,6 +23,7 @@ from versions import (
     environment,
     restore,
     run_program,
+    with_clock_set_back,
 )
 
 from wetware import Cluster, Node, RemoteNode, connect
@@ -81,6 +83,18 @@ async def test_jobs_and_schedules_stored_by_an_earlier_version_still_run(written
         assert weekly.due > time.time() - 600
 
 
+@pytest.mark.parametrize("written", WORK_FORMATS[1:], indirect=True)
+async def test_stored_job_and_registered_function_keep_their_durable_capabilities(written, tmp_path):
+    restore(written, tmp_path)
+    for _ in range(2):  # the second start reads what the current version wrote
+        async with opened(tmp_path) as client:
+            assert await client.functions.registered() == ["confirm"]
+            [done] = [done async for done in (await client.jobs("orders")).results()]
+            assert done.value == "tea", done
+            assert (await client.functions.wait("tea")).value == "teatea"
+            assert (await (await client.reached()).store.get("shop/order")).value == b"tea"
+
+
 @pytest.mark.slow
 async def test_a_stored_service_restarts_with_its_secret(written, expected, tmp_path):
     restore(written, tmp_path)
@@ -99,7 +113,7 @@ async def test_a_stored_service_restarts_with_its_secret(written, expected, tmp_
 
 @pytest.mark.slow
 @pytest.mark.timeout(900)  # the old commit builds its own interpreter
-@pytest.mark.parametrize("version", WORK_FORMATS)
+@pytest.mark.parametrize("version", LATEST_WORK_FIRST)
 async def test_suspended_functions_and_saved_sessions_resume(version, tmp_path):
     old, words = environment(checkout_or_skip(version), tmp_path), ["--data", tmp_path / "node", *LOOPBACK]
     with NodeProcess(old, *words) as node:
@@ -118,3 +132,33 @@ async def test_suspended_functions_and_saved_sessions_resume(version, tmp_path):
     for visit in (2, 3):  # the second one resumes what the current version saved
         async with Node(blob_dir=tmp_path / "blobs") as node, node.interpreter(keep="ada") as python:
             assert (await python.run("next(visits)")).value == visit
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)  # the old commit builds its own interpreter
+@pytest.mark.parametrize("version", LATEST_WORK_FIRST[:-1])  # format 4 has no durable capabilities
+async def test_functions_suspended_on_an_answer_a_timer_or_with_capabilities_finish(version, tmp_path):
+    old = with_clock_set_back(environment(checkout_or_skip(version), tmp_path), tmp_path)
+    words = ["--data", tmp_path / "node", *LOOPBACK]
+    with NodeProcess(old, *words) as node:
+        addresses = json.loads(await asyncio.to_thread(run_program, old, "write_waiting.py"))
+        assert node.stop() == 0
+
+    with NodeProcess(environment(ROOT, tmp_path), *words) as node:
+        async with client_of(node, tmp_path) as client:
+            functions = client.functions
+            timer = await functions.wait("timer")
+            assert timer.value == ["a day", True], timer
+
+            await functions.answer(addresses["answer"], 12)
+            answered = await functions.wait("answer")
+            assert (answered.value, answered.stdout) == (["tea", 12], "ordered\n"), answered
+
+            store = (await client.reached()).store
+            await store.put("shop/step", "meanwhile")  # a function that started again would overwrite this
+            await functions.answer(addresses["capabilities"], "paid")
+            granted = await functions.wait("capabilities")
+            assert granted.value == "meanwhile", granted
+            assert (await store.get("shop/step")).value == b"paid"
+            assert [done.value async for done in (await client.jobs("mails")).results()] == ["PAID"]
+            assert (await functions.wait("doubled")).value == 42

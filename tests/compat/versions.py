@@ -25,7 +25,7 @@ from pathlib import Path
 import pytest
 from packaging.requirements import Requirement
 
-FORMATS = {1: "6cadd7c", 2: "fc700e6", 3: "af3b5cd4", 4: "2bbbf80b"}
+FORMATS = {1: "6cadd7c", 2: "fc700e6", 3: "af3b5cd4", 4: "2bbbf80b", 5: "9cc90a2b"}
 WORK_FORMATS = [version for version in FORMATS if version >= 4]
 """The formats that have jobs, services, durable functions and secrets."""
 LATEST_FIRST = [
@@ -33,6 +33,8 @@ LATEST_FIRST = [
     for version in sorted(FORMATS, reverse=True)
 ]
 """Fixture parameters: the integration suite tests the latest format, the nightly suite all of them."""
+LATEST_WORK_FIRST = LATEST_FIRST[: len(WORK_FORMATS)]
+"""The same parameters for `WORK_FORMATS`."""
 ROOT = Path(__file__).parents[2]
 PROGRAMS = Path(__file__).parent / "programs"
 LOOPBACK = ["--listen", "127.0.0.1:0", "--no-multicast"]
@@ -135,6 +137,17 @@ def environment(tree, folder, **changes):
         "WW_TIMEOUT": f"{TIMEOUT_SECONDS:.0f}s",
         **changes,
     }
+
+
+def with_clock_set_back(env: dict[str, str], scratch: Path) -> dict[str, str]:
+    """Return an environment whose wall clock is 400 days behind, so that the timers it stores are overdue."""
+    (scratch / "sitecustomize.py").write_text(
+        "import time\n"
+        "real = time.time_ns\n"
+        "time.time_ns = lambda: real() - 400 * 86400 * 10**9\n"
+        "time.time = lambda: time.time_ns() / 1e9\n"
+    )
+    return {**env, "PYTHONPATH": f"{env['PYTHONPATH']}{os.pathsep}{scratch}"}
 
 
 def ww(env, *words, code=0, stdin=b""):
