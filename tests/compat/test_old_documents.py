@@ -8,6 +8,7 @@ import re
 import shlex
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 from versions import LATEST_FIRST, ROOT, START, TIMEOUT_SECONDS, checkout_or_skip, environment, ww
@@ -53,10 +54,19 @@ def run(before, tmp_path):
     return run
 
 
-def test_programs_documented_in_earlier_versions_still_run(before, run):
-    texts = [path.read_text(encoding="utf-8") for path in (before / "README.md", *before.glob("docs/*.md"))]
-    found = [block for text in texts for block in RUNNABLE.findall(text)]
+def documented_programs(tree: Path) -> list[tuple[str, str]]:
+    """Return the language and code of each runnable block in a source tree's documents."""
+    texts = [path.read_text(encoding="utf-8") for path in (tree / "README.md", *tree.glob("docs/*.md"))]
+    return [block for text in texts for block in RUNNABLE.findall(text)]
+
+
+@pytest.mark.parametrize("blocks", ["changed", pytest.param("all", marks=pytest.mark.nightly)])
+def test_programs_documented_in_earlier_versions_still_run(before, run, blocks):
+    found = documented_programs(before)
     assert {"python", "sh"} == {language for language, _ in found}
+    if blocks == "changed":  # `test_docs.py` runs the others, but with the current `examples/`
+        current = documented_programs(ROOT)
+        found = [block for block in found if block not in current or "examples/" in block[1]]
     for language, code in found:
         run(*([sys.executable, *QUIET] if language == "python" else ["sh", "-eu"]), "-c", code)
 

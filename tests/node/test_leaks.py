@@ -168,7 +168,9 @@ async def test_20000_spawns_do_not_leak(node, kind):
     Footprint().assert_no_more_than(before, megabytes=12)
 
 
-async def test_spawns_with_directories_do_not_leak(node, tmp_path, c_program):
+@pytest.mark.parametrize("isolated_spawns", [100, pytest.param(300, marks=pytest.mark.nightly)])
+async def test_spawns_with_directories_do_not_leak(node, tmp_path, c_program, isolated_spawns):
+    spawns = isolated_spawns if isinstance(node, IsolatedNode) else 300
     (tmp_path / "file").write_text("content")
     program = await node.load(c_program("files"))
     dirs = [Dir(tmp_path, "/data")]
@@ -180,9 +182,9 @@ async def test_spawns_with_directories_do_not_leak(node, tmp_path, c_program):
             )
         await idle(node)
 
-    await some(300)
+    await some(spawns)
     before = Footprint()
-    await some(300)
+    await some(spawns)
     Footprint().assert_no_more_than(before, megabytes=12)
 
 

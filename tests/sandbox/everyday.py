@@ -147,8 +147,19 @@ def compare(text, given):
     """Return a test function for the snippets of a text, to assign in a test module."""
     snippets = read(text, given)
 
-    @pytest.mark.parametrize("way", WAYS)
-    @pytest.mark.parametrize("snippet", snippets, ids=lambda snippet: snippet.name)
+    # Starting `ww run` costs far more than the snippet, so the integration suite does it for a sample.
+    cases = [
+        pytest.param(
+            snippet,
+            way,
+            id=f"{snippet.name}-{way}",
+            marks=pytest.mark.nightly if way == "ww run" and number % 4 and not snippet.differs else (),
+        )
+        for number, snippet in enumerate(snippets)
+        for way in WAYS
+    ]
+
+    @pytest.mark.parametrize(("snippet", "way"), cases)
     async def test_snippets(snippet, way, node, tmp_path):
         expected, _ = in_python(snippet, tmp_path / "python")
         found, said = await WAYS[way](snippet, tmp_path / "here", node)

@@ -5,6 +5,7 @@ import asyncio
 import anyio
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolated_node import BOTH_WAYS
 from memory_cluster import until
 
 from wetware import Limits
@@ -58,7 +59,7 @@ async def test_exception_ends_only_the_snippet(node):
         "class Late:\n    def __del__(self):\n        while True: pass\nLate()\nwhile True: pass",
     ],
 )
-@pytest.mark.parametrize("isolation", ["shared", "process"])
+@pytest.mark.parametrize("isolation", BOTH_WAYS)
 async def test_variables_survive_the_interruption_of_a_snippet(node, patient, source, isolation):
     async def tool():
         await asyncio.sleep(0)

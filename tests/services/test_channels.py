@@ -125,22 +125,23 @@ async def test_closed_channel_delivers_its_buffered_values_and_then_raises_chann
 
 
 @pytest.mark.parametrize("capacity", [0, 1, 64])
+@pytest.mark.parametrize("count", [500, pytest.param(5000, marks=pytest.mark.nightly)])
 @pytest.mark.slow
-async def test_each_value_is_delivered_once_with_two_senders_and_receivers(place, capacity):
+async def test_each_value_is_delivered_once_with_two_senders_and_receivers(place, capacity, count):
     """All four tasks must also finish."""
     channel = Channel.make(str, capacity)
     senders = [place.over(channel)[1], channel]
     receivers = [place.over(channel)[1], channel]
 
     async def send(name, through):
-        for number in range(5000):
+        for number in range(count):
             await through.send(f"{name}{number}")
 
     receiving = [asyncio.ensure_future(all_of(each)) for each in receivers]
     await asyncio.gather(*(send(name, each) for name, each in zip("ab", senders, strict=True)))
     await channel.close()
     got = await asyncio.gather(*receiving)
-    assert sorted(got[0] + got[1]) == sorted(f"{name}{number}" for name in "ab" for number in range(5000))
+    assert sorted(got[0] + got[1]) == sorted(f"{name}{number}" for name in "ab" for number in range(count))
     for values in got:
         for name in "ab":
             numbers = [int(value[1:]) for value in values if value[0] == name]
