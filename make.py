@@ -43,11 +43,14 @@ PYTHON = BIN / "python"
 # The requirements of pyproject's `dev` extra that the demo needs.
 BUILDER = "componentize-py"
 DEMO_NEEDS = (BUILDER, "ziglang")
-LEVELS = ("bare", "demo", "dev")  # each level includes the previous one
+LEVELS = ("bare", "demo", "dev", "agents")  # each level includes the previous one
+# These modules import the agent frameworks that the level "agents" installs.
+AGENT_ADAPTERS = ("src/wetware/agents/langchain.py", "src/wetware/agents/smolagents.py")
 
 MERMAID = "11.16.0"  # the version that draws the diagrams of the documentation site
 
 ENGINE_TESTS = ("tests/wasm", "tests/node", "tests/guest")
+NO_TESTS = 5  # pytest's exit code if it has selected nothing
 CACHES = (".mypy_cache", ".ruff_cache", ".pytest_cache", ".hypothesis", "build", "dist", ".venv")
 
 
@@ -76,17 +79,18 @@ def run(step: str, command: list[str], advice: str, *, env: dict[str, str] | Non
 
 
 def requirements(pyproject: str, level: str) -> tuple[list[str], list[str]]:
-    """Return the arguments of two pip installs for `level` ("demo" or "dev"), given pyproject.toml's text.
+    """Return the arguments of two pip installs for one of `LEVELS`, given pyproject.toml's text.
 
     The first installs the tools that build the guest interpreter, so that this build can overlap the second.
     The second skips bytecode compilation, which saves 12 seconds.
     """
     import tomllib  # see `stamp_of`
 
-    extra: list[str] = tomllib.loads(pyproject)["project"]["optional-dependencies"]["dev"]
+    extras: dict[str, list[str]] = tomllib.loads(pyproject)["project"]["optional-dependencies"]
+    extra = extras["dev"] + (extras["dev-agents"] if level == "agents" else [])
     first = [need for need in extra if re.match(r"[\w-]+", need)[0] == BUILDER]  # type: ignore[index]  # always matches
-    rest = [need for need in extra if level == "dev" or re.match(r"[\w-]+", need)[0] in DEMO_NEEDS]  # type: ignore[index]  # as above
-    if level == "dev":
+    rest = [need for need in extra if level != "demo" or re.match(r"[\w-]+", need)[0] in DEMO_NEEDS]  # type: ignore[index]  # as above
+    if level != "demo":
         first.append("pip>=25")  # Python 3.11's own pip needs twice as long for the second install
     return ["--editable", ".", *first], ["--no-compile", *(need for need in rest if need not in first)]
 
@@ -310,8 +314,12 @@ def pytest(arguments: list[str]) -> int:
 
 
 def side_by_side(processors: int) -> list[str]:
-    """Return pytest's options for a parallel run: two workers per CPU, as many tests wait."""
-    return ["-n", str(min(2 * processors, 4)), "--dist", "loadfile"] if processors > 1 else []
+    """Return pytest's options for a parallel run: two workers per CPU, as many tests wait.
+
+    Files start in the order of collection, in which tests/support/suites.py puts the longest first.
+    """
+    workers = str(min(2 * processors, 4))
+    return ["-n", workers, "--dist", "loadfile", "--no-loadscope-reorder"] if processors > 1 else []
 
 
 def begin_interpreter(**environment: str) -> subprocess.Popen[bytes]:
@@ -331,6 +339,20 @@ def begin(arguments: list[str], environment: dict[str, str]) -> subprocess.Popen
     )
 
 
+def setup() -> int:
+    """Install the development tools, and build what the first tests would otherwise have to wait for."""
+    cache = {"WW_CACHE": TEST_CACHE}
+    builds = [set_up("dev", interpreter=cache) or begin_interpreter(**cache), begin_interpreter()]
+    # The C compiler builds its C library once for each working directory, so the tests' own builder runs it.
+    say("building the C library for the tests' guests (half a minute, unless it is cached)")
+    compile_c = "from guests import build; build.c_program('hello')"
+    builds.append(begin(["-c", compile_c], {**os.environ, "PYTHONPATH": str(ROOT / "tests")}))
+    for building in builds:
+        building.wait()  # if a build failed, the first program that needs it reports why
+    say("ready: .venv/bin/ww --help")
+    return 0
+
+
 def test(arguments: list[str]) -> int:
     """Run the checks and the quick suite. The last line of output is pytest's summary."""
     # Otherwise all workers would wait for the interpreter together.
@@ -341,7 +363,7 @@ def test(arguments: list[str]) -> int:
     failed = check()
     if compiling is not None:
         compiling.wait()
-    code = pytest(arguments or side_by_side(os.cpu_count() or 1))
+    code = pytest(arguments or ["--quick", *side_by_side(os.cpu_count() or 1)])
     if building is not None:
         building.wait()  # long finished, unless its tests failed
     if failed:
@@ -349,22 +371,42 @@ def test(arguments: list[str]) -> int:
     return code or (1 if failed else 0)
 
 
-def integration(arguments: list[str]) -> int:
-    """Run each slow test once, with one seed; tests/support/integration_suite.py selects them."""
-    set_up("dev")
+def prepare_all_tests() -> None:
+    """Install the agent frameworks too, and build the guest interpreter."""
+    set_up("agents")
     # On a clean checkout every worker would otherwise build the interpreter, inside a test's timeout.
     say("preparing the interpreter for Python programs (a minute, unless it is cached)")
     begin_interpreter(WW_CACHE=TEST_CACHE).wait()
+
+
+def integration(arguments: list[str]) -> int:
+    """Check the agent adapters' types, and run the integration suite; tests/support/suites.py selects it."""
+    prepare_all_tests()
+    say("mypy for the agent adapters")
+    run("mypy", [str(PYTHON), "-m", "mypy", *AGENT_ADAPTERS], "fix the type errors above")
     parallel = side_by_side(os.cpu_count() or 1)
     return pytest(["--integration", "-o", "timeout=900", *parallel, *arguments])
 
 
-def coverage() -> int:
-    """Run the quick suite, report its coverage, and write the details to build/coverage.xml."""
+def durations(paths: list[str]) -> int:
+    """Run the quick and integration suites, and update the record of their CPU times."""
+    prepare_all_tests()
+    options = ["--record-durations", "-o", "timeout=900", *side_by_side(os.cpu_count() or 1), *paths]
+    # In this order, the functions that have left the integration suite count in the quick suite's files.
+    return combined([pytest([suite, *options]) for suite in ("--integration", "--quick")])
+
+
+def combined(codes: list[int]) -> int:
+    """Return one exit code for several pytest runs. Selecting no tests fails only if all runs do so."""
+    return max((code for code in codes if code != NO_TESTS), key=abs, default=NO_TESTS)
+
+
+def coverage(arguments: list[str]) -> int:
+    """Run the tests that are not marked slow, report their coverage, and write it to build/coverage.xml."""
     reports = ["--cov-report=term:skip-covered", f"--cov-report=xml:{BUILD / 'coverage.xml'}"]
     set_up("dev")
     begin_interpreter(WW_CACHE=TEST_CACHE).wait()
-    return pytest([*side_by_side(os.cpu_count() or 1), "--cov=src/wetware", *reports])
+    return pytest([*side_by_side(os.cpu_count() or 1), "--cov=src/wetware", *reports, *arguments])
 
 
 def with_engine(version: str, pyproject: str, capi: str) -> tuple[str, str]:
@@ -425,7 +467,7 @@ def slow(names: list[str], extra: list[str]) -> int:
     unknown = [name for name in names if name not in suites]
     if unknown:
         raise StepError(f"unknown slow suite: {', '.join(unknown)}\n    choose from: {', '.join(suites)}")
-    set_up("dev")
+    set_up("agents")
     places = [str(suites[name].relative_to(ROOT)) for name in names or suites]
     # The default per-test timeout is sized for quick tests.
     return pytest(["--slow", "-m", "slow", "-o", "timeout=3600", *places, *extra])
@@ -554,8 +596,8 @@ def complain(problem: object) -> None:
     print(f"make.py: {problem}", file=sys.stderr, flush=True)
 
 
-def parse(arguments: list[str]) -> tuple[str, list[str], list[str]]:
-    """Split a command line into the command, its names (suites, benchmarks) and the arguments after `--`."""
+def parse(arguments: list[str]) -> argparse.Namespace:
+    """Parse a command line into `command`, its options, its `names`, and the `extra` arguments after `--`."""
     extra: list[str] = []
     if "--" in arguments:
         cut = arguments.index("--")
@@ -569,8 +611,10 @@ def parse(arguments: list[str]) -> tuple[str, list[str], list[str]]:
         help="run a C program as a process, then crawl a site with three nodes, one of which is killed",
     )
     commands.add_parser("test", help="lint, types and the quick tests; pytest arguments follow --")
-    commands.add_parser("integration", help="each slow test once, with one seed; pytest arguments follow --")
-    commands.add_parser("coverage", help="the quick tests, with a coverage report")
+    commands.add_parser("integration", help="the integration suite; pytest arguments follow --")
+    durations_parser = commands.add_parser("durations", help="record the CPU times that decide what is quick")
+    durations_parser.add_argument("names", nargs="*", metavar="PATH", help="a test file or folder")
+    commands.add_parser("coverage", help="the tests that are not marked slow, with a coverage report")
     commands.add_parser("check", help="lint, formatting and types only")
     slow_parser = commands.add_parser("slow", help="all slow and nightly tests, or the named suites")
     slow_parser.add_argument("names", nargs="*", metavar="SUITE")
@@ -585,15 +629,16 @@ def parse(arguments: list[str]) -> tuple[str, list[str], list[str]]:
     )
     data_parser.add_argument("names", nargs="*", metavar="GROUP", help="a group of native/recipes, or all")
     commands.add_parser("clean", help="remove .venv, build, dist and tool caches")
-    parsed = parser.parse_args(arguments)
-    if extra and parsed.command not in {"test", "integration", "slow", "bench", "newest", "data"}:
+    parsed = parser.parse_args(arguments, argparse.Namespace(names=[], extra=extra))
+    if extra and parsed.command not in {"test", "integration", "coverage", "slow", "bench", "newest", "data"}:
         parser.error(f"{parsed.command} does not accept arguments after --")
-    return parsed.command, getattr(parsed, "names", []), extra
+    return parsed
 
 
 def main(arguments: list[str]) -> int:
     """Run one command and return the exit code."""
-    command, names, extra = parse(arguments)
+    parsed = parse(arguments)
+    command, names, extra = parsed.command, parsed.names, parsed.extra
     if command == "demo":
         return demo()
     if command == "test":
@@ -601,7 +646,9 @@ def main(arguments: list[str]) -> int:
     if command == "integration":
         return integration(extra)
     if command == "coverage":
-        return coverage()
+        return coverage(extra)
+    if command == "durations":
+        return durations(names)
     if command == "slow":
         return slow(names, extra)
     if command == "bench":
@@ -616,13 +663,10 @@ def main(arguments: list[str]) -> int:
         return wheel()
     if command == "data":
         return data(names, extra)
-    building = set_up("dev", interpreter={} if command == "setup" else None)
-    if building is not None:
-        building.wait()  # if the build failed, the first Python program reports why
     if command == "check":
+        set_up("dev")
         return min(check(), 1)
-    say("ready: .venv/bin/ww --help")
-    return 0
+    return setup()
 
 
 def start() -> NoReturn:

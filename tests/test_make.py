@@ -1,7 +1,6 @@
 """The decisions of make.py. Setup and running are exercised wherever it is used."""
 
 import importlib.util
-import os
 import subprocess
 import sys
 from pathlib import Path
@@ -30,12 +29,14 @@ def make():
         ("slow wasm -- -x", "slow", ["wasm"], ["-x"]),
         ("bench engine -- --quick", "bench", ["engine"], ["--quick"]),
         ("newest -- tests/wasm", "newest", [], ["tests/wasm"]),
+        ("durations tests/cli", "durations", ["tests/cli"], []),
         ("docs", "docs", [], []),
         ("clean", "clean", [], []),
     ],
 )
 def test_command_line_is_parsed_into_command_and_arguments(make, line, command, names, extra):
-    assert make.parse(line.split()) == (command, names, extra)
+    parsed = make.parse(line.split())
+    assert (parsed.command, parsed.names, parsed.extra) == (command, names, extra)
 
 
 @pytest.mark.parametrize("line", ["", "dance", "demo -- -x", "test -x"])
@@ -49,7 +50,9 @@ def test_invalid_command_line_is_refused(make, line, capsys):
 @pytest.mark.parametrize(("processors", "at_a_time"), [(1, None), (2, "4"), (64, "4")])
 def test_tests_run_in_four_processes_unless_the_machine_has_only_one_cpu(make, processors, at_a_time):
     chosen = make.side_by_side(processors)
-    assert chosen == ([] if at_a_time is None else ["-n", at_a_time, "--dist", "loadfile"])
+    assert chosen == (
+        [] if at_a_time is None else ["-n", at_a_time, "--dist", "loadfile", "--no-loadscope-reorder"]
+    )
 
 
 PYPROJECT = """
@@ -72,6 +75,13 @@ def test_demo_requirements_read_from_pyproject_include_the_compilers(make):
     first, rest = make.requirements((ROOT / "pyproject.toml").read_text(), "demo")
     assert any("componentize-py" in need for need in first)
     assert any("ziglang" in need for need in rest)
+
+
+def test_agent_frameworks_are_installed_only_for_the_slower_suites(make):
+    pyproject = (ROOT / "pyproject.toml").read_text()
+    dev, agents = ({*make.requirements(pyproject, level)[1]} for level in ("dev", "agents"))
+    assert dev < agents
+    assert sorted(need.partition(">")[0] for need in agents - dev) == ["langchain", "smolagents"]
 
 
 def test_setup_is_skipped_if_an_earlier_setup_installed_everything_needed(make):
@@ -169,50 +179,9 @@ def test_slow_suites_are_discovered_by_name(make, tmp_path):
     assert make.slow_suites(tmp_path) == {"raft": tmp_path / "raft", "soak": tmp_path / "test_soak.py"}
 
 
-MARKED_TESTS = """
-import pytest
-from pytest import mark, param
-
-def test_without_a_mark_is_deselected(): ...
-
-@mark.slow
-def test_marked_as_slow_is_selected(): ...
-
-@mark.nightly
-def test_marked_as_nightly_is_deselected(): ...
-
-@mark.slow
-@mark.parametrize("nodes", [3, 5, param(50, marks=mark.nightly)])
-@mark.parametrize("seed", [7, 8])
-def test_marked_as_slow_runs_only_with_its_first_seed(seed, nodes): ...
-
-@mark.parametrize("seed", [0, param(1, marks=mark.slow), param(2, marks=mark.slow)])
-def test_with_some_seeds_marked_as_slow_runs_the_first_of_them(seed): ...
-
-@pytest.fixture(params=["shared", param("process", marks=[mark.slow, mark.one_case])])
-def node(): ...
-
-@mark.parametrize("word", ["a", "b"])
-def test_with_process_isolation_runs_only_its_first_case(node, word): ...
-"""
-
-
-def test_integration_suite_selects_each_slow_test_without_its_redundant_variants(tmp_path):
-    (tmp_path / "test_marked.py").write_text(MARKED_TESTS)
-    (tmp_path / "conftest.py").write_text(
-        "from integration_suite import split_integration\n"
-        "def pytest_collection_modifyitems(items): items[:] = split_integration(items)[0]\n"
-    )
-    env = {**os.environ, "PYTHONPATH": str(ROOT / "tests" / "support"), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
-    command = [sys.executable, "-m", "pytest", "--collect-only", "-q", "--disable-warnings"]
-    output = subprocess.check_output(command, cwd=tmp_path, env=env, text=True, timeout=60)
-    assert [line.partition("::")[2] for line in output.splitlines() if "::" in line] == [
-        "test_marked_as_slow_is_selected",
-        "test_marked_as_slow_runs_only_with_its_first_seed[7-3]",
-        "test_marked_as_slow_runs_only_with_its_first_seed[7-5]",
-        "test_with_some_seeds_marked_as_slow_runs_the_first_of_them[1]",
-        "test_with_process_isolation_runs_only_its_first_case[process-a]",
-    ]
+@pytest.mark.parametrize(("codes", "code"), [([0, 5], 0), ([1, 0, 5], 1), ([5, 5], 5), ([0, -9], -9)])
+def test_several_runs_fail_if_one_fails_or_none_selects_a_test(make, codes, code):
+    assert make.combined(codes) == code
 
 
 def test_benchmarks_are_discovered_by_name(make, tmp_path):

@@ -3,8 +3,8 @@
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 
-pytestmark = [*PYTHON_GUESTS, pytest.mark.filterwarnings("ignore")]
-pytest.importorskip("langchain")
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, pytest.mark.filterwarnings("ignore")]
+pytest.importorskip("langchain", reason="needs langchain, which `make.py integration` installs")
 
 
 def scripted(*sources):

@@ -3,8 +3,10 @@
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 
-pytestmark = [*PYTHON_GUESTS, pytest.mark.filterwarnings("ignore::DeprecationWarning")]
-smolagents = pytest.importorskip("smolagents")
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, pytest.mark.filterwarnings("ignore::DeprecationWarning")]
+smolagents = pytest.importorskip(
+    "smolagents", reason="needs smolagents, which `make.py integration` installs"
+)
 tool = smolagents.tool
 
 

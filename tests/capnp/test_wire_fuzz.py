@@ -218,13 +218,13 @@ def run_block(seed, count, loader, corpus):
     assert count * 0.1 < refused < count * 0.95
 
 
-@pytest.mark.parametrize("seed", range(10))
+@pytest.mark.seeds(range(10), quick=2)
 def test_fuzzed_messages_raise_only_library_errors(seed, loader, corpus):
     run_block(seed, 2000, loader, corpus)
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize("seed", range(1000, 1020))
+@pytest.mark.seeds(range(1000, 1020))
 def test_long_fuzz_run_raises_only_library_errors(seed, loader, corpus):
     run_block(seed, 50_000, loader, corpus)
 

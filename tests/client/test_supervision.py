@@ -116,7 +116,7 @@ class Life:
         self.do(self.core.ended(name, self.now, normal=normal, why="died"))
 
 
-@pytest.mark.parametrize("seed", range(200))
+@pytest.mark.seeds(range(200), quick=20)
 def test_random_histories_satisfy_supervision_invariants(seed):
     life = Life(seed)
     life.do(life.core.begin(0.0))

@@ -15,7 +15,6 @@ from cluster_simulation import (
 
 # The first fifteen seeds, plus two that have found bugs.
 SEEDS = [int(os.environ["WW_SEED"])] if "WW_SEED" in os.environ else [*range(15), 152, 155]
-MORE = range(15, 400)
 
 
 def history(seed):
@@ -86,7 +85,7 @@ def test_random_histories_converge(seed):
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize("seed", MORE)
+@pytest.mark.seeds(range(15, 400))
 def test_membership_converges_in_a_larger_set_of_random_histories(seed):
     history(seed)
 
@@ -119,7 +118,7 @@ def test_one_way_partition_removes_only_the_cut_off_node(seed):
     world.until(world.agree, 15)
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.seeds(range(3), quick=2)
 @pytest.mark.parametrize(
     ("count", "cut_off", "crashed", "seconds"),
     [(3, 1, 0, 7), (3, 1, 0, 120), (3, 1, 10, 7), (5, 2, 0, 7), (14, 1, 0, 7)],
@@ -141,7 +140,7 @@ def test_nodes_rejoin_quickly_after_a_partition_heals(seed, count, cut_off, cras
     assert world.until(world.agree, 60) < 1.5 * world.settings.interval
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.seeds(range(5))
 def test_no_member_is_removed_if_only_two_nodes_cannot_reach_each_other(seed):
     """Two nodes cannot reach each other, and indirect probes through the others keep both alive."""
     world = SimulatedCluster(seed, loss=0.05)
@@ -247,7 +246,7 @@ def test_no_member_is_removed_during_a_minute_of_overload(count, cost):
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize("seed", range(10))
+@pytest.mark.seeds(range(10))
 def test_no_member_is_removed_during_ten_minutes_of_overload(seed):
     chance = random.Random(seed)
     overload(seed, chance.randint(10, 50), chance.uniform(0.02, 0.08), 600)

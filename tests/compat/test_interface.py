@@ -5,6 +5,7 @@ the current interface in a separate process. Moved names may emit a DeprecationW
 allowed.
 """
 
+import importlib.util
 import json
 import os
 import re
@@ -22,6 +23,9 @@ ROOT = HERE.parents[1]
 FILES = {version: HERE / f"interface_v{version}.json" for version in FORMATS}
 BEFORE = {version: json.loads(path.read_text(encoding="utf-8")) for version, path in FILES.items()}
 POSITIONAL, NAMED, REST = "positional", "named", "rest"
+FRAMEWORKS = {"wetware.agents.langchain": "langchain_core", "wetware.agents.smolagents": "smolagents"}
+"""The modules that import an agent framework, which only the integration suite installs."""
+UNAVAILABLE = {module for module, package in FRAMEWORKS.items() if importlib.util.find_spec(package) is None}
 
 
 @pytest.fixture(scope="module")
@@ -152,7 +156,7 @@ def before(request):
 
 
 def test_documented_modules_can_be_imported(today):
-    lost = [f"{name}: {why}" for name, why in today["modules"].items() if why]
+    lost = [f"{name}: {why}" for name, why in today["modules"].items() if why and name not in UNAVAILABLE]
     assert not lost, "\n".join(lost)
     assert today["modules"].keys() == {module for _, module in everything("names")}
 
@@ -172,8 +176,16 @@ def test_moved_module_warns_with_its_new_location():
     )
 
 
-@pytest.mark.parametrize(("version", "module"), everything("names"))
+@pytest.mark.parametrize(
+    ("version", "module"),
+    [
+        pytest.param(*pair, marks=pytest.mark.slow if pair[1] in FRAMEWORKS else ())
+        for pair in everything("names")
+    ],
+)
 def test_names_documented_in_earlier_versions_still_work(today, version, module):
+    if module in UNAVAILABLE:
+        pytest.skip(f"needs {FRAMEWORKS[module]}, which `make.py integration` installs")
     lost = [
         f"{module}.{name}: {one}"
         for name, was in BEFORE[version]["names"][module].items()

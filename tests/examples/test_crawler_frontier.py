@@ -99,7 +99,7 @@ def within(links, depth):
     return found
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.seeds(range(20))
 def test_same_pages_are_crawled_regardless_of_the_order_of_fetching(seed):
     """Exactly the pages within the depth limit are fetched."""
     choose = random.Random(seed)

@@ -222,7 +222,7 @@ def survive(seed, pages=200):
     virtual_time.run(run())
 
 
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.seeds(range(8), quick=5)
 def test_crawl_is_complete_when_workers_die(seed):
     """Only results that were known to a dead worker alone are fetched again."""
     survive(seed)
@@ -235,7 +235,7 @@ def test_copied_results_of_a_worker_are_committed_if_it_dies_right_after_losing_
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize("first", range(0, 1000, 100))
+@pytest.mark.seeds(range(0, 1000, 100))
 def test_crawl_is_complete_for_many_seeds(first):
     for seed in range(first, first + 100):
         survive(seed, pages=400)

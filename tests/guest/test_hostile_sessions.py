@@ -46,7 +46,7 @@ async def test_guest_survives_closing_its_connection(hostile):
     assert await ends_well(await hostile("shut")) == "lives on\n"
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.seeds(range(5))
 async def test_garbage_bytes_close_the_connection_or_hit_a_limit(hostile, seed):
     process = await hostile("noise", str(seed), executor=True)
     text = await process.stdout.read()

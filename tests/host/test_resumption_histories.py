@@ -82,7 +82,7 @@ class History:
             await asyncio.sleep(0)
 
 
-@pytest.mark.parametrize("seed", [1, 2])
+@pytest.mark.seeds(range(1, 3), quick=1)
 async def test_two_surviving_members_elect_a_leader(tmp_path, seed):
     async with (
         asyncio.timeout(TIMEOUT_SECONDS),

@@ -200,7 +200,7 @@ def test_voters_are_spread_over_zones():
     assert next_change("s", [1], [], copies, {}, zones) == Change("learner", "cleo", 0)
 
 
-@pytest.mark.parametrize("seed", range(50))
+@pytest.mark.seeds(range(50), quick=20)
 def test_group_settles_after_random_joins_and_departures(seed):
     rng = random.Random(seed)
     peers = [f"node{number}" for number in range(rng.choice([6, 9]))]

@@ -194,7 +194,7 @@ class Model:
             self.delete(keys)
 
 
-@pytest.mark.parametrize("seed", range(100))
+@pytest.mark.seeds(range(100), quick=20)
 def test_random_histories_match_the_model(seed, monkeypatch):
     """Entries are encoded and decoded, and the state sometimes passes through a snapshot."""
     monkeypatch.setattr(keyspace, "MAX_EVENTS", 40)
@@ -242,7 +242,7 @@ def test_random_histories_match_the_model(seed, monkeypatch):
         ]
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.seeds(range(20))
 def test_a_damaged_snapshot_is_refused(seed):
     rng = random.Random(seed)
     space = Keyspace()

@@ -100,10 +100,9 @@ def test_same_seed_gives_the_same_history(monkeypatch):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("first", range(100, 500, 10))
-def test_store_keeps_its_guarantees_under_random_faults_with_many_seeds(monkeypatch, first):
-    for seed in range(first, first + 10):
-        simulated(monkeypatch, seed, 3 + seed % 3, lambda world: history(world, 40))
+@pytest.mark.seeds(range(100, 500))
+def test_store_keeps_its_guarantees_under_random_faults_with_many_seeds(monkeypatch, seed):
+    simulated(monkeypatch, seed, 3 + seed % 3, lambda world: history(world, 40))
 
 
 def test_stores_created_on_both_sides_of_a_partition_never_merge(monkeypatch):
@@ -218,7 +217,9 @@ def test_status_lists_a_voter_once_right_after_it_is_partitioned(monkeypatch):
     simulated(monkeypatch, 1, 3, run)
 
 
-@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in (1, 2))])
+@pytest.mark.parametrize(
+    "seed", [0, pytest.param(1, marks=pytest.mark.slow), pytest.param(2, marks=pytest.mark.nightly)]
+)
 def test_store_stays_usable_if_its_first_request_is_a_read(monkeypatch, seed):
     async def run(world):
         for _ in range(40):

@@ -82,7 +82,7 @@ def test_node_whose_disk_was_replaced_or_rolled_back_rejoins_as_a_new_member(mon
     simulated(monkeypatch, 1, 3, run)
 
 
-@pytest.mark.parametrize("seed", [5, 6, *(pytest.param(n, marks=pytest.mark.slow) for n in range(7, 40))])
+@pytest.mark.seeds(range(5, 40), quick=2)
 @pytest.mark.parametrize("machine", ["same", "new"])
 def test_another_node_can_be_stopped_as_soon_as_a_replacement_is_ready(monkeypatch, machine, seed):
     """The replacement votes before the old member is removed. Meanwhile, the quorum is three of four."""
@@ -198,13 +198,13 @@ def test_member_removal_is_refused_if_it_would_lose_the_quorum(monkeypatch):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(2))
+@pytest.mark.seeds(range(2))
 def test_store_stays_consistent_under_random_operator_actions_crashes_and_partitions(monkeypatch, seed):
     simulate_operator(monkeypatch, seed, hosts=3, voters=3)
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize("seed", range(2, 22))
+@pytest.mark.seeds(range(2, 22))
 @pytest.mark.parametrize(("hosts", "voters"), [(3, 3), (4, 3), (7, 5)])
 def test_random_operator_actions_are_safe_with_five_voters_and_spare_nodes(monkeypatch, seed, hosts, voters):
     simulate_operator(monkeypatch, seed, hosts, voters)

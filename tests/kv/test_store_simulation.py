@@ -132,6 +132,6 @@ def test_simulation_includes_watches_that_get_events_hit_compaction_and_fall_beh
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("first", range(100, 500, 20))
+@pytest.mark.seeds(range(100, 500, 5))
 def test_store_simulation_passes_with_400_seeds(monkeypatch, first):
-    run(range(first, first + 20), monkeypatch, steps=5000)
+    run(range(first, first + 5), monkeypatch, steps=5000)

@@ -26,7 +26,7 @@ def words(builder):
     return bytes(segment)
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.seeds(range(20))
 def test_transaction_decoder_reads_the_same_values_as_the_generated_classes(seed):
     message = MessageReader([words(generated(random.Random(seed)))]).root(Transaction)
     (expected, puts, deletes, lease), blobs = read_transaction(message, "p/")
@@ -48,7 +48,7 @@ def test_duplicate_key_is_rejected(names):
         read_transaction(message.root(Transaction), "")
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.seeds(range(20))
 def test_damaged_transaction_is_rejected_or_decodes_as_it_does_with_the_generated_classes(seed):
     rng = random.Random(seed)
     whole = words(generated(rng))

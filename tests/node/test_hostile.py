@@ -86,7 +86,7 @@ async def test_random_wasi_arguments_do_not_harm_the_node_when_directories_are_g
 
 @pytest.mark.nightly
 @pytest.mark.parametrize("name", sorted(set(abi.SIGNATURES) - {"poll_oneoff", "proc_exit"}))
-@pytest.mark.parametrize("seed", range(2, 12))
+@pytest.mark.seeds(range(2, 12))
 async def test_many_wasi_calls_with_random_arguments_do_not_harm_the_node(node, name, seed, tmp_path):
     dirs = [Dir(tmp_path, "/data", writable=True)] if seed % 2 else []
     await contained(node, calling(name, rounds_of(name, seed, 2000)), stdin=b"x" * 100, dirs=dirs)
@@ -167,7 +167,7 @@ async def test_read_or_write_whose_result_overwrites_its_iovec_does_not_harm_the
 # --- descriptors ---
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.seeds(range(20), quick=3)
 async def test_randomly_closing_and_renumbering_standard_streams_does_not_harm_the_node(node, seed, tmp_path):
     rng = random.Random(seed)
     numbers = [0, 1, 2, 3, 4, 5, 100, 2**31, 2**32 - 1, abi.ACCEPTED_CONNECTION]
@@ -425,7 +425,7 @@ async def test_endless_recursion_that_calls_the_host_traps_or_hits_a_limit(node)
 # --- corrupted modules ---
 
 
-@pytest.mark.parametrize("seed", range(30))
+@pytest.mark.seeds(range(30), quick=5)
 async def test_mutated_module_is_refused_or_ends_without_an_internal_error(node, seed, wat_program):
     rng = random.Random(seed)
     whole = wat_to_wasm(wat_program(rng.choice(["cat", "hello", "alloc", "sleep", "flood"])).read_bytes())

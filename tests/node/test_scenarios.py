@@ -234,7 +234,7 @@ def open_descriptors():
     return targets
 
 
-@pytest.mark.parametrize("seed", range(6))
+@pytest.mark.seeds(range(6), quick=1)
 async def test_random_operations_leak_no_resources_of_the_node(seed, tmp_path):
     await live(seed, 300, tmp_path)
     before = open_descriptors()
@@ -246,6 +246,6 @@ async def test_random_operations_leak_no_resources_of_the_node(seed, tmp_path):
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize("seed", range(100, 140))
+@pytest.mark.seeds(range(100, 140))
 async def test_long_sequence_of_random_operations_leaks_no_resources_of_the_node(seed, tmp_path):
     await live(seed, 1500, tmp_path)

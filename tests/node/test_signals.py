@@ -68,7 +68,7 @@ def test_signal_handler_can_kill_a_process():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(30))
+@pytest.mark.seeds(range(30))
 def test_sigint_at_random_moments_does_not_crash_the_host_program(seed):
     rng = random.Random(seed)
     process = start(rng.choice(["interrupt", "interrupt_raising"]))

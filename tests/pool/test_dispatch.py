@@ -133,7 +133,7 @@ def test_run_fails_when_no_node_can_take_it():
     assert story.on_run_refused("x") == "x!turned away"
 
 
-@pytest.mark.parametrize("seed", range(40))
+@pytest.mark.seeds(range(40), quick=20)
 def test_every_run_completes_or_fails_exactly_once(seed):
     """Nodes die, refuse runs, and return."""
     chance, now = random.Random(seed), 0.0

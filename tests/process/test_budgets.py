@@ -99,7 +99,7 @@ def test_charging_cpu_time_beyond_a_budget_reports_the_full_amount_used():
     assert not inner.is_cpu_exceeded
 
 
-@pytest.mark.parametrize("seed", range(100))
+@pytest.mark.seeds(range(100), quick=20)
 def test_budget_counts_match_the_process_tree(seed):
     """The counts are compared with a scan of all processes."""
     rng, table = random.Random(seed), ProcessTable()

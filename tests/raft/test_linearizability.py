@@ -158,7 +158,7 @@ def explained_by_some_permutation(operations):
     return False
 
 
-@pytest.mark.parametrize("seed", range(40))
+@pytest.mark.seeds(range(40), quick=20)
 def test_checker_agrees_with_brute_force(seed):
     rng = random.Random(seed)
     verdicts = set()

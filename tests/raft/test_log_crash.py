@@ -62,7 +62,7 @@ def total_operations(todo):
     return fs.operations
 
 
-@pytest.mark.parametrize("seed", range(2))
+@pytest.mark.seeds(range(2), quick=1)
 @pytest.mark.parametrize("how", ["power", "kill"])
 def test_log_recovers_from_a_crash_at_every_operation(seed, how):
     todo = steps(random.Random(seed), 30)
@@ -105,13 +105,13 @@ def test_log_recovers_from_a_crash_at_every_operation(seed, how):
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize("seed", range(100, 160))
+@pytest.mark.seeds(range(100, 160))
 @pytest.mark.parametrize("how", ["power", "kill"])
 def test_log_recovers_from_crashes_for_many_seeds(seed, how):
     test_log_recovers_from_a_crash_at_every_operation(seed, how)
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.seeds(range(4))
 def test_names_of_new_files_are_durable_when_a_log_operation_returns(seed):
     """A power failure right after a step can undo only removals, not segments, snapshots or renames."""
     fs = SimulatedDisk(random.Random(seed))

@@ -185,7 +185,7 @@ def test_failed_file_removal_leaves_the_log_consistent():
         assert log.last_index() == 40
 
 
-@pytest.mark.parametrize("seed", range(6))
+@pytest.mark.seeds(range(6), quick=1)
 @pytest.mark.parametrize("error", [errno.ENOSPC, errno.EIO])
 def test_log_is_consistent_after_any_failed_operation(seed, error):
     """The log matches what was acknowledged, both before and after the crash that follows."""

@@ -67,7 +67,7 @@ def test_index_reports_whether_a_range_contains_a_membership_change():
     assert not index.has_conf_change(0, 9)
 
 
-@pytest.mark.parametrize("seed", range(10))
+@pytest.mark.seeds(range(10))
 def test_index_matches_a_list_model(seed):
     rng = random.Random(seed)
     index, model, before = EntryIndex(0, 0, cache_size=rng.choice([0, 200, 10_000])), [], 0

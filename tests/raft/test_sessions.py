@@ -155,7 +155,7 @@ def test_invalid_limits_are_refused(limits):
         Sessions(**limits)
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.seeds(range(20))
 def test_replica_restored_from_snapshots_matches_one_that_applied_every_entry(seed):
     """One replica applies every entry. The other is repeatedly restored from its own snapshot."""
     rng = random.Random(seed)

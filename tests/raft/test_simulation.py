@@ -62,14 +62,14 @@ def test_simulations_with_40_seeds_pass_and_inject_every_kind_of_fault():
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize("first", range(1000, 3000, 50))
+@pytest.mark.seeds(range(1000, 3000, 50))
 def test_simulation_passes_with_many_seeds(first):
     for seed in range(first, first + 50):
         simulate(seed, 3000)
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize("seed", range(5000, 5020))
+@pytest.mark.seeds(range(5000, 5020))
 def test_simulation_passes_with_30000_steps(seed):
     simulate(seed, 30_000)
 

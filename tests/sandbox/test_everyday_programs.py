@@ -299,7 +299,7 @@ def program(seed):
     return "\n".join(map(filled, [*rng.choices(STEPS, k=rng.randint(3, 9)), rng.choice(ENDS)])) + "\n"
 
 
-@pytest.mark.parametrize("seed", range(300))
+@pytest.mark.seeds(range(300))
 async def test_generated_programs_match_native_python(seed, node, tmp_path):
     snippet = everyday.Snippet(f"seed {seed}", program(seed))
     expected, _ = everyday.in_python(snippet, tmp_path / "python")

@@ -43,7 +43,6 @@ def test_archive_with_an_invalid_list_of_modules_to_preload_is_rejected():
             read_imports_file(content)
 
 
-@pytest.mark.slow
 class TestInside:
     pytestmark = PYTHON_GUESTS
 
@@ -59,6 +58,7 @@ class TestInside:
         make_wheel(folder, "broken", files={"broken.py": "raise RuntimeError('not here')"})
         return folder
 
+    @pytest.mark.slow
     async def test_modules_are_already_imported_when_a_run_starts(self, node, wheels, kept):
         needs = {"packages": ["plain", wheels], "imports": ["plain", "decimal", "sqlite3"]}
         source = """
@@ -81,6 +81,7 @@ name = next(tempfile._get_candidate_names())
         async with node.interpreter(**needs) as python:
             assert (await python.run(source)).value[:2] == [True, *drawn]
 
+    @pytest.mark.slow
     async def test_preimports_work_with_granted_directories(self, node, wheels, tmp_path):
         needs = {"packages": ["plain", wheels], "imports": ["plain"]}
         (tmp_path / "data").mkdir()
@@ -94,6 +95,7 @@ open("/data/x").read() + open(os.path.dirname(plain.__file__) + "/plain.txt").re
         isolated = await node.run("import plain\nplain.count", isolation="process", **needs)
         assert isolated.value == 0, isolated.stderr
 
+    @pytest.mark.slow
     async def test_modules_that_open_files_during_import_still_work(self, node, tmp_path):
         """Open files cannot be part of an image, and directories are looked up again."""
         reads = "import os\ntext = open(os.path.dirname(__file__) + '/its.txt').read()\n"
@@ -109,6 +111,7 @@ open("/data/x").read() + open(os.path.dirname(plain.__file__) + "/plain.txt").re
             )
             assert result.value == [name != "holds", seen, ["a"]], result.stderr
 
+    @pytest.mark.slow
     async def test_number_of_cached_memory_images_with_preloaded_modules_is_limited(
         self, node, kept, monkeypatch
     ):
@@ -122,6 +125,7 @@ open("/data/x").read() + open(os.path.dirname(plain.__file__) + "/plain.txt").re
         ]
         assert [result.value for result in there] == [True, True, False]
 
+    @pytest.mark.slow
     async def test_run_with_preimported_modules_still_gets_its_own_capabilities_and_inputs(
         self, node, wheels
     ):
@@ -157,6 +161,7 @@ page = urllib.request.urlopen("http://site.test/").read().decode()
             )
         assert result.value == [42, "hello", "typed", "value", ["word"], "mine"], result.stderr
 
+    @pytest.mark.slow
     async def test_preimport_is_skipped_if_the_module_keeps_a_stream_open(self, node, wheels, caplog):
         make_wheel(wheels, "reads", files={"reads.py": "import sys\nfirst = sys.stdin.readline()"})
         result = await node.run(
@@ -183,12 +188,14 @@ raise RuntimeError((plain.reached({address!r}), files, "SECRET" in plain.environ
             with pytest.raises(LocalError, match=r"RuntimeError: \(False, \[False, False\], False\)"):
                 await node.prepare(packages=["probe", wheels], imports=["probe"])
 
+    @pytest.mark.slow
     async def test_import_failure_is_reported(self, node, wheels):
         with pytest.raises(LocalError, match=r"^broken cannot be imported ahead: RuntimeError: not here$"):
             await node.run("1", packages=["broken", wheels], imports=["broken"])
         with pytest.raises(LocalError, match="nothing cannot be imported ahead: ModuleNotFoundError"):
             await node.prepare(imports=["nothing"])
 
+    @pytest.mark.slow
     async def test_endless_import_is_abandoned(self, node, wheels, monkeypatch):
         """The run starts without the imports, under its own limits."""
         monkeypatch.setattr("wetware.host.module_compiler.IMPORT_CPU_SECONDS", 0.2)
@@ -198,6 +205,7 @@ raise RuntimeError((plain.reached({address!r}), files, "SECRET" in plain.environ
         result = await node.run("import endless", limits=Limits(cpu="100ms"), **needs)
         assert result.reason.which == "cpu"
 
+    @pytest.mark.slow
     async def test_bundled_program_can_declare_preimports(self, node):
         program = create_archive(
             {MAIN_FILE_NAME: b"import sys\nprint('decimal' in sys.modules)", IMPORTS_FILE: b"decimal"}

@@ -122,9 +122,7 @@ async def with_moves(nodes, seed, steps, rng):
         await python.close()
 
 
-@pytest.mark.parametrize(
-    "seed", [1, *(pytest.param(seed, marks=pytest.mark.nightly) for seed in range(2, 40))]
-)
+@pytest.mark.seeds(range(1, 40))
 async def test_saving_forking_and_moving_preserve_session_state(tmp_path, seed):
     rng = random.Random(seed)
     steps = [f"k = {number}\n{rng.choice(STEPS)}" for number in range(1, 26)]

@@ -146,7 +146,7 @@ class Watcher:
 
 
 @pytest.mark.interpreted  # patches constants
-@pytest.mark.parametrize("seed", range(30))
+@pytest.mark.seeds(range(30), quick=5)
 def test_watcher_state_matches_the_table(seed, monkeypatch):
     monkeypatch.setattr("wetware.services.capstore.core.table.PAGE_SIZE", 5)
     monkeypatch.setattr("wetware.services.capstore.core.table.MAX_TOMBSTONES", 4)

@@ -317,7 +317,7 @@ class History:
         assert set(self.quota.used.values()) == {0}
 
 
-@pytest.mark.parametrize("seed", range(60))
+@pytest.mark.seeds(range(60), quick=20)
 def test_generated_histories_keep_channel_invariants(seed):
     history = History(seed)
     for _ in range(600):

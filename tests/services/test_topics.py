@@ -209,7 +209,7 @@ def test_topic_position_does_not_count_messages_that_are_not_yet_sent():
     assert core.topics.sequence_number_batch("unknown") is None
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.seeds(range(20))
 def test_every_message_is_delivered_once_or_counted_as_lost(seed):
     """Nodes publish and subscribe while batches are lost and duplicated."""
     random_ = random.Random(seed)

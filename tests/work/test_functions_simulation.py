@@ -239,6 +239,6 @@ def test_simulated_faults_lose_neither_functions_nor_answers(monkeypatch):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(100, 300))
+@pytest.mark.seeds(range(100, 300))
 def test_simulated_faults_lose_neither_functions_nor_answers_for_many_seeds(seed, monkeypatch):
     virtual_time.run(history(seed, monkeypatch))

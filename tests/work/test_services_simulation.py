@@ -184,13 +184,13 @@ async def _until_done(function, *arguments, **named):
         await asyncio.sleep(0.1)
 
 
-@pytest.mark.parametrize("seed", range(2))
+@pytest.mark.seeds(range(2), quick=1)
 def test_replica_count_recovers_after_node_failures(seed, monkeypatch):
     virtual_time.run(history(seed, monkeypatch))
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(100, 400))
+@pytest.mark.seeds(range(100, 400))
 def test_replica_count_recovers_after_node_failures_in_300_simulations(seed, monkeypatch):
     virtual_time.run(history(seed, monkeypatch))
 

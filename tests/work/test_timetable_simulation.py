@@ -85,9 +85,7 @@ async def history(seed, monkeypatch):
     }
 
 
-@pytest.mark.parametrize(
-    "seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(100, 300))]
-)
+@pytest.mark.seeds(range(300), quick=1)
 def test_each_scheduled_time_adds_one_job_despite_faults(seed, monkeypatch):
     for name, times in virtual_time.run(history(seed, monkeypatch)).items():
         period = PERIODS[name]

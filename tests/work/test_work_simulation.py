@@ -106,7 +106,7 @@ async def _until_done(function, *arguments, **named):
             await asyncio.sleep(0.1)
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.seeds(range(4), quick=2)
 def test_no_job_is_lost_and_each_has_one_result(seed, monkeypatch):
     runs, found = virtual_time.run(history(seed, monkeypatch))
     assert sum(runs.values()) > JOBS  # some jobs were retried
@@ -114,6 +114,6 @@ def test_no_job_is_lost_and_each_has_one_result(seed, monkeypatch):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(100, 400))
+@pytest.mark.seeds(range(100, 400))
 def test_no_job_is_lost_in_300_simulations(seed, monkeypatch):
     virtual_time.run(history(seed, monkeypatch))
