@@ -20,6 +20,7 @@ import shutil
 import subprocess
 import sys
 import tarfile
+import time
 from pathlib import Path
 from typing import NoReturn
 
@@ -50,6 +51,7 @@ AGENT_ADAPTERS = ("src/wetware/agents/langchain.py", "src/wetware/agents/smolage
 MERMAID = "11.16.0"  # the version that draws the diagrams of the documentation site
 
 ENGINE_TESTS = ("tests/wasm", "tests/node", "tests/guest")
+SEED_MINUTES = 30.0  # the default time that `slow` spends on further seeds
 NO_TESTS = 5  # pytest's exit code if it has selected nothing
 CACHES = (".mypy_cache", ".ruff_cache", ".pytest_cache", ".hypothesis", "build", "dist", ".venv")
 
@@ -273,9 +275,24 @@ def demo() -> int:
     return 0
 
 
-def check() -> int:
-    """Run all lint, format and type checks. Return the number that failed."""
+def check(*, suites: bool = True) -> int:
+    """Run all lint, format and type checks. Return the number that failed.
+
+    With `suites`, also check that every test function belongs to a suite. That check runs beside the others,
+    and caches the tests' bytecode, which each pytest worker would otherwise spend 15 seconds compiling.
+    """
     python = str(PYTHON)
+    places = ",".join(str(path.relative_to(ROOT)) for path in slow_suites(ROOT / "tests").values())
+    collecting = None
+    if suites:
+        collecting = subprocess.Popen(
+            [python, "-m", "pytest", "--collect-only", "-qqq", "--slow", f"--check-suites={places}"],
+            cwd=ROOT,
+            env=keeping_bytecode(),
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+        )
     checks = [
         ("ruff check", [python, "-m", "ruff", "check", "."], "try: .venv/bin/ruff check --fix ."),
         (
@@ -299,6 +316,12 @@ def check() -> int:
         except StepError as problem:
             failed += 1
             complain(problem)
+    if collecting is not None:
+        say("test suites")
+        output, _ = collecting.communicate()
+        if collecting.returncode:
+            failed += 1
+            complain(f"collecting the tests failed:\n{output}")
     return failed
 
 
@@ -358,11 +381,7 @@ def test(arguments: list[str]) -> int:
     # Otherwise all workers would wait for the interpreter together.
     cache = {"WW_CACHE": TEST_CACHE}
     building = set_up("dev") if arguments else set_up("dev", interpreter=cache) or begin_interpreter(**cache)
-    # Otherwise each pytest worker would spend 15 seconds compiling all tests.
-    compiling = None if arguments else begin(["-m", "pytest", "--collect-only", "-q"], keeping_bytecode())
-    failed = check()
-    if compiling is not None:
-        compiling.wait()
+    failed = check(suites=not arguments)
     code = pytest(arguments or ["--quick", *side_by_side(os.cpu_count() or 1)])
     if building is not None:
         building.wait()  # long finished, unless its tests failed
@@ -448,29 +467,48 @@ def newest(arguments: list[str]) -> int:
 
 
 def slow_suites(tests: Path) -> dict[str, Path]:
-    """Map each slow suite's name to the folder or file in tests/ that contains slow or nightly tests.
+    """Map each slow suite's name to the folder or file in tests/ that contains slow, nightly or seeded tests.
 
     A suite is a whole folder, because a fixture can mark tests whose own files carry no mark.
     """
     suites: dict[str, Path] = {}
     for path in sorted(tests.rglob("test_*.py")):
-        if re.search(r"mark\.(slow|nightly)", path.read_text(encoding="utf-8")):
+        if re.search(r"mark\.(slow|nightly|seeds)", path.read_text(encoding="utf-8")):
             inside = path.relative_to(tests).parts
             name = inside[0] if len(inside) > 1 else path.stem.removeprefix("test_")
             suites[name] = tests / inside[0]
     return suites
 
 
-def slow(names: list[str], extra: list[str]) -> int:
-    """Run the slow suites, all or those named."""
+def slow(names: list[str], extra: list[str], *, minutes: float = SEED_MINUTES, one_case: bool = False) -> int:
+    """Run the slow suites, all or those named: one case of each function, the other cases, further seeds.
+
+    Args:
+        names: the suites, or none for all.
+        extra: arguments for pytest.
+        minutes: the time after which no test with a further seed starts.
+        one_case: stop after one case of each function.
+    """
     suites = slow_suites(ROOT / "tests")
     unknown = [name for name in names if name not in suites]
     if unknown:
         raise StepError(f"unknown slow suite: {', '.join(unknown)}\n    choose from: {', '.join(suites)}")
-    set_up("agents")
+    prepare_all_tests()
     places = [str(suites[name].relative_to(ROOT)) for name in names or suites]
     # The default per-test timeout is sized for quick tests.
-    return pytest(["--slow", "-m", "slow", "-o", "timeout=3600", *places, *extra])
+    options = ["--slow", "-o", "timeout=3600", *side_by_side(os.cpu_count() or 1), *places, *extra]
+    if one_case:
+        return pytest(["--slow-part=first", *options])
+    # A named suite runs in one part, so that its fixtures, such as the compiled modules, are built once.
+    parts = [["-m", "slow"]] if names else [["--slow-part=first"], ["--slow-part=rest"]]
+    codes = [pytest([*part, *options]) for part in parts]
+    stop_at, number = time.time() + 60 * minutes, 1
+    while time.time() < stop_at:
+        codes.append(pytest([f"--seed-round={number}", f"--stop-at={stop_at:.0f}", *options]))
+        if codes[-1]:  # there are no seeded tests, or a failure that later rounds would bury
+            break
+        number += 1
+    return combined(codes)
 
 
 def benchmarks(folder: Path) -> dict[str, Path]:
@@ -615,9 +653,16 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     durations_parser = commands.add_parser("durations", help="record the CPU times that decide what is quick")
     durations_parser.add_argument("names", nargs="*", metavar="PATH", help="a test file or folder")
     commands.add_parser("coverage", help="the tests that are not marked slow, with a coverage report")
-    commands.add_parser("check", help="lint, formatting and types only")
+    commands.add_parser("check", help="lint, formatting, types, and that every test is in a suite")
     slow_parser = commands.add_parser("slow", help="all slow and nightly tests, or the named suites")
     slow_parser.add_argument("names", nargs="*", metavar="SUITE")
+    slow_parser.add_argument("--one-case", action="store_true", help="only one case of each test function")
+    slow_parser.add_argument(
+        "--minutes",
+        type=float,
+        default=SEED_MINUTES,
+        help="the time for further seeds (default: %(default)g)",
+    )
     bench_parser = commands.add_parser("bench", help="the benchmarks, all or by name")
     bench_parser.add_argument("names", nargs="*", metavar="BENCHMARK")
     commands.add_parser("newest", help="the engine's tests with the newest wasmtime, in build/newest")
@@ -650,7 +695,7 @@ def main(arguments: list[str]) -> int:
     if command == "durations":
         return durations(names)
     if command == "slow":
-        return slow(names, extra)
+        return slow(names, extra, minutes=parsed.minutes, one_case=parsed.one_case)
     if command == "bench":
         return bench(names, extra)
     if command == "newest":

@@ -4,6 +4,7 @@ import importlib.util
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -29,6 +30,7 @@ def make():
         ("slow wasm -- -x", "slow", ["wasm"], ["-x"]),
         ("bench engine -- --quick", "bench", ["engine"], ["--quick"]),
         ("newest -- tests/wasm", "newest", [], ["tests/wasm"]),
+        ("slow raft --minutes 5", "slow", ["raft"], []),
         ("durations tests/cli", "durations", ["tests/cli"], []),
         ("docs", "docs", [], []),
         ("clean", "clean", [], []),
@@ -177,6 +179,26 @@ def test_slow_suites_are_discovered_by_name(make, tmp_path):
     (tmp_path / "quick" / "test_log.py").write_text("def test_is_not_slow(): ...")
     (tmp_path / "test_soak.py").write_text("pytestmark = pytest.mark.nightly")
     assert make.slow_suites(tmp_path) == {"raft": tmp_path / "raft", "soak": tmp_path / "test_soak.py"}
+
+
+@pytest.fixture
+def slow_runs(make, monkeypatch):
+    """Provide the first options of the pytest runs of `slow`, each of which takes a simulated minute."""
+    runs = []
+    monkeypatch.setattr(make, "prepare_all_tests", lambda: None)
+    monkeypatch.setattr(make, "pytest", lambda arguments: runs.append(arguments[0]) or 0)
+    monkeypatch.setattr(make, "time", SimpleNamespace(time=lambda: 60 * len(runs)))
+    return runs
+
+
+def test_slow_runs_one_case_of_each_function_then_the_rest_then_seeds_for_the_stated_time(make, slow_runs):
+    assert make.slow([], [], minutes=2) == 0
+    assert slow_runs == ["--slow-part=first", "--slow-part=rest", "--seed-round=1", "--seed-round=2"]
+
+
+def test_slow_can_stop_after_one_case_of_each_function(make, slow_runs):
+    assert make.slow(["raft"], [], one_case=True) == 0
+    assert slow_runs == ["--slow-part=first"]
 
 
 @pytest.mark.parametrize(("codes", "code"), [([0, 5], 0), ([1, 0, 5], 1), ([5, 5], 5), ([0, -9], -9)])

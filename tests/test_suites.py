@@ -78,6 +78,8 @@ def selected(root: Path, options: str) -> list[str]:
     [
         ("--quick", "new guarantee seeded[10] seeded[11] both[shared-a] both[shared-b]"),
         ("--integration", "long slow batch[100-3] batch[100-5] both[process-a]"),
+        ("--slow --slow-part=first", "slow nightly batch[100-50] both[process-b]"),
+        ("--slow --slow-part=rest", "batch[100-3] batch[100-5] both[process-a]"),
     ],
 )
 def test_marks_and_recorded_durations_decide_the_suite_of_each_case(project, options, cases):
@@ -89,10 +91,16 @@ def test_marks_and_recorded_durations_decide_the_suite_of_each_case(project, opt
     [
         ("--seeds=3 -k test_seeded", "seeded[10] seeded[11] seeded[12]"),
         ("--seed=777 -k test_seeded", "seeded[777]"),
+        ("--seed-round=10", "seeded[37] seeded[38] seeded[39]"),
+        ("--seed-round=11 --slow -m nightly", "batch[200-50]"),
     ],
 )
 def test_options_generate_seeded_cases(project, options, cases):
     assert selected(project, options) == cases.split()
+
+
+def test_no_test_starts_after_the_time_for_seeds_is_used_up(project):
+    assert "3 skipped" in run_pytest(project, "--seed-round=1", "--stop-at=1").stdout
 
 
 @pytest.mark.parametrize("options", ["--quick --slow", "--seeds=0", "--quick --record-durations -k new"])
@@ -143,6 +151,46 @@ def test_recording_replaces_measured_times_and_keeps_the_others(tmp_path):
         "quick": {"tests/test_timed.py": 3.0},
         "integration": {"tests/test_timed.py": 23.5},
     }
+
+
+LOST_TESTS = """
+from pytest import mark, param
+
+def test_twice(): ...
+def test_twice(): ...
+
+class Misnamed:
+    def test_in_a_class(self): ...
+
+@mark.skip
+def test_skipped(): ...
+
+@mark.parametrize("case", [])
+def test_without_cases(case): ...
+
+@mark.nightly
+def test_outside_the_slow_suites(): ...
+
+@mark.skipif(True, reason="a requirement is missing")
+def test_with_a_condition(): ...
+
+@mark.parametrize("case", [param(None, marks=mark.skip(reason="a requirement is missing"))])
+def test_with_a_placeholder(case): ...
+"""
+
+
+def test_check_lists_the_functions_that_belong_to_no_suite(tmp_path):
+    files = {
+        "test_lost.py": LOST_TESTS,
+        "misnamed.py": "def test_in_a_file(): ...",
+        "test_ok.py": MARKED_TESTS,
+    }
+    files["always_quick.toml"] = "guarantees.Memory = ['test_ok.py::test_both', 'test_ok.py::test_slow']"
+    write_project(tmp_path, files)
+    done = run_pytest(tmp_path, "--collect-only", "--slow", "--check-suites=tests/test_ok.py")
+    assert done.returncode == pytest.ExitCode.USAGE_ERROR
+    lost = "in_a_file twice in_a_class skipped without_cases outside_the_slow_suites slow"
+    assert re.findall(r"::test_(\w+):", done.stderr) == lost.split()
 
 
 def test_every_security_guarantee_names_a_test_that_is_always_quick():

@@ -4,9 +4,11 @@
    long (`cpu_record.py`). Such a function belongs to the integration suite, with all of these cases.
 2. A case marked `slow` belongs to the integration suite, unless it is marked `nightly`. Of a function's cases
    that are marked `one_case`, only the first does.
-3. The slow suite has every case that is marked `slow` or `nightly`.
+3. The slow suite has every case that is marked `slow` or `nightly`, and the further seeds of all functions.
 """
 
+import math
+import time
 import tomllib
 from collections import Counter
 from collections.abc import Callable
@@ -14,7 +16,10 @@ from pathlib import Path
 
 import pytest
 from cpu_record import Record, Recorder, function_of
+from suite_check import SuiteCheck, is_slow
 
+ROUNDS_PER_RANGE = 10
+"""The number of rounds that use up the range of a `seeds` mark. Later rounds continue beyond it."""
 UNRECORDED_SLOW_CASE_SECONDS = 1.0
 """The estimate by which a file is scheduled until its integration tests are recorded."""
 
@@ -24,19 +29,36 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     add("--quick", action="store_true", help="run only the quick suite")
     add("--integration", action="store_true", help="run only the integration suite")
     add("--slow", action="store_true", help="also run the tests marked slow or nightly")
+    add(
+        "--slow-part",
+        choices=["first", "rest"],
+        help="with --slow: run one slow case of each function, or all other slow cases",
+    )
     add("--seeds", type=int, metavar="N", help="run each test marked `seeds` with N seeds")
     add("--seed", type=int, metavar="SEED", help="run each test marked `seeds` with this seed")
+    add(
+        "--seed-round", type=int, metavar="N", help="run only seeded tests, with the Nth tenth of their seeds"
+    )
+    add("--stop-at", type=float, metavar="TIME", help="skip the tests that would start after this Unix time")
     add("--record-durations", action="store_true", help="update the record of CPU times after the run")
+    add(
+        "--check-suites",
+        metavar="PATHS",
+        help="fail if a test function belongs to no suite, given the slow suites' comma-separated paths",
+    )
 
 
 def pytest_configure(config: pytest.Config) -> None:
     option = config.option
     if option.quick + option.integration + option.slow > 1:
         raise pytest.UsageError("--quick, --integration and --slow exclude each other: give one of them")
-    if option.seeds is not None and option.seeds < 1:
-        raise pytest.UsageError(f"invalid --seeds {option.seeds}: use 1 or more")
+    if option.slow_part and not option.slow:
+        raise pytest.UsageError("--slow-part selects from the slow suite: add --slow")
+    for name, value in (("--seeds", option.seeds), ("--seed-round", option.seed_round)):
+        if value is not None and value < 1:
+            raise pytest.UsageError(f"invalid {name} {value}: use 1 or more")
     if option.record_durations:
-        seeded = (option.seeds, option.seed) != (None, None)
+        seeded = (option.seeds, option.seed, option.seed_round) != (None, None, None)
         partial = option.keyword or option.markexpr or any("::" in path for path in config.args)
         if seeded or partial or not (option.quick or option.integration):
             raise pytest.UsageError(
@@ -44,6 +66,8 @@ def pytest_configure(config: pytest.Config) -> None:
                 "and select neither tests nor seeds"
             )
         config.pluginmanager.register(Recorder(config, "quick" if option.quick else "integration"))
+    if option.check_suites is not None:
+        config.pluginmanager.register(SuiteCheck(config, _always_quick_functions(config.rootpath)))
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
@@ -52,8 +76,15 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     if mark is None:
         return
     [declared], option = mark.args, metafunc.config.option
-    count = option.seeds or (1 if is_slow(metafunc.definition) else mark.kwargs.get("quick", len(declared)))
-    seeds = [declared.start + index * declared.step for index in range(count)]
+    start = 0
+    if option.seed_round:
+        count = math.ceil(len(declared) / ROUNDS_PER_RANGE)
+        start = (option.seed_round - 1) * count
+    elif option.seeds:
+        count = option.seeds
+    else:
+        count = 1 if is_slow(metafunc.definition) else mark.kwargs.get("quick", len(declared))
+    seeds = [declared.start + index * declared.step for index in range(start, start + count)]
     name = "seed" if "seed" in metafunc.fixturenames else "first"
     metafunc.parametrize(name, seeds if option.seed is None else [option.seed])
 
@@ -76,6 +107,11 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         quick = {item for item in items if not is_slow(item) and function_of(item.nodeid) not in long}
         moved = {item for item in items if not is_slow(item)} - quick
         keep((quick if option.quick else moved | _slow_integration_cases(items)).__contains__)
+    elif option.seed_round:
+        keep(lambda item: item.get_closest_marker("seeds") and (option.slow or not is_slow(item)))
+    elif option.slow_part:
+        first = _one_slow_case_per_function(items)
+        keep(lambda item: is_slow(item) and (item in first) == (option.slow_part == "first"))
     elif not option.slow and config.args_source is pytest.Config.ArgsSource.TESTPATHS:
         # Reporting thousands of skips would hide the tests that lack a requirement.
         keep(lambda item: not is_slow(item))
@@ -88,9 +124,10 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         )
 
 
-def is_slow(item: pytest.Item) -> bool:
-    """Return whether a mark keeps a case out of the quick suite."""
-    return bool(item.get_closest_marker("slow") or item.get_closest_marker("nightly"))
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    if item.config.option.stop_at is not None and time.time() > item.config.option.stop_at:
+        pytest.skip("the time for further seeds is used up")
 
 
 def always_quick(root: Path) -> dict[str, dict[str, list[str]]]:
@@ -110,6 +147,15 @@ def _slow_integration_cases(items: list[pytest.Item]) -> set[pytest.Item]:
         if item.get_closest_marker("slow") and not item.get_closest_marker("nightly"):
             is_variant = item.get_closest_marker("one_case")
             chosen.setdefault(f"{function_of(item.nodeid)} once" if is_variant else item.nodeid, item)
+    return set(chosen.values())
+
+
+def _one_slow_case_per_function(items: list[pytest.Item]) -> set[pytest.Item]:
+    """Choose each function's first slow case, preferring one that the integration suite does not run."""
+    integration = _slow_integration_cases(items)
+    chosen: dict[str, pytest.Item] = {}
+    for item in sorted(filter(is_slow, items), key=integration.__contains__):
+        chosen.setdefault(function_of(item.nodeid), item)
     return set(chosen.values())
 
 
