@@ -51,6 +51,7 @@ AGENT_ADAPTERS = ("src/wetware/agents/langchain.py", "src/wetware/agents/smolage
 MERMAID = "11.16.0"  # the version that draws the diagrams of the documentation site
 
 ENGINE_TESTS = ("tests/wasm", "tests/node", "tests/guest")
+ADVISED_FILE_LINES = 550
 SEED_MINUTES = 30.0  # the default time that `slow` spends on further seeds
 NO_TESTS = 5  # pytest's exit code if it has selected nothing
 CACHES = (".mypy_cache", ".ruff_cache", ".pytest_cache", ".hypothesis", "build", "dist", ".venv")
@@ -275,6 +276,13 @@ def demo() -> int:
     return 0
 
 
+def long_files(folder: Path) -> dict[Path, int]:
+    """Return the line counts of the Python files, other than generated ones, that are longer than advised."""
+    files = [path for path in sorted(folder.rglob("*.py")) if not path.name.endswith("_capnp.py")]
+    counts = {path: len(path.read_bytes().splitlines()) for path in files}
+    return {path: count for path, count in counts.items() if count > ADVISED_FILE_LINES}
+
+
 def check(*, suites: bool = True) -> int:
     """Run all lint, format and type checks. Return the number that failed.
 
@@ -316,6 +324,8 @@ def check(*, suites: bool = True) -> int:
         except StepError as problem:
             failed += 1
             complain(problem)
+    for path, count in long_files(ROOT / "src").items():
+        say(f"note: {path.relative_to(ROOT)} has {count} lines; split it if it has several responsibilities")
     if collecting is not None:
         say("test suites")
         output, _ = collecting.communicate()

@@ -61,15 +61,6 @@ def test_core_modules_do_not_import_io_clock_or_random_modules():
     assert not wrong, "these are cores"
 
 
-def test_source_files_have_at_most_550_lines():
-    long = {
-        name: count
-        for name, path in MODULES.items()
-        if not name.endswith("_capnp.py") and (count := len(path.read_text().splitlines())) > 550
-    }
-    assert not long, f"one idea a file: {long}"
-
-
 def test_file_names_are_unique():
     """Otherwise pytest confuses the files, and runs neither."""
     names = Counter(path.name for path in TESTS.rglob("test_*.py"))

@@ -206,6 +206,12 @@ def test_several_runs_fail_if_one_fails_or_none_selects_a_test(make, codes, code
     assert make.combined(codes) == code
 
 
+def test_source_files_of_more_than_550_lines_are_listed_unless_they_are_generated(make, tmp_path):
+    for name, count in {"short.py": 550, "long.py": 551, "schema_capnp.py": 900}.items():
+        (tmp_path / name).write_text("pass\n" * count)
+    assert make.long_files(tmp_path) == {tmp_path / "long.py": 551}
+
+
 def test_benchmarks_are_discovered_by_name(make, tmp_path):
     (tmp_path / "engine.py").write_text("if __name__ == '__main__': main()")
     (tmp_path / "report.py").write_text("def table(): ...")
