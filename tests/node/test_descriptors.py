@@ -81,6 +81,23 @@ async def test_renumbered_stdout_still_writes_to_stdout(run, tmp_path):
     assert (tmp_path / "file").read_text() == ""
 
 
+@pytest.mark.parametrize(
+    "steps",
+    [
+        [(0, "fd_renumber", 1, abi.ACCEPTED_CONNECTION), (0, "sock_accept", 3, 0, 64)],
+        [
+            opening(3, name=(528, 3), flags=2, rights=0),
+            (0, "fd_close", 3),
+            opening(4),
+            (0, "fd_renumber", 1, 3),
+        ],
+    ],
+)
+async def test_stdout_reaches_its_end_if_the_session_takes_its_descriptor(run, tmp_path, steps):
+    (tmp_path / "sub").mkdir()
+    assert await run(writing(1), *steps) == (Exited(0), b"text")
+
+
 async def test_directory_can_be_renumbered_onto_a_preopen(run):
     steps = [
         opening(3, name=(528, 3), flags=2, rights=0),

@@ -146,6 +146,9 @@ class Caller(Waker, Protocol):
     def open_channel(self, descriptor: int) -> bool:
         """If `descriptor` is the channel to the host and is not connected yet, connect it and return True."""
 
+    def bind_descriptor(self, descriptor: int, reader: Input | None, writer: Output | None) -> None:
+        """Give a descriptor other streams, or none, and close those that it had."""
+
     def end_if_memory_is_corrupt(self) -> None:
         """Raise `EndOfProcess` if the guest has used the null pointer from a failed allocation."""
 

@@ -67,11 +67,25 @@ class FiberStreams:
             return False
         (channel, listening), self.deferred_channel = self.deferred_channel, None
         if listening:
-            self.inputs[abi.CHANNEL_DESCRIPTOR] = Listener(channel)
+            self.bind_descriptor(descriptor, Listener(channel), None)
         else:
-            self.inputs[abi.CHANNEL_DESCRIPTOR] = channel.reader
-            self.outputs[abi.CHANNEL_DESCRIPTOR] = channel.writer
+            self.bind_descriptor(descriptor, channel.reader, channel.writer)
         return True
+
+    def bind_descriptor(self, descriptor: int, reader: Input | None, writer: Output | None) -> None:
+        """Give a descriptor other streams, or none, and close those that it had.
+
+        A guest can move its stdout to any descriptor. If that stream were replaced without being closed, its
+        reader would wait forever.
+        """
+        replaced = self.inputs.pop(descriptor, None), self.outputs.pop(descriptor, None)
+        if reader is not None:
+            self.inputs[descriptor] = reader
+        if writer is not None:
+            self.outputs[descriptor] = writer
+        for stream in replaced:
+            if stream is not None:
+                stream.close()
 
     def attach_request_stream(self, requests: Channel, application: str) -> None:
         """Make the guest serve a web application, with a request stream in addition to its channel.

@@ -171,13 +171,10 @@ def fd_read(caller: Caller, fd: int, vectors: int, count: int, taken: int) -> in
 
 
 def fd_close(caller: Caller, fd: int) -> int | None:
-    streams = (caller.inputs.pop(fd, None), caller.outputs.pop(fd, None))
-    if streams == (None, None):
+    if not _is_open(caller, fd):
         return abi.EBADF
     caller.nonblocking -= {fd}
-    for stream in streams:
-        if stream is not None:
-            stream.close()
+    caller.bind_descriptor(fd, None, None)
     return abi.SUCCESS
 
 
@@ -191,10 +188,7 @@ def fd_renumber(caller: Caller, source: int, target: int) -> int | None:
         return abi.EBADF
     if source != target:
         fd_close(caller, target)
-        if source in caller.inputs:
-            caller.inputs[target] = caller.inputs.pop(source)
-        if source in caller.outputs:
-            caller.outputs[target] = caller.outputs.pop(source)
+        caller.bind_descriptor(target, caller.inputs.pop(source, None), caller.outputs.pop(source, None))
         if source in caller.nonblocking:
             caller.nonblocking = caller.nonblocking - {source} | {target}
     return abi.SUCCESS
@@ -293,8 +287,7 @@ def sock_accept(caller: Caller, fd: int, flags: int, accepted: int) -> int | Non
     channel = listener.accept()
     if channel is None:  # there is only one connection, so nothing will wake the fiber
         return abi.EAGAIN if fd in caller.nonblocking else None
-    caller.inputs[abi.ACCEPTED_CONNECTION] = channel.reader
-    caller.outputs[abi.ACCEPTED_CONNECTION] = channel.writer
+    caller.bind_descriptor(abi.ACCEPTED_CONNECTION, channel.reader, channel.writer)
     if flags & abi.FDFLAGS_NONBLOCK:
         caller.nonblocking |= {abi.ACCEPTED_CONNECTION}
     caller.memory.write_u32(accepted, abi.ACCEPTED_CONNECTION)
