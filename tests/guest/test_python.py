@@ -20,7 +20,7 @@ from wetware.process.reasons import Exited, Killed, Limit
 from wetware.wasm.image_memory import ESTIMATED_DIRTY_BYTES
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.python import runner
-from wetware.wasm.python.bundle import BundleError, bundle, unbundle
+from wetware.wasm.python.bundle import BundleError, bundle, create_archive, unbundle
 from wetware.wasm.python.guest_pip import GUEST_ENVIRONMENT_MARKERS
 
 try:
@@ -122,6 +122,15 @@ async def test_stdout_is_line_buffered(run):
 async def test_large_output_is_captured_without_loss(run):
     source = "import sys; sys.stdout.write('é' * 400_000)"
     assert await run(source) == (Exited(0), "é" * 400_000, "")
+
+
+async def test_huge_write_to_stdout_needs_no_copy_of_its_own_size(node):
+    source = b"import sys; sys.stdout.buffer.write(bytes([255]) * 30_000_000)"
+    process = await node.spawn(
+        create_archive({"__main__.py": source}), stdout="pipe", limits=Limits(memory="100MiB")
+    )
+    assert (await process.stdout.read()).count(255) == 30_000_000
+    assert await process.monitor() == Exited(0)
 
 
 async def test_atexit_handlers_run_and_streams_are_flushed(run):

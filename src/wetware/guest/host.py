@@ -111,6 +111,8 @@ __all__ = [
     "yield_to_other_threads",
 ]
 
+_MAX_PRINT_BYTES: Final = 128 << 10
+
 STDIN: Final = 0
 CHANNEL_DESCRIPTOR: Final = 1 << 30
 """The pseudo-descriptor by which the event loop refers to the stream to the host."""
@@ -219,7 +221,15 @@ def _check_errno(written: int) -> int:
 
 def print_bytes(descriptor: int, content: bytes | bytearray | memoryview) -> int:
     """Write to standard output or error, and return the number of bytes written. Raises `OSError`."""
-    return _check_errno(_host.prints(descriptor, str(content, "latin-1")))
+    # Each call copies its text, and a pipe may take only a part. So one huge call would take quadratic time.
+    done = 0
+    while True:
+        written = _host.prints(descriptor, str(content[done : done + _MAX_PRINT_BYTES], "latin-1"))
+        if written < 0 < done:
+            return done  # the next call reports the error
+        done += _check_errno(written)
+        if written < _MAX_PRINT_BYTES or done == len(content):
+            return done
 
 
 def finish_snippet(reply: str, marker: str) -> bool:

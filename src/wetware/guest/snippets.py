@@ -55,7 +55,6 @@ _COROUTINE_FLAG: Final = inspect.CO_COROUTINE
 _asyncio_run: Final = asyncio.run
 _MAX_REPR_LENGTH: Final = 10_000
 _MAX_SHORT_VALUE_BYTES: Final = 16 << 10
-_MAX_WRITE_BYTES: Final = 128 << 10
 _BYTES_PER_ARRAY_ELEMENT: Final = 8
 """The estimated size of one array element when it is encoded as plain data."""
 
@@ -443,7 +442,7 @@ def _read_exactly(size: int) -> bytes:
 def _write_all(descriptor: int, content: bytes) -> None:
     rest = memoryview(content)
     while rest:
-        rest = rest[host.print_bytes(descriptor, rest[:_MAX_WRITE_BYTES]) :]
+        rest = rest[host.print_bytes(descriptor, rest) :]
 
 
 def prepare_snippet_runner() -> None:
