@@ -122,3 +122,12 @@ def test_inspecting_a_binary_does_not_import_the_engine(python, tmp_path):
         "print({'wasmtime', 'asyncio', 'rich'} & set(sys.modules))\n"
     )
     assert printed.splitlines()[-1] == "set()"
+
+
+@pytest.mark.parametrize(("result", "problems"), [("u64", 0), ("u32", 1)])
+def test_import_types_of_a_component_are_checked(result, problems):
+    text = f"""(component
+      (import "wasi:random/random@0.2.0" (instance (export "get-random-u64" (func (result {result})))))
+      (instance $cli) (export "wasi:cli/run@0.2.0" (instance $cli)))"""
+    found = inspect_bytes("random.wat", text.encode()).problems
+    assert ["get-random-u64 with the wrong type" in each for each in found] == [True] * problems

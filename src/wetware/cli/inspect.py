@@ -140,7 +140,8 @@ def _truncated_table(title: str, columns: Sequence[str], rows: Sequence[Sequence
 def inspect(*, file: str) -> Inspection:
     """Show FILE's type, imports and exports, and check whether it can run here, without running it.
 
-    FILE may be anything that `ww run` accepts, including a folder with a Python program.
+    FILE may be anything that `ww run` accepts, including a folder with a Python program. A component is
+    compiled, to check the types of its imports.
 
     The exit code is 0 if it can run, 126 if it cannot, and 127 if there is no such file.
     """
@@ -219,11 +220,28 @@ def _inspect_component(name: str, content: bytes, binary: bytes, kind: str) -> I
         cid=str(Cid.of(binary)),
         kind=kind,
         size=len(content),
-        problems=[str(problem) for problem in check_component(info)],
+        problems=[str(problem) for problem in check_component(info)] or _loading_problems(binary),
         memory=sum(memory.minimum_bytes for memory in info.memories),
         imports=[("", wanted, what) for wanted, what in info.imports.items()],
         exports=list(info.exports.items()),
     )
+
+
+def _loading_problems(component: bytes) -> list[str]:
+    """Compile a component as `ww run` would, because only the engine can resolve the types of its imports."""
+    import asyncio
+
+    from wetware import Node, NotRunnableError
+
+    async def load() -> None:
+        async with Node(features=False) as node:
+            await node.load(component)
+
+    try:
+        asyncio.run(load())
+    except NotRunnableError as problem:
+        return [str(problem)]
+    return []
 
 
 def _inspect_bundle(name: str, content: bytes) -> Inspection:
