@@ -338,8 +338,16 @@ class ComponentGuest:
         favourites = [key for key in keys if key[0] in interfaces]
         favourites = rng.sample(favourites, min(len(favourites), rng.choice([10, 30, 200])))
         self._entries, self._made = [], Counter()
+        # Random calls rarely combine valid handles with a huge string, so some scripts begin with one.
+        takers = [
+            key for key in keys if any(each.kind == "string" for each in self.functions[key].parameters)
+        ]
+        flooded = rng.choice(takers) if takers and rng.random() < 0.1 else None
         for _ in range(rng.choice([1, 1, 3])):  # the main thread's part, and then those of other threads
             self._entries.append(script.next_address())
+            if flooded and len(self._entries) == 1:
+                self._provide(rng, script, flooded, port, depth=3)
+                self._call(rng, script, flooded, 0, port, huge=True)
             for _ in range(rng.choice([10, 40, 100])):
                 if script.is_full:
                     break
@@ -399,11 +407,11 @@ class ComponentGuest:
 
         script.only_if([(slot, -1, False)], emit)
 
-    def _call(self, rng, script, key, wildness, port):
+    def _call(self, rng, script, key, wildness, port, *, huge=False):
         if script.is_full or ((key == DROP or key[1] in ENDING) and rng.random() < 0.9):
             return
         signature, needed = self.functions[key], []
-        arguments = Arguments(rng, script, wildness, port, needed, at_path="-at" in key[1])
+        arguments = Arguments(rng, script, wildness, port, needed, at_path="-at" in key[1], huge=huge)
         operands = [each for kind in signature.parameters for each in arguments.flat(kind)]
 
         if key[1] == "call-object" and key[1] != self.wrong and rng.random() < 0.8:
@@ -427,9 +435,9 @@ def first_slot(resource):
 class Arguments:
     """Chooses the arguments of one call. `needed` collects the slots that must hold a handle."""
 
-    def __init__(self, rng, script, wildness, port, needed, *, at_path):
+    def __init__(self, rng, script, wildness, port, needed, *, at_path, huge):
         self.rng, self.script, self.wildness, self.port, self.needed = rng, script, wildness, port, needed
-        self.at_path = at_path
+        self.at_path, self.huge = at_path, huge
 
     def _is_wild(self):
         return self.rng.random() < self.wildness
@@ -479,10 +487,10 @@ class Arguments:
             count = rng.choice([1, 1, 2, 3]) if rng.random() < 0.98 else rng.choice([0, kind.limit + 1])
             self.needed.append(first_slot(kind.parts[0].names[0]))
             return [self.needed[-1], min(count, 1) if rng.random() < 0.8 else count]
-        if rng.random() < 0.04:  # at the limit, beyond it, or beyond any buffer of the host
+        if self.huge or rng.random() < 0.04:  # at the limit, beyond it, or beyond any buffer of the host
             limit = min(kind.limit, 20 << 20)
             size = rng.choice([limit - 1, limit, limit + 1, limit + 2, 2 * limit + 1, 20 << 20])
-            size = min(size, 20 << 20 if kind.kind == "string" else 300_000)
+            size = min(20 << 20 if self.huge else size, 20 << 20 if kind.kind == "string" else 300_000)
             if SPARE + size > PAGES * PAGE:
                 script.add(GROW, size // PAGE)
             script.add(FILL, SPARE, rng.choice(b"a/.x0"), size)

@@ -5,7 +5,8 @@ scripts for that guest. Rounds run in a child process (`fuzz_worker.py`). A roun
 or hangs, a process ends with an internal error or outlasts its deadline, a canary's memory changes, a new
 guest finds old content in its memory, or an import of the wrong type is linked.
 
-`--first-seed N --rounds 1` repeats a round. `--source DIR` tests the `src` folder of another release.
+`--first-seed N --rounds 1` repeats a round. Its guests run concurrently, so a failure that depends on timing
+may need several tries. `--source DIR` tests the `src` folder of another release.
 """
 
 import argparse
@@ -118,16 +119,24 @@ def _feed(child, seeds, scripts):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
-    parser.add_argument("--seconds", type=float, default=60, help="the CPU time to spend")
+    parser.add_argument(
+        "--seconds", type=float, default=60, help="the CPU time after which no more rounds begin"
+    )
     parser.add_argument("--first-seed", type=int, default=0)
     parser.add_argument("--rounds", type=int, default=sys.maxsize)
     parser.add_argument("--source", type=Path)
     parser.add_argument("--outcomes", action="store_true", help="list how the processes have ended")
     given = parser.parse_args()
+    if not (given.seconds > 0 and given.rounds > 0 and given.first_seed >= 0):
+        parser.error("--seconds and --rounds must be positive, and --first-seed must not be negative")
+    if given.source and not (given.source / "wetware").is_dir():
+        parser.error(f"{given.source} does not contain the package wetware; pass a checkout's src folder")
     seed, outcomes, failed = given.first_seed, Counter(), 0
     last = given.first_seed + given.rounds
-    while seed < last and sum(os.times()[:4]) < given.seconds:
+    start = sum(os.times()[:4])
+    while seed < last and sum(os.times()[:4]) - start < given.seconds:
         batch = range(seed, min(last, seed - seed % ROUNDS_PER_CHILD + ROUNDS_PER_CHILD))
+        print(f"seeds from {seed}: {configuration_of(seed)}", file=sys.stderr, flush=True)
         for each, ended, problems in run_rounds(batch, source=given.source):
             outcomes.update(ended)
             failed += bool(problems)

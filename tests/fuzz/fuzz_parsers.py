@@ -92,6 +92,8 @@ def main():
     parser.add_argument("--first-seed", type=int, default=0)
     parser.add_argument("--target", action="append", choices=by_name, help="skip the other targets")
     options = parser.parse_args()
+    if not (options.seconds > 0 and (options.inputs is None or options.inputs > 0)):
+        parser.error("--seconds and --inputs must be positive")
     options.targets = [by_name[name] for name in options.target or by_name]
     context = multiprocessing.get_context("fork")
     current_seed = context.RawValue("q")

@@ -103,7 +103,9 @@ async def run_script(node, program, granted, options, round_):
         more["tcp"] = f"127.0.0.1:{round_['port']}"
     if options["function"]:
         more["capabilities"] = {"echo": lambda *values: values}
-    limits = Limits(deadline=DEADLINE_SECONDS, **options["limits"])
+    # On a busy machine, most guests would otherwise reach their deadline before their first call.
+    deadline = DEADLINE_SECONDS * min(6, max(1, os.getloadavg()[0] / os.cpu_count() / 2))
+    limits = Limits(deadline=deadline, **options["limits"])
     try:
         process = await node.spawn(
             program,
@@ -121,7 +123,7 @@ async def run_script(node, program, granted, options, round_):
         [str(reason)] if re.search("internal error|crash|signal|" + round_["dirty"], str(reason)) else []
     )
     if (used := process.info().cpu) > MAX_CPU_SECONDS:
-        problems.append(f"used {used} s of CPU time despite a deadline of {DEADLINE_SECONDS} s")
+        problems.append(f"used {used} s of CPU time despite a deadline of {deadline:.1f} s")
     if options["stdout"] == "capture" and OUTSIDE in await process.stdout.read():
         problems.append("read the file outside its directory")
     return re.sub(r"\d+", "N", str(reason))[:90], problems
