@@ -52,6 +52,8 @@ def test_every_access_outside_a_region_is_refused(mapping, file, offset, length)
         accesses += [
             lambda: region.write(offset, b"x" * length),
             lambda: region.set_bits(offset + length - 1, 1),
+            lambda: region.read_u32(offset if offset < 0 else offset + length - 4),
+            lambda: region.write_u32(offset if offset < 0 else offset + length - 4, 1),
         ]
     for access in accesses:
         with pytest.raises(MemoryFaultError):

@@ -39,7 +39,8 @@ RAW_NAMES = {
     *("_ADDRESS_SPACE", "_point_at"),
 }
 """The attributes of other objects, such as libc or a `ctypes` type, that reach memory by its address."""
-PACKAGE_NAMES = {"capi", "read_native", "write_native", "native_writer", "loan_at", "POLLED_STORES"}
+PACKAGE_NAMES = {"capi", "loan_at", "POLLED_STORES", "read_native", "write_native"}
+PACKAGE_NAMES |= {"native_reader", "native_writer"}
 """The names in `wasm/unsafe/` that take or return addresses."""
 
 
@@ -106,7 +107,7 @@ def test_every_function_that_uses_an_address_says_why_that_is_safe():
         match node:
             case ast.Call(func=ast.Name(id=name)):
                 return name in ("read_native", "write_native") or name.startswith(
-                    ("_write_", "_mem", "_mu", "_mm", "_mp")
+                    ("_write_", "_read_request", "_mem", "_mu", "_mm", "_mp")
                 )
             case ast.Subscript(value=ast.Name(id="_ADDRESS_SPACE")):
                 return True

@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple, Protocol, Self
 
 from wetware.errors import InternalError
 from wetware.wasm.unsafe import capi
-from wetware.wasm.unsafe.memory import Buffer, native_writer, read_native
+from wetware.wasm.unsafe.memory import Buffer, native_reader, native_writer
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -44,6 +44,7 @@ __all__ = [
 
 WASMTIME_VERSION: Final = capi.VERSION
 _write_size: Final = native_writer(struct.Struct("<Q"))
+_read_request: Final = native_reader(capi.MEMORY_REQUEST)
 _write_memory: Final = native_writer(capi.LINEAR_MEMORY)
 _write_stack: Final = native_writer(capi.STACK_MEMORY)
 
@@ -161,9 +162,7 @@ class _Allocators:
     def _on_new_memory(self, _environment: int, asked: int, out: int) -> int:
         try:
             # SAFETY: wasmtime passes a `wasmtime_memory_request_t`.
-            size, reserved, guard, kind = capi.MEMORY_REQUEST.unpack(
-                read_native(asked, capi.MEMORY_REQUEST.size)
-            )
+            size, reserved, guard, kind = _read_request(asked)
             request = MemoryRequest(size, reserved, guard, kind != capi.MEMORY_KIND_LINEAR)
             memory = self._new_memory(request)
             try:

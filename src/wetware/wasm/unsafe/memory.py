@@ -41,6 +41,7 @@ __all__ = [
     "OutOfAddressSpaceError",
     "Region",
     "loan_at",
+    "native_reader",
     "native_writer",
     "read_native",
     "round_to_pages",
@@ -61,6 +62,7 @@ _MREMAP_TO_ADDRESS: Final = 3  # MREMAP_MAYMOVE and MREMAP_FIXED
 _HUGE_PAGE_BYTES: Final = 2 << 20
 _MISALIGNMENT_BYTES: Final = 64 << 10
 _IOV_MAX: Final = 1024
+_WORD: Final = struct.Struct("<I")
 
 _PAGEMAP_SCAN: Final = 0xC060_6610
 _FILE_PAGE, _PRESENT_PAGE, _SWAPPED_PAGE = 1 << 2, 1 << 3, 1 << 4
@@ -120,6 +122,11 @@ def write_native(address: int, content: bytes | bytearray) -> None:
     _ADDRESS_SPACE[address : address + len(content)] = content  # SAFETY: each caller states why
 
 
+def native_reader(layout: struct.Struct) -> Callable[[int], tuple[int, ...]]:
+    """Return a faster form of `read_native` for one structure of integers, which takes the address."""
+    return partial(layout.unpack_from, _ADDRESS_SPACE)  # SAFETY: each caller of the result states why
+
+
 def native_writer(layout: struct.Struct) -> Callable[..., None]:
     """Return a faster form of `write_native` for one structure, which takes the address and the fields."""
     return partial(layout.pack_into, _ADDRESS_SPACE)  # SAFETY: each caller of the result states why
@@ -172,11 +179,16 @@ class Region:
 
     def read_u32(self, offset: int) -> int:
         """Return a little-endian word."""
-        return int.from_bytes(self.read(offset, 4), "little")
+        if not 0 <= offset <= self.size - 4:
+            self.check(offset, 4)
+        word: int = _WORD.unpack_from(self._view, offset)[0]  # SAFETY: checked above
+        return word
 
     def write_u32(self, offset: int, value: int) -> None:
         """Store a little-endian word."""
-        self.write(offset, value.to_bytes(4, "little"))
+        if not 0 <= offset <= self.size - 4:
+            self.check(offset, 4)
+        self._view[offset : offset + 4] = _WORD.pack(value)  # SAFETY: checked above
 
     def set_bits(self, offset: int, mask: int) -> None:
         """Set bits in one byte. Its neighbours are not rewritten, so a running guest may be changing them."""

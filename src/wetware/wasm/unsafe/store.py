@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
 from wetware.errors import InternalError
 from wetware.wasm.unsafe import capi
-from wetware.wasm.unsafe.memory import Buffer, Region, loan_at, native_writer, read_native
+from wetware.wasm.unsafe.memory import Buffer, Region, loan_at, native_reader, native_writer
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -369,7 +369,7 @@ class CoreCallback:
         returns: bool,
     ) -> None:
         layout = struct.Struct("<" + "".join("8xI20x" if kind == "i" else "8xQ16x" for kind in parameters))
-        unpack, size, stores = layout.unpack, layout.size, POLLED_STORES
+        read_arguments, stores = native_reader(layout), POLLED_STORES
 
         def callback(
             _env: int, caller: int, arguments: int, _n: int, results: int, _m: int, _trap: int, then: int
@@ -380,7 +380,7 @@ class CoreCallback:
                 if store.memory is _NO_MEMORY:
                     store._find_memory(caller)
                 # SAFETY: wasmtime has checked the import against the type that `Linker.define` states.
-                on_call(store, unpack(read_native(arguments, size)))
+                on_call(store, read_arguments(arguments))
             except BaseException as error:  # noqa: BLE001 - no exception may unwind through the engine
                 on_error(error)
 

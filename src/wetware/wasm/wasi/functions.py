@@ -95,10 +95,6 @@ def fd_write(caller: Caller, fd: int, vectors: int, count: int, written: int) ->
         output = caller.outputs.get(fd)
     if output is None:
         return abi.EBADF
-    if caller.gathered is not None and caller.gathered.lost is not None:
-        # An earlier buffered write failed after its call had returned, so this write reports it.
-        error, caller.gathered.lost = caller.gathered.lost, None
-        return errno_of(error)
     if count == 1:  # the usual case, which needs no list
         pointer, length = _VECTOR.unpack(caller.memory.read(vectors, 8))
         content = caller.memory.read(pointer, min(length, MAX_TRANSFER_BYTES))
@@ -110,6 +106,14 @@ def fd_write(caller: Caller, fd: int, vectors: int, count: int, written: int) ->
             if not left:
                 break
         content = b"".join(parts)
+    return _write_content(caller, fd, output, content, written)
+
+
+def _write_content(caller: Caller, fd: int, output: Output, content: bytes, written: int) -> int | None:
+    if caller.gathered is not None and caller.gathered.lost is not None:
+        # An earlier buffered write failed after its call had returned, so this write reports it.
+        error, caller.gathered.lost = caller.gathered.lost, None
+        return errno_of(error)
     try:
         taken = write_within_output_limit(caller, output, content)
     except OSError as error:
@@ -121,7 +125,7 @@ def fd_write(caller: Caller, fd: int, vectors: int, count: int, written: int) ->
 
 
 def _short_write(caller: Caller, fd: int, vectors: int, count: int, written: int) -> int | None:
-    """Call `fd_write` at once for one short buffer to stdout or stderr, the most frequent call."""
+    """Perform `fd_write` at once for one short buffer to stdout or stderr, the most frequent call."""
     output = caller.outputs.get(fd)
     if (
         count != 1
@@ -129,10 +133,12 @@ def _short_write(caller: Caller, fd: int, vectors: int, count: int, written: int
         or output is None
         or caller.limits.output is not None
         or caller.ending is not None
-        or caller.memory.read_u32(vectors + 4) > MAX_SHORT_WRITE_BYTES
     ):
         return None
-    errno = fd_write(caller, fd, vectors, count, written)
+    pointer, length = _VECTOR.unpack(caller.memory.read(vectors, 8))
+    if length > MAX_SHORT_WRITE_BYTES:
+        return None
+    errno = _write_content(caller, fd, output, caller.memory.read(pointer, length), written)
     if errno == abi.SUCCESS:
         if caller.gathered is None:
             caller.count_short_write()
