@@ -1,7 +1,6 @@
 # On a tag such as v0.2.0: checks the tag, runs all tests, builds the distributions and publishes them on PyPI.
 # Each project has its own trusted publisher and environment: `pypi` for wetware, and `pypi-NAME` for each
-# wetware-NAME of the extras. PyPI allows one pending publisher per repository, workflow and environment. No token
-# is stored.
+# wetware-NAME of the extras. CONTRIBUTING.md lists the projects to register first. No token is stored.
 name: release
 
 on:
@@ -72,8 +71,6 @@ jobs:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
     container: python:3.14-trixie # Debian, whose apt names the mirror for source packages
-    outputs:
-      projects: ${{ steps.projects.outputs.names }}
     steps:
       - uses: actions/checkout@v4
       - name: Install the programs that recipes need
@@ -83,14 +80,27 @@ jobs:
           print(*{name for recipe in read_recipes().values() for name in recipe.programs})')
       - run: python3 make.py data all -- --portable
       - run: .venv/bin/pytest --slow tests/native/test_installed_extras.py
-      - id: projects # a large group is split, so the names are only known now
-        run: |
-          python3 -c 'import glob, json
-          print("names=" + json.dumps(sorted(path.split("_", 1)[1].split("-")[0].replace("_", "-") for path in glob.glob("dist/wetware_*.whl"))))' >> "$GITHUB_OUTPUT"
       - uses: actions/upload-artifact@v4
         with:
           name: data-${{ matrix.runner }}
           path: dist/wetware_*.whl
+
+  projects: # a large group is split, so the names are only known now, and may differ between architectures
+    needs: data
+    runs-on: ubuntu-24.04
+    outputs:
+      names: ${{ steps.list.outputs.names }}
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with:
+          pattern: data-*
+          path: dist
+          merge-multiple: true
+      - id: list
+        run: |
+          names="$(python3 native/release_projects.py dist)"
+          echo "names=$names" >> "$GITHUB_OUTPUT"
 
   archive:
     needs: version
@@ -104,7 +114,8 @@ jobs:
           path: dist/*.tar.gz
 
   publish:
-    needs: [tests, nightly, wheels, data, archive]
+    # Only a successful upload proves that the names that wetware's extras require are ours.
+    needs: [tests, nightly, wheels, archive, publish-data]
     if: github.event_name == 'push'
     runs-on: ubuntu-24.04
     environment: pypi
@@ -119,12 +130,12 @@ jobs:
       - uses: pypa/gh-action-pypi-publish@release/v1
 
   publish-data:
-    needs: [tests, nightly, wheels, data, archive]
+    needs: [tests, nightly, wheels, projects, archive]
     if: github.event_name == 'push'
     strategy:
       fail-fast: false
       matrix:
-        project: ${{ fromJSON(needs.data.outputs.projects) }}
+        project: ${{ fromJSON(needs.projects.outputs.names) }}
     runs-on: ubuntu-24.04
     environment: pypi-${{ matrix.project }}
     permissions:

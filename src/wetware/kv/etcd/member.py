@@ -6,6 +6,7 @@ import asyncio
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
+from wetware.base.installing import install_command
 from wetware.errors import BrokenError, LimitError, LocalError, RemoteError, WetwareError
 from wetware.kv.core.transaction import CompactedError
 
@@ -47,7 +48,7 @@ def import_etcd_libraries() -> tuple[Any, Any]:
         import grpc.aio  # type: ignore[import-untyped]  # the package has no types
     except ImportError:
         raise LocalError(
-            "the etcd backend requires the optional 'etcd' extra: pip install 'wetware[etcd]'"
+            f"the etcd backend requires the optional 'etcd' extra: {install_command('aetcd>=1.0,<2')}"
         ) from None
     return grpc, aetcd.rpc
 

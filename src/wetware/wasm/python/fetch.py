@@ -337,11 +337,15 @@ def _native_only_advice(names: Sequence[str]) -> str:
 
 
 def how_to_install(extras: Sequence[str]) -> str:
-    """Return advice on installing extras that provide guest packages."""
-    extra = f"wetware[{','.join(extras)}]"
+    """Return advice on installing extras that provide guest packages.
+
+    The advice never installs an extra by name. Its distribution is not published, so an index could supply
+    a stranger's package, whose native code the node would trust.
+    """
     return (
-        f"{extra} has it for the sandbox: {install_command(extra)} "
-        f"(in a checkout of wetware: python3 make.py data {' '.join(extras)})"
+        f"wetware[{','.join(extras)}] has it for the sandbox: in a checkout of wetware, run "
+        f"`python3 make.py data {' '.join(extras)}`, and if you do not use the checkout's .venv, then "
+        f"`{install_command('--no-deps')} dist/wetware_*.whl`"
     )
 
 

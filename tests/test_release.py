@@ -1,0 +1,100 @@
+"""The package is safe to publish: it depends on no name that a stranger could own."""
+
+import re
+import sys
+import tomllib
+from pathlib import Path
+
+import pytest
+from builder.system import BuildError
+from builder.wheel_file import file_stem, write_wheel
+from release_projects import projects_to_publish
+
+import wetware
+from wetware.base.package_extras import EXTRAS
+from wetware.errors import LocalError
+from wetware.kv.etcd.member import import_etcd_libraries
+from wetware.wasm.python.fetch import how_to_install
+
+ROOT = Path(__file__).parent.parent
+PYPROJECT = (ROOT / "pyproject.toml").read_text(encoding="utf-8")
+PROJECT = tomllib.loads(PYPROJECT)["project"]
+GROUPS = sorted(set(EXTRAS.values()))
+INSTALLS_BY_NAME = re.compile(
+    r"""(?:pipx?|uv|tool) (?:install|add)(?: -\S+(?: /\S+)?)* ['"]?"""
+    rf"(?:wetware(?![\w/])|\.\[[\w,-]*\b(?:{'|'.join(GROUPS)})\b)"
+)
+
+
+def test_extras_for_the_sandbox_are_pinned_to_this_version():
+    assert PROJECT["version"] == wetware.__version__
+    for group in GROUPS:
+        assert PROJECT["optional-dependencies"][group] == [f"wetware-{group}=={wetware.__version__}"]
+
+
+def test_contributing_lists_every_name_to_register():
+    section = (ROOT / "CONTRIBUTING.md").read_text(encoding="utf-8").partition("### Names to register")[2]
+    assert [group for group in GROUPS if f"`wetware-{group}`" not in section] == []
+
+
+def test_no_document_or_source_installs_an_unpublished_name():
+    for command in ("pip install 'wetware[data]'", "pip install -U wetware", "pip install '.[mcp,plots]'"):
+        assert INSTALLS_BY_NAME.search(command)
+    patterns = ("*.md", "docs/*.md", "examples/**/*.md", "sdk/**/*.md", "src/**/*.py", "src/**/*.txt")
+    paths = [path for pattern in patterns for path in ROOT.glob(pattern)]
+    assert [path for path in paths if INSTALLS_BY_NAME.search(path.read_text(encoding="utf-8"))] == []
+
+
+def test_advice_for_a_missing_extra_installs_only_local_wheels():
+    advice = how_to_install(["data", "plots"])
+    build, install = re.findall(r"`(.*?)`", advice)
+    assert build == "python3 make.py data data plots"
+    assert install.endswith(" --no-deps dist/wetware_*.whl")
+
+
+def test_advice_for_missing_etcd_libraries_installs_the_extras_requirement(monkeypatch):
+    monkeypatch.setitem(sys.modules, "aetcd.rpc", None)
+    (requirement,) = PROJECT["optional-dependencies"]["etcd"]
+    with pytest.raises(LocalError, match=f"install .*'{re.escape(requirement)}'$"):
+        import_etcd_libraries()
+
+
+def test_release_publishes_wetware_only_after_the_distributions_of_its_extras():
+    workflow = (ROOT / ".github/workflows/release.yml").read_text(encoding="utf-8")
+    jobs = dict(re.findall(r"(?m)^  ([\w-]+):.*\n((?:    .*\n)+)", workflow))
+    assert re.search(r"needs: \[.*\bpublish-data\b", jobs["publish"])
+    assert "needs.projects.outputs.names" in jobs["publish-data"]
+    assert "native/release_projects.py" in jobs["projects"]
+    # Each of these would let `publish` run although an upload was skipped or refused.
+    assert not re.search(r"always\(\)|cancelled\(\)|continue-on-error|skip-existing", workflow)
+
+
+def add_wheels(folder, machine, names, *, version=wetware.__version__, requires=()):
+    for name in names:
+        lines = [f"Name: wetware-{name}", f"Version: {version}"]
+        lines += [f"Requires-Dist: {each}=={version}" for each in ("wetware", *requires)]
+        info = {"METADATA": "\n".join(lines).encode()}
+        write_wheel(folder, file_stem(f"wetware-{name}", version), f"py3-none-linux_{machine}", {}, info)
+
+
+def test_release_publishes_a_part_that_only_one_architecture_has(tmp_path):
+    add_wheels(tmp_path, "x86_64", GROUPS)
+    add_wheels(tmp_path, "aarch64", [*GROUPS, "science-2"], requires=["wetware-science-2"])
+    assert projects_to_publish(tmp_path, PYPROJECT) == [*GROUPS, "science-2"]
+
+
+@pytest.mark.parametrize(
+    ("names", "options", "missing"),
+    [
+        (["data", "science"], {}, "wetware-plots=="),
+        (GROUPS, {"version": "99"}, "wetware-data=="),
+        (GROUPS, {"requires": ["wetware-science-2"]}, "wetware-science-2=="),
+    ],
+)
+def test_release_is_refused_if_a_required_distribution_has_no_wheel(tmp_path, names, options, missing):
+    with pytest.raises(BuildError, match="has no wheels of extras"):
+        projects_to_publish(tmp_path, PYPROJECT)
+    add_wheels(tmp_path, "x86_64", GROUPS)
+    add_wheels(tmp_path, "aarch64", names, **options)
+    with pytest.raises(BuildError, match=f"no wheel of {missing}.* for linux_aarch64"):
+        projects_to_publish(tmp_path, PYPROJECT)
