@@ -6,9 +6,10 @@ import argparse
 import sys
 
 from builder.download import download
+from builder.prerequisites import check_prerequisites
 from builder.recipe import read_recipes, with_dependencies
 from builder.source_tree import update_source
-from builder.steps import build
+from builder.steps import build, is_up_to_date
 from builder.system import exit_on_failure, locked, sha256_of
 from builder.workspace import Tree, Workspace
 
@@ -23,9 +24,15 @@ def main(arguments: list[str]) -> None:
     parser.add_argument("--hash", action="store_true", help="only download, and print each SHA-256")
     options = parser.parse_args(arguments)
     recipes, workspace = read_recipes(), Workspace.from_environment(options.jobs)
-    for recipe in with_dependencies(options.names, recipes):
-        if recipe.name not in options.names and (options.no_deps or options.hash or options.sources_only):
-            continue
+    chosen = with_dependencies(options.names, recipes)
+    if options.no_deps or options.hash or options.sources_only:
+        chosen = [recipe for recipe in chosen if recipe.name in options.names]
+    if not options.hash:
+        pending = [
+            each for each in chosen if options.sources_only or not is_up_to_date(each, recipes, workspace)
+        ]
+        check_prerequisites(pending, workspace)
+    for recipe in chosen:
         if options.hash:
             for source in recipe.source:
                 if not source.local:

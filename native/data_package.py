@@ -19,8 +19,9 @@ from typing import TYPE_CHECKING
 
 from builder import wheel_file
 from builder.precompile import bytecode_of, native_code_of, prepared_libraries_of
+from builder.prerequisites import check_prerequisites
 from builder.recipe import NATIVE, read_recipes, with_dependencies
-from builder.steps import build, wheels_of
+from builder.steps import build, is_up_to_date, wheels_of
 from builder.system import BuildError, exit_on_failure, say
 from builder.workspace import Workspace
 
@@ -147,9 +148,16 @@ def main(arguments: list[str]) -> None:
     parser.add_argument("-j", "--jobs", type=int, help="parallel compiler processes; default: one per CPU")
     options = parser.parse_args(arguments)
     recipes, workspace = read_recipes(), Workspace.from_environment(options.jobs)
+    groups = chosen_groups(options.groups, recipes)
+    if not options.skip_build:
+        names = [recipe.name for recipe in recipes.values() if recipe.group in groups]
+        needed = with_dependencies(names, recipes)
+        check_prerequisites(
+            [each for each in needed if not is_up_to_date(each, recipes, workspace)], workspace
+        )
     base_wheels: list[Path] = []
     base_files: set[str] = set()
-    for group in chosen_groups(options.groups, recipes):
+    for group in groups:
         members = [recipe for recipe in recipes.values() if recipe.group == group]
         steps = [] if options.skip_build else with_dependencies([each.name for each in members], recipes)
         for number, recipe in enumerate(steps, 1):

@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from builder.recipe import Recipe
     from builder.workspace import Workspace
 
+DONE_STAMP = "done.stamp"
 GUEST_TAG = "cp314-cp314-wasi_0_0_0_wasm32"
 BUILD_FILES = ("*.pyi", "*.pyx", "*.pxd", "*.pxi", "*.h", "*.hpp", "*.c", "*.cpp", "*.a", "*.dist-info/*")
 
@@ -46,6 +47,21 @@ def wheels_of(recipe: Recipe, workspace: Workspace) -> list[Path]:
     return [workspace.wheels / f"{stem}-{GUEST_TAG}.whl"] if recipe.group else []
 
 
+def _build_fingerprint(recipe: Recipe, recipes: Mapping[str, Recipe]) -> str:
+    inputs = with_dependencies([recipe.name], recipes)
+    builder = [sha256_of(path) for path in sorted(NATIVE.glob("builder/*.py"))]
+    return fingerprint(
+        builder, [(sha256_of(each.folder / "recipe.toml"), source_fingerprint(each)) for each in inputs]
+    )
+
+
+def is_up_to_date(recipe: Recipe, recipes: Mapping[str, Recipe], workspace: Workspace) -> bool:
+    """Return whether `build` has nothing to do for a recipe."""
+    stamp = read_stamp(Tree(workspace, recipe).root / DONE_STAMP)
+    has_wheels = all(path.exists() for path in wheels_of(recipe, workspace))
+    return has_wheels and stamp == _build_fingerprint(recipe, recipes)
+
+
 def build(recipe: Recipe, recipes: Mapping[str, Recipe], workspace: Workspace) -> None:
     """Build one recipe, whose dependencies must already be built.
 
@@ -54,13 +70,10 @@ def build(recipe: Recipe, recipes: Mapping[str, Recipe], workspace: Workspace) -
     """
     tree = Tree(workspace, recipe)
     inputs = with_dependencies([recipe.name], recipes)
-    builder = [sha256_of(path) for path in sorted(NATIVE.glob("builder/*.py"))]
-    wanted = fingerprint(
-        builder, [(sha256_of(each.folder / "recipe.toml"), source_fingerprint(each)) for each in inputs]
-    )
-    stamp, wheels = tree.root / "done.stamp", wheels_of(recipe, workspace)
+    wanted = _build_fingerprint(recipe, recipes)
+    stamp, wheels = tree.root / DONE_STAMP, wheels_of(recipe, workspace)
     with locked(tree.root / ".lock", recipe.name):
-        if read_stamp(stamp) == wanted and all(path.exists() for path in wheels):
+        if is_up_to_date(recipe, recipes, workspace):
             say(f"{recipe.name} {recipe.version} is up to date")
             return
         stamp.unlink(missing_ok=True)

@@ -67,7 +67,9 @@ class Workspace:
         log, stamp = self.root / "tools.log", folder / "requirements.txt"
         with locked(self.root / f".{folder.name}.lock", "the build tools"):
             if not (folder / "bin" / "pip").exists():
-                base = _find_python(python, user) if python else sys.executable
+                base = find_python(python)
+                if base is None:
+                    raise BuildError(f"building {user} requires Python {python}: {python_advice(python)}")
                 run("creating the tools environment", [base, "-m", "venv", folder], log)
             # The stamp has one line per project, since two recipes may pin different versions of a tool.
             installed = {_project(line): line for line in read_stamp(stamp).splitlines()}
@@ -123,8 +125,10 @@ def _project(requirement: str) -> str:
     return re.split(r"[^\w.-]", requirement)[0].lower()
 
 
-def _find_python(version: str, user: str) -> str:
-    """Return the path of a Python of the given version."""
+def find_python(version: str) -> str | None:
+    """Return the path of a Python of the given version, or None. For "", return the running Python."""
+    if not version:
+        return sys.executable
     ask = "import sys; print(*sys.version_info[:2], sep='.')"
     for name in (os.environ.get("WW_BUILD_PYTHON"), sys.executable, f"python{version}"):
         # A pyenv shim can exist and still fail, so each candidate is run.
@@ -132,10 +136,12 @@ def _find_python(version: str, user: str) -> str:
             found = subprocess.run([path, "-c", ask], capture_output=True, text=True, check=False)
             if found.stdout.strip() == version:
                 return path
-    raise BuildError(
-        f"building {user} requires Python {version} on this machine: install it (for example with "
-        f"`uv python install {version}`), and put python{version} on PATH or its path in WW_BUILD_PYTHON"
-    )
+    return None
+
+
+def python_advice(version: str) -> str:
+    """Return a shell command that provides a Python version to builds."""
+    return f'uv python install {version} && export WW_BUILD_PYTHON="$(uv python find {version})"'
 
 
 @dataclass(frozen=True)
@@ -171,15 +177,8 @@ class Tree:
         return self.workspace.tools(self.recipe.python)
 
     def set_up_tools(self) -> None:
-        """Check and install what the build needs on this machine."""
+        """Install the build tools. `prerequisites.py` checks what pip cannot install."""
         recipe, workspace = self.recipe, self.workspace
-        patch = ["patch"] if any(recipe.folder.glob("*.patch")) else []
-        for program in [*recipe.programs, *patch]:
-            if shutil.which(program) is None:
-                raise BuildError(
-                    f"building {recipe.name} requires the program {program}, which is not on PATH: "
-                    f"install it (on Debian and Ubuntu: apt install {program})"
-                )
         workspace.install_tools(list(BASE_TOOLS))
         meson = [MESON] if recipe.kind == "meson" else []
         if wanted := [*meson, *recipe.tools]:

@@ -1,0 +1,83 @@
+"""Finds everything that a build needs but cannot install itself, before the first recipe starts."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+from typing import TYPE_CHECKING
+
+from builder.download import debian_mirror
+from builder.system import BuildError
+from builder.workspace import find_python, python_advice
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+
+    from builder.recipe import Recipe
+    from builder.workspace import Workspace
+
+
+def check_prerequisites(recipes: Sequence[Recipe], workspace: Workspace) -> None:
+    """Check that this machine can build the recipes.
+
+    Raises:
+        BuildError: Something is missing. The message lists all of it, and the commands that provide it.
+    """
+    compiled = [recipe for recipe in recipes if recipe.kind != "wheel"]
+    problems: list[str] = []
+    packages: list[str] = []
+    commands: list[str] = []
+
+    for program in sorted({program for recipe in compiled for program in _programs_of(recipe)}):
+        if shutil.which(program) is None:
+            users = _names(recipe for recipe in compiled if program in _programs_of(recipe))
+            problems.append(f"the program {program}, for {users}")
+            packages.append(program)
+
+    # Every compiled recipe uses the default tools environment, whose version is "".
+    for version in sorted({version for recipe in compiled for version in ("", recipe.python)}):
+        if (workspace.tools(version) / "pip").exists():
+            continue
+        python = find_python(version)
+        if python is None:
+            users = _names(recipe for recipe in compiled if recipe.python == version)
+            problems.append(
+                f"Python {version} (as python{version} on PATH, or in WW_BUILD_PYTHON), for {users}"
+            )
+            commands.append(python_advice(version))
+        elif subprocess.run([python, "-c", "import ensurepip"], capture_output=True, check=False).returncode:
+            problems.append(f"the module ensurepip of {python}, for the build tools")
+            packages.append(f"python{version or 3}-venv")
+
+    downloads = workspace.root / "downloads"
+    from_debian = [
+        recipe
+        for recipe in recipes
+        if any(source.debian and not (downloads / source.file_name).exists() for source in recipe.source)
+    ]
+    if from_debian and not _has_debian_mirror():
+        problems.append(f"a Debian mirror, for the sources of {_names(from_debian)}")
+        commands.append("export WW_DEBIAN_MIRROR=URL  # of a Debian mirror: the folder that contains pool/")
+
+    if packages:
+        commands.insert(0, f"sudo apt install {' '.join(packages)}  # on Debian and Ubuntu")
+    if problems:
+        lines = ["the build needs:", *(f"  - {problem}" for problem in problems)]
+        lines += ["run these commands, and then start the build again:", *(f"  {each}" for each in commands)]
+        raise BuildError("\n".join(lines))
+
+
+def _programs_of(recipe: Recipe) -> list[str]:
+    return [*recipe.programs, *(["patch"] if any(recipe.folder.glob("*.patch")) else [])]
+
+
+def _names(recipes: Iterable[Recipe]) -> str:
+    return ", ".join(sorted(recipe.name for recipe in recipes))
+
+
+def _has_debian_mirror() -> bool:
+    try:
+        debian_mirror()
+    except BuildError:
+        return False
+    return True
