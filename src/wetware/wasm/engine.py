@@ -27,6 +27,7 @@ from collections import deque
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+import wetware.wasm.needs_linux  # noqa: F401 - gives a clear error on other systems
 from wetware.errors import LocalError
 from wetware.wasm.memories import Memories
 from wetware.wasm.stacks import Stacks

@@ -17,8 +17,14 @@ from __future__ import annotations
 import contextlib
 import os
 import ssl
+import sys
 import tempfile
 from typing import TYPE_CHECKING, Final
+
+from wetware.systems import unsupported_system_error
+
+if sys.platform == "win32":  # every node and client imports this module, and the next import needs POSIX
+    raise unsupported_system_error()
 
 from wetware.base.linux import memfd_create
 from wetware.cluster.core.login import Channel

@@ -14,6 +14,7 @@ import threading
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Final
 
+import wetware.wasm.needs_linux  # noqa: F401 - gives a clear error on other systems
 from wetware.errors import LocalError
 from wetware.wasm.component.handles import Handles
 from wetware.wasm.loading.runnable import ImportTypeError
