@@ -34,6 +34,8 @@ EXEMPT = (
     "tests/compat/data_v*",
     "tests/compat/session_v*",
     "tests/capnp/version1*",
+    # The licences of other projects.
+    "licenses/*",
     # Copied from Cap'n Proto.
     "src/wetware/capnp/standard/include/*",
 )

@@ -1,4 +1,4 @@
-"""The package is safe to publish: it depends on no name that a stranger could own."""
+"""The package is safe to publish: it depends on no name that a stranger could own, and ships its licences."""
 
 import re
 import sys
@@ -15,6 +15,7 @@ from wetware.base.package_extras import EXTRAS
 from wetware.errors import LocalError
 from wetware.kv.etcd.member import import_etcd_libraries
 from wetware.wasm.python.fetch import how_to_install
+from wetware.wasm.python.guest_pip import GUEST_ENVIRONMENT_MARKERS
 
 ROOT = Path(__file__).parent.parent
 PYPROJECT = (ROOT / "pyproject.toml").read_text(encoding="utf-8")
@@ -98,3 +99,36 @@ def test_release_is_refused_if_a_required_distribution_has_no_wheel(tmp_path, na
     add_wheels(tmp_path, "aarch64", names, **options)
     with pytest.raises(BuildError, match=f"no wheel of {missing}.* for linux_aarch64"):
         projects_to_publish(tmp_path, PYPROJECT)
+
+
+def test_notice_names_exactly_the_licence_texts_that_are_shipped():
+    shipped = {path.name for pattern in PROJECT["license-files"] for path in ROOT.glob(pattern)}
+    named = set(re.findall(r"[\w.-]+\.txt", (ROOT / "NOTICE").read_text(encoding="utf-8")))
+    assert shipped == {"LICENSE", "NOTICE", *named}
+    assert "COPY licenses " in (ROOT / "deploy/Containerfile").read_text(encoding="utf-8")
+
+
+@pytest.mark.parametrize(
+    ("name", "words"),
+    [
+        ("cpython", "PYTHON SOFTWARE FOUNDATION LICENSE VERSION 2"),
+        ("cpython", "Stefan Krah"),  # libmpdec
+        ("cpython", "Daan Leijen"),  # mimalloc
+        ("expat", "Expat maintainers"),
+        ("hacl-star", "HACL* Contributors"),
+        ("musl", "Rich Felker"),
+        ("zlib", "Mark Adler"),
+        ("apache-2.0-with-llvm-exception", "LLVM Exceptions"),
+    ],
+)
+def test_linked_library_has_its_licence_text(name, words):
+    assert words in (ROOT / "licenses" / f"{name}.txt").read_text(encoding="utf-8")
+
+
+@pytest.mark.parametrize("name", ["NOTICE", "SECURITY.md"])
+def test_document_states_the_guests_python_and_its_builder(name):
+    """A new builder may link other libraries, so changing its pin requires a look at these files."""
+    text = " ".join((ROOT / name).read_text(encoding="utf-8").split())
+    (builder,) = PROJECT["optional-dependencies"]["python-guests"]
+    assert builder.replace("==", " ") in text
+    assert f"CPython {GUEST_ENVIRONMENT_MARKERS['python_full_version']}" in text

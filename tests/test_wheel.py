@@ -3,6 +3,7 @@
 import os
 import subprocess
 import sys
+import zipfile
 from pathlib import Path
 
 import pytest
@@ -46,6 +47,9 @@ def test_wheel_includes_the_interpreter(tmp_path):
     (wheel,) = tmp_path.glob("*.whl")
     if wheel.name.endswith("-none-any.whl"):
         pytest.skip("no interpreter is built into wheels on this system")
+    with zipfile.ZipFile(wheel) as archive:
+        shipped = {name.partition(".dist-info/licenses/")[2] for name in archive.namelist()}
+    assert shipped >= {f"licenses/{path.name}" for path in (ROOT / "licenses").iterdir()}
     assert wheel.stat().st_size < 100_000_000
     run(sys.executable, "-m", "venv", str(tmp_path / "venv"))
     python = str(tmp_path / "venv" / "bin" / "python")
