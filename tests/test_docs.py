@@ -91,6 +91,18 @@ def test_relative_links_point_to_existing_files(document):
             assert (document.parent / target).exists(), f"{document.name} links to {target}"
 
 
+def test_prose_is_no_wider_than_contributing_states():
+    stated = re.search(r"Wrap prose at (\d+)", (ROOT / "CONTRIBUTING.md").read_text(encoding="utf-8"))
+    figures = re.compile(r"<!-- figures: .*?<!-- end -->", re.DOTALL)
+    too_wide = [
+        f"{document.name}: {line[:60]}"
+        for document in DOCUMENTS
+        for line in figures.sub("", FENCE.sub("", document.read_text(encoding="utf-8"))).splitlines()
+        if len(line) > int(stated[1]) and not line.startswith("|")
+    ]
+    assert too_wide == []
+
+
 def anchors_of(document):
     """Return the anchors that GitHub and the site derive from a document's headings."""
     headings = re.findall(r"^#+ (.+)$", FENCE.sub("", document.read_text(encoding="utf-8")), re.MULTILINE)
