@@ -66,7 +66,7 @@ def test_every_recipe_group_is_a_package_extra_and_install_hints_name_that_extra
     assert {name: EXTRAS.get(name) for name in compiled} == compiled
     project = tomllib.loads((Path(__file__).parents[2] / "pyproject.toml").read_text())["project"]
     for group in {each.group for each in recipes}:
-        assert project["optional-dependencies"][group] == [f"wetware-{group}"]
+        assert project["optional-dependencies"][group] == [f"wetware-{group}=={project['version']}"]
 
 
 def test_the_base_group_is_always_built_and_unknown_groups_are_rejected():
