@@ -1,5 +1,6 @@
 """The index of work records, and the problems, metrics and lists that are derived from it."""
 
+import gc
 import json
 import math
 import sys
@@ -248,6 +249,7 @@ def test_cost_of_a_refresh_does_not_depend_on_the_number_of_jobs():
         for number in range(jobs):
             records.put(f"q/job/{number}", Job())
             records.put(f"q/done/x{number}", FAILED)
+        gc.disable()  # a collection would add the finalizers of other tests' objects to the count
         sys.setprofile(lambda *_: events.append(None))
         try:
             overview(records.index, None, NOW)
@@ -255,6 +257,7 @@ def test_cost_of_a_refresh_does_not_depend_on_the_number_of_jobs():
             records.names(state="failed")
         finally:
             sys.setprofile(None)
+            gc.enable()
         return len(events)
 
     assert calls(900) == calls(30)
