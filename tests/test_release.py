@@ -43,6 +43,7 @@ def test_no_document_or_source_installs_an_unpublished_name():
         assert INSTALLS_BY_NAME.search(command)
     patterns = ("*.md", "docs/*.md", "examples/**/*.md", "sdk/**/*.md", "src/**/*.py", "src/**/*.txt")
     paths = [path for pattern in patterns for path in ROOT.glob(pattern)]
+    assert [path for path in paths if "install wetware[" in path.read_text(encoding="utf-8")] == []
     assert [path for path in paths if INSTALLS_BY_NAME.search(path.read_text(encoding="utf-8"))] == []
 
 

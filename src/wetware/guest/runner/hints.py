@@ -327,9 +327,8 @@ def _installation_advice(module: str, package: str, files: Collection[str]) -> s
     if _current_hint_audience(files) == "snippet":
         advice = f'pass packages=["{package}"]'
     subject = package if needed == package else f"{package} needs {needed}, which"
-    return (
-        f"{subject} comes with wetware[{EXTRAS[needed]}]: if the host lacks that, install it; then {advice}"
-    )
+    build = f"build it with `python3 make.py data {EXTRAS[needed]}` in wetware's checkout"
+    return f"{subject} comes with wetware[{EXTRAS[needed]}]: if the host lacks that, {build}; then {advice}"
 
 
 def _missing_package_hint(module: str, package: str, files: Collection[str]) -> str:

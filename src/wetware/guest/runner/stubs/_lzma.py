@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 _UNSUPPORTED_MESSAGE = (
-    "a guest has no xz (LZMA): use gzip or zlib, or install wetware[data] on the host and add the package "
-    "wetware-compression"
+    "a guest has no xz (LZMA): use gzip or zlib, or build wetware[data] on the host "
+    "(`python3 make.py data`) and add the package wetware-compression"
 )
 
 FORMAT_AUTO, FORMAT_XZ, FORMAT_ALONE, FORMAT_RAW = range(4)
