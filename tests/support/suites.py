@@ -166,7 +166,8 @@ def _sort_longest_file_first(items: list[pytest.Item], record: Record, suite: st
     estimates: Counter[str] = Counter()
     for item in filter(is_slow, items):
         estimates[file_of(item)] += UNRECORDED_SLOW_CASE_SECONDS
-    for name in {function_of(item.nodeid) for item in items}:
+    # Sorted, because a sum of floats depends on its order, and all workers must arrive at the same list.
+    for name in sorted({function_of(item.nodeid) for item in items}):
         estimates[name.partition("::")[0]] += record.functions.get(name, 0)
     seconds = {**estimates, **record.files[suite]}
     items.sort(key=lambda item: (-seconds[file_of(item)], file_of(item)))
