@@ -2,7 +2,7 @@
 
 from guests_fixtures import PYTHON_GUESTS
 
-from wetware import Dir
+from wetware import Dir, Node
 from wetware.base.private_directory import cache_root
 from wetware.process.reasons import Exited
 from wetware.wasm.component.index_spaces import IndexSpaces
@@ -48,12 +48,13 @@ async def test_input_that_a_program_reads_while_it_is_loaded_never_reaches_a_lat
         assert await process.stdout.read() == b"b'%d'\n" % number
 
 
-async def test_ordinary_program_starts_from_an_image_after_a_few_runs(node, tmp_path):
+async def test_ordinary_program_starts_from_an_image_after_a_few_runs(tmp_path):
     (tmp_path / "__main__.py").write_text("import json")
-    program = await node.load(tmp_path)
-    for _ in range(LOADS_BEFORE_SNAPSHOT):
-        assert await (await node.spawn(program)).wait() == 0
-    assert program._loaded is not None
+    async with Node() as node:  # not the fixture: an isolated process's image would be in its worker
+        program = await node.load(tmp_path)
+        for _ in range(LOADS_BEFORE_SNAPSHOT):
+            assert await (await node.spawn(program)).wait() == 0
+        assert program._loaded is not None
 
 
 async def test_syntax_warnings_and_errors_are_reported_every_time_the_same_program_runs(run_python):
