@@ -1,9 +1,10 @@
 """The wasmtime stores of ended interpreters are deleted soon after the result is returned."""
 
-import gc
 import weakref
 from functools import partial
 from types import SimpleNamespace
+
+from memory_cluster import until
 
 from wetware import Node
 from wetware.wasm.engine import MAX_DEFERRED_STORES, Engine
@@ -15,8 +16,7 @@ async def test_closed_node_leaves_no_engine_behind():
         await (await node.spawn(b'(module (memory 1) (func (export "_start")))')).wait()
         memories = weakref.ref(node._parts[0].memories)
     del node
-    gc.collect()
-    assert memories() is None
+    await until(lambda: memories() is None)  # the thread that closed the engine may still be returning
 
 
 def test_only_a_limited_number_of_wasmtime_stores_can_await_deletion():
