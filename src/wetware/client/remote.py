@@ -26,7 +26,7 @@ import os
 from collections.abc import Mapping
 from dataclasses import asdict
 from pathlib import Path
-from typing import TYPE_CHECKING, Literal, TypeVar, Unpack, cast, overload
+from typing import TYPE_CHECKING, Literal, TypeAlias, TypeVar, Unpack, cast, overload
 
 from wetware.base.renamed import renamed_keywords
 from wetware.capnp.client import Client, unbatched
@@ -76,7 +76,7 @@ if TYPE_CHECKING:
     from wetware.spawn.usage import Usage
     from wetware.wasm.program import Program
 
-    ProgramGiven = bytes | str | os.PathLike[str] | Cid | Program | ProgramSource | RemoteSession
+    ProgramGiven: TypeAlias = bytes | str | os.PathLike[str] | Cid | Program | ProgramSource | RemoteSession
 
 __all__ = ["RemoteNode", "RemoteProcess", "RemoteSpawnSpec"]
 
