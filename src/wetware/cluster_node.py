@@ -52,6 +52,7 @@ from wetware.host.cluster_services import ClusterServices
 from wetware.host.extension import ClusterContext, log_extension_errors
 from wetware.host.handoffs import NodeHandoffs
 from wetware.host.node_metadata import NodeMetadata, check_user_metadata
+from wetware.host.required_isolation import check_nodes_enforce_isolation
 from wetware.host.terminal import Terminal
 from wetware.schema.pubsub_capnp import Router
 from wetware.services.channels.server import CHANNELS_GRANT
@@ -359,8 +360,11 @@ class Cluster:
         """Switch to another policy.
 
         If the new policy takes a capability away from an account, that account is revoked on this node.
-        An invalid policy raises `LocalError`, and changes nothing.
+        An invalid policy raises `LocalError`, and changes nothing. So does a policy that requires more
+        isolation, while a node of the cluster is too old to enforce that.
         """
+        if policy.requires_more_isolation_than(self.policy):
+            check_nodes_enforce_isolation(policy, self.members())
         self._sessions.use_policy(policy, self.peers.abort_connections)
 
     def _clear_components(self) -> None:
@@ -486,9 +490,18 @@ class Cluster:
         """Join a pub/sub topic. Raises `LimitError` if there are too many topics."""
         return await join(Router(hook_of(self.pubsub.router(self.me))), name)
 
+    def _warn_unless_node_enforces_isolation(self, peer: PeerId) -> None:
+        member = self.membership.core.table.get(peer)
+        try:
+            check_nodes_enforce_isolation(self.policy, [member] if member else [])
+        except LocalError as error:
+            if self.policy.requires_more_isolation_than(Policy()):
+                log.warning("%s", error)
+
     def _on_membership_event(self, event: Event) -> None:
         if isinstance(event, Joined):
             self._running_components.relays.on_peer_joined(event.peer)
+            self._warn_unless_node_enforces_isolation(event.peer)
         elif isinstance(event, Left):
             self._running_components.relays.on_peer_left(event.peer)
         if isinstance(event, Superseded):

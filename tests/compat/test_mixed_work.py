@@ -21,6 +21,8 @@ from versions import (
     ww,
 )
 
+from wetware.errors import WetwareError
+
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900), NEEDS_PYTHON_GUESTS]
 
 
@@ -119,3 +121,29 @@ def test_service_moves_between_old_and_new_nodes(version, client, tmp_path):
         assert (new.stop(), old.stop()) == (0, 0)
         events = [old.event("stopped"), new.event("stopped"), *old.events, *new.events]
         assert "worker/" not in f"{events}{old.errors()}{new.errors()}"
+
+
+@pytest.mark.parametrize("version", LATEST_WORK_FIRST)
+async def test_isolation_cannot_be_required_while_an_old_node_could_claim_the_work(version, tmp_path):
+    old_env, new_env = environment(checkout_or_skip(version), tmp_path), environment(ROOT, tmp_path)
+    policy, open_to_all = tmp_path / "policy.toml", '[login]\npolicy = "allow"\ngrant = "all"\n'
+    policy.write_text(open_to_all)
+    ww(new_env, "whoami", "--id")
+    with NodeProcess(new_env, *LOOPBACK, "--data", tmp_path / "data", "--policy", policy) as new:
+        with NodeProcess(old_env, *LOOPBACK, "--blobs", tmp_path / "blobs") as old:
+            new.event("joined", peer=old.peer)
+            policy.write_text(f'{open_to_all}isolation = "process"\n')
+            warning = new.event("warning")["message"]
+            assert "keeping the previous policy" in warning
+            assert old.peer in warning
+            assert old.stop() == 0
+        new.event("policy")  # without another change of the file
+
+        # An old node does not start with this policy. If it joins with another one, it gets no new work.
+        ww(old_env, "start", *LOOPBACK, "--policy", policy, code=125)
+        with NodeProcess(old_env, *LOOPBACK, "--blobs", tmp_path / "blobs") as late:
+            new.event("joined", peer=late.peer)
+            async with client_of(new, tmp_path) as client:
+                jobs = await (await client.at(new.peer)).jobs("mixed")
+                with pytest.raises(WetwareError, match=f"too old to enforce it.*{late.peer}"):
+                    await jobs.use("1")

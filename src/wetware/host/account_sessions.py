@@ -85,10 +85,11 @@ class AccountSessions:
             del self._active[next(iter(self._active))]
         if "view" in grant:
             builder.view = self._view()
-        if "exec" in grant:
-            builder.exec = held("exec", guests.executor_for_account(account, grant.limits))
-        elif grant.tenant:
-            builder.exec = held("exec", guests.executor_for_account(account, grant.limits, own_only=True))
+        if "exec" in grant or grant.tenant:
+            executor = guests.executor_for_account(
+                account, grant.limits, own_only="exec" not in grant, isolation=grant.isolation
+            )
+            builder.exec = held("exec", executor)
         builder.cap_store = held("capStore", guests.cap_store.create_handle_for_grant(account, grant))
         named: dict[str, Any] = {}
         providers: dict[str, str] = {}

@@ -10,7 +10,8 @@ Invariants:
    descendants are killed, even detached ones: they outlive a connection, but not the account's access.
 4. A pid carries no authority. A parent pid sent by the other side is ignored, since it may refer to a process
    on the sender's node.
-5. A process's limits never exceed those of its account, however it was spawned.
+5. A process's limits never exceed those of its account, and it has at least the account's isolation,
+   however it was spawned.
 
 Tested in `tests/client/test_remote.py`.
 """
@@ -28,6 +29,7 @@ from wetware.wasm.limits import DEFAULT_LIMITS
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from wetware.cluster.core.policy import Isolation
     from wetware.cluster.keys.identity import PeerId
     from wetware.host.process import Process
     from wetware.process.entry import Entry
@@ -47,15 +49,16 @@ class ClientSession:
         owner: the owner of the processes that are spawned through the session.
         limits: the maximum limits of each such process.
         blobs: the maximum bytes of blobs that the account may pin here; None for no limit.
+        isolation: the least isolation of each such process.
 
     Attributes:
-        account, owner, limits, blobs: as passed to the constructor.
+        account, owner, limits, blobs, isolation: as passed to the constructor.
         revoked: why the account's access was revoked; empty if it was not.
     """
 
     __slots__ = (
         *("__weakref__", "_executors", "_holders", "_narrowed_sessions"),
-        *("account", "blobs", "limits", "owner", "revoked"),
+        *("account", "blobs", "isolation", "limits", "owner", "revoked"),
     )
 
     def __init__(
@@ -64,11 +67,13 @@ class ClientSession:
         owner: Owner | None = None,
         limits: Limits = DEFAULT_LIMITS,
         blobs: int | None = None,
+        isolation: Isolation = "shared",
     ) -> None:
         self.account = account
         self.owner = owner
         self.limits = limits
         self.blobs = blobs
+        self.isolation = isolation
         self.revoked = ""
         self._executors = 0
         # process spawned through this session -> number of live capabilities to it, or None if it is detached
@@ -77,7 +82,7 @@ class ClientSession:
 
     def narrowed(self) -> ClientSession:
         """Return a new session for the same account, which can access only the processes that it spawns."""
-        inner = ClientSession(self.account, self.owner, self.limits, self.blobs)
+        inner = ClientSession(self.account, self.owner, self.limits, self.blobs, self.isolation)
         inner.revoked = self.revoked
         self._narrowed_sessions.add(inner)
         return inner

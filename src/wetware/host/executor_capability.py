@@ -249,15 +249,25 @@ class ExecutorFacade(Executor_Server):
         finally:
             self._start_lock.release()
 
+    def must_isolate(self, *, asked: bool) -> bool:
+        """Return whether code that runs for this holder needs a worker, given what the spawn has asked for.
+
+        Raises `RemoteError` if this node cannot provide the isolation that the policy requires.
+        """
+        if self.client_session is not None and self.client_session.isolation != "shared":
+            from wetware.host.required_isolation import check_kernel_provides  # only clusters need it
+
+            check_kernel_provides(self.client_session.isolation)
+            return True
+        # Otherwise a process could escape its isolation by spawning a child.
+        return asked or (self.root is not None and self.root.isolated)
+
     async def worker_code_if_isolated(self, program: Program, *, asked: bool) -> WorkerCode | None:
         """Return the compiled code that an isolated worker needs to run a program.
 
         Return None if the new process does not have to be isolated.
-
-        The children of an isolated process are always isolated. Otherwise a process could escape its
-        isolation by spawning a child.
         """
-        if not asked and (self.root is None or not self.root.isolated):
+        if not self.must_isolate(asked=asked):
             return None
         return await self._guests.loader.worker_code_cache.get_or_compile(program)
 

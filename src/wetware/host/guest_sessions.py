@@ -45,7 +45,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from wetware.capnp.client import Client
-    from wetware.cluster.core.policy import AccountLimits
+    from wetware.cluster.core.policy import AccountLimits, Isolation
     from wetware.host.executor import Executor
     from wetware.host.extension import Extension
     from wetware.host.spawn_plan import SpawnPlan
@@ -126,7 +126,12 @@ class Guests:
 
     # --- sessions ---
     def executor_for_account(
-        self, account: PeerId, limits: AccountLimits, *, own_only: bool = False
+        self,
+        account: PeerId,
+        limits: AccountLimits,
+        *,
+        own_only: bool = False,
+        isolation: Isolation = "shared",
     ) -> ExecutorFacade:
         """Create an executor capability for an account that has logged in to this node.
 
@@ -136,12 +141,13 @@ class Guests:
             account: the account.
             limits: the account's limits from now on, shared by all its sessions.
             own_only: whether the executor can access only the account's own processes.
+            isolation: the least isolation of the processes that it spawns.
         """
         owner = self._owners.get(account)
         if owner is None:
             owner = self._owners[account] = Owner(account)
         owner.max_processes = limits.processes
-        client_session = ClientSession(account, owner, max_limits_for(limits), limits.blobs)
+        client_session = ClientSession(account, owner, max_limits_for(limits), limits.blobs, isolation)
         self._client_sessions.add(client_session)
         return ExecutorFacade(
             self, None, whole=True, client_session=client_session, tenant=owner if own_only else None

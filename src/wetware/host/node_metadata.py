@@ -16,6 +16,7 @@ from wetware.cluster.core.load import LOAD_KEY, PROCESSORS_KEY, coarse_load
 from wetware.cluster.net.membership import ADDRESS_META_KEY
 from wetware.errors import LocalError, WetwareError
 from wetware.host.extension import log_extension_errors
+from wetware.host.required_isolation import ISOLATION_META_ENTRY
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -65,7 +66,7 @@ class NodeMetadata:
         """
         cpus = os.cpu_count() or 1
         entries = [*meta, *(f"{ADDRESS_META_KEY}={address}" for address in addresses)]
-        entries += [f"{PROCESSORS_KEY}={cpus}", f"ww.version={__version__}"]
+        entries += [f"{PROCESSORS_KEY}={cpus}", f"ww.version={__version__}", ISOLATION_META_ENTRY]
         with contextlib.suppress(AttributeError, OSError):  # not available on this system
             self._load = coarse_load(os.getloadavg()[0] / cpus, self._load)
             entries.append(f"{LOAD_KEY}={self._load:g}")

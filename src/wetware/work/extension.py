@@ -109,7 +109,12 @@ class WorkExtension(Extension):
 
         self._cluster = cluster
         self._accounts = WorkAccounts(
-            cluster.policy, cluster.sessions, self._kv.store.service, self.secrets, cluster.serve
+            cluster.policy,
+            cluster.sessions,
+            self._kv.store.service,
+            self.secrets,
+            cluster.serve,
+            cluster.members,
         )
         self._kv.store.backups.after_restore["secrets"] = self.secrets.check_after_restore
 

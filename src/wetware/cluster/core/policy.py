@@ -11,6 +11,7 @@ A policy is a TOML file:
     name = "ada"                    # used in approval requests
     grant = ["view", "exec"]        # or "all"
     limits = { memory = "1GiB", deadline = "1h" }   # or numbers: bytes, seconds
+    isolation = "process"           # the least isolation of the account's processes
 
     [accounts."12D3KooW…".leash.http]   # restricts a granted capability
     max_calls = { POST = 5 }
@@ -48,7 +49,7 @@ from wetware.errors import LocalError, RemoteError
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Mapping
 
-__all__ = ["CORE_GRANTS", "AccountLimits", "Grant", "LoginDeniedError", "Policy"]
+__all__ = ["CORE_GRANTS", "AccountLimits", "Grant", "Isolation", "LoginDeniedError", "Policy"]
 __all__ += ["TENANT_GRANT", "TENANT_PREFIX_ROOT", "describe_unknown_grants", "tenant_prefix"]
 
 CORE_GRANTS: Final = frozenset(
@@ -67,7 +68,12 @@ TENANT_PREFIX_ROOT: Final = "tenants/"
 """The prefix of all tenants' keys and capability names."""
 _TENANT_GRANTS: Final = frozenset({"view", "jobs", "secrets", "questions"})
 """The grants that `tenant` includes unchanged. Features that need a narrower form check `Grant.tenant`."""
+_GRANT_KEYS: Final = ("grant", "limits", "leash", "isolation")
 _LOGIN_RULES: Final = ("allow", "only", "deny")
+
+Isolation = Literal["shared", "process", "confined"]
+"""The least isolation of an account's processes. "confined" is "process" with both Landlock and seccomp."""
+_ISOLATION_LEVELS: Final[tuple[Isolation, ...]] = ("shared", "process", "confined")  # weakest first
 
 
 class LoginDeniedError(RemoteError):
@@ -118,12 +124,14 @@ class Grant:
         everything: whether all capabilities are granted.
         limits: the limits of the account and its processes.
         leashes: the rules that restrict calls to individual capabilities, keyed by capability name.
+        isolation: the least isolation of the account's processes, whatever a spawn requests.
     """
 
     names: frozenset[str] = frozenset()
     everything: bool = False
     limits: AccountLimits = AccountLimits()
     leashes: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
+    isolation: Isolation = "shared"
 
     def __contains__(self, name: str) -> bool:
         return self.everything or name in self.names or (name in _TENANT_GRANTS and self.tenant)
@@ -132,7 +140,13 @@ class Grant:
         """Return whether this grant allows at least the capabilities and calls that `other` allows."""
         if any(other.leashes.get(name) != rules for name, rules in self.leashes.items()):
             return False
+        if self.requires_more_isolation_than(other):  # or processes that run inside the node would go on
+            return False
         return self.everything or (not other.everything and all(name in self for name in other.names))
+
+    def requires_more_isolation_than(self, other: Grant) -> bool:
+        """Return whether `other` allows a process that this grant does not consider isolated enough."""
+        return _ISOLATION_LEVELS.index(self.isolation) > _ISOLATION_LEVELS.index(other.isolation)
 
     @property
     def tenant(self) -> bool:
@@ -179,6 +193,13 @@ class Policy:
             return None
         return self.accounts.get(account, self.default if self.rule == "allow" else None)
 
+    def requires_more_isolation_than(self, other: Policy) -> bool:
+        """Return whether any account, listed or not, must have more isolation than under `other`."""
+        pairs = [(self.grant_of(each), other.grant_of(each)) for each in {*self.accounts, *other.accounts}]
+        if self.rule == "allow":
+            pairs.append((self.default, other.default if other.rule == "allow" else None))
+        return any(new and new.requires_more_isolation_than(old or Grant()) for new, old in pairs)
+
     @classmethod
     def allow_all(cls) -> Policy:
         """Return a policy that grants everything to every account, with no limit on processes."""
@@ -203,14 +224,17 @@ class Policy:
         tree = parse_toml(text)
         _check_keys("the policy", tree, {"login", "accounts"})
         login = _require_table("login", tree.get("login", {}))
-        _check_keys("[login]", login, {"policy", "grant", "limits", "leash"})
+        _check_keys("[login]", login, {"policy", *_GRANT_KEYS})
         rule = login.get("policy", "deny")
         if rule not in _LOGIN_RULES:
             raise LocalError(f"[login]: invalid policy {rule!r}: use one of {', '.join(_LOGIN_RULES)}")
         limits = _limits("[login]", login.get("limits", {}), AccountLimits())
         leashes = _parse_leashes("[login]", login.get("leash", {}))
         default = replace(
-            _parse_grant("[login]", login.get("grant", []), grants), limits=limits, leashes=leashes
+            _parse_grant("[login]", login.get("grant", []), grants),
+            limits=limits,
+            leashes=leashes,
+            isolation=_parse_isolation("[login]", login.get("isolation", "shared")),
         )
         accounts: dict[PeerId, Grant | None] = {}
         names: dict[str, PeerId] = {}
@@ -220,7 +244,7 @@ class Policy:
                 account = PeerId.parse(name)
             except LocalError as error:
                 raise LocalError(f"{where}: {error}") from None
-            _check_keys(where, _require_table(where, entry), {"name", "grant", "limits", "leash", "deny"})
+            _check_keys(where, _require_table(where, entry), {"name", "deny", *_GRANT_KEYS})
             if (alias := entry.get("name")) is not None:
                 if not isinstance(alias, str) or not alias.strip() or alias in names:
                     raise LocalError(f"{where}: invalid name {alias!r}: use a unique, non-empty string")
@@ -231,7 +255,9 @@ class Policy:
             grant = _parse_grant(where, entry["grant"], grants) if "grant" in entry else default
             limits = _limits(where, entry.get("limits", {}), default.limits)
             leashes = {**default.leashes, **_parse_leashes(where, entry.get("leash", {}))}
-            accounts[account] = None if deny else replace(grant, limits=limits, leashes=leashes)
+            isolation = _parse_isolation(where, entry.get("isolation", default.isolation))
+            grant = replace(grant, limits=limits, leashes=leashes, isolation=isolation)
+            accounts[account] = None if deny else grant
         return cls(rule, default, accounts, names)
 
     def decide(self, account: PeerId) -> Grant:
@@ -293,6 +319,13 @@ def _limits(where: str, value: Any, base: AccountLimits) -> AccountLimits:
     parts = {name: parsed.pop(name) for name, kind in kinds.items() if kind == "store"}
     store = {**base.store, **{name.partition(":")[2]: limit for name, limit in parts.items()}}
     return replace(base, **parsed, store=store)
+
+
+def _parse_isolation(where: str, value: object) -> Isolation:
+    for level in _ISOLATION_LEVELS:
+        if value == level:
+            return level
+    raise LocalError(f"{where}: invalid isolation {value!r:.60}: use one of {', '.join(_ISOLATION_LEVELS)}")
 
 
 def _parse_leashes(where: str, value: Any) -> Mapping[str, Mapping[str, Any]]:

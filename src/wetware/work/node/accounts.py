@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError, RemoteError, WetwareError
+from wetware.host.required_isolation import check_nodes_enforce_isolation
 from wetware.kv.client import Store
 from wetware.services.outbound.grants import HTTP_GRANT
 from wetware.serving.core.addresses import AddressGrants
@@ -17,9 +18,10 @@ from wetware.work.function_questions import may_see_questions
 from wetware.work.node.secret_store import SECRETS_GRANT
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Collection, Mapping
+    from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 
     from wetware.cluster.core.policy import Grant, Policy
+    from wetware.cluster.core.routing_table import Record
     from wetware.host.account_sessions import AccountSessions
     from wetware.kv.server import StoreHandle, StoreService
     from wetware.schema.core_capnp import Session_Builder
@@ -38,6 +40,7 @@ class WorkAccounts:
         service: the node's key-value store.
         secrets: the secrets of all accounts.
         serve: the addresses at which the node lets programs listen.
+        members: returns the records of all nodes.
 
     Attributes:
         quota: the storage that the work of each account uses.
@@ -51,7 +54,9 @@ class WorkAccounts:
         service: StoreService[PeerId],
         secrets: SecretStore,
         serve: Collection[str],
+        members: Callable[[], Iterable[Record]] = tuple,
     ) -> None:
+        self._members = members
         self._serve = serve
         self._policy = policy
         self._sessions = sessions
@@ -83,8 +88,13 @@ class WorkAccounts:
     def records(self, account: PeerId) -> StoreHandle:
         """Return a key-value store handle for an account's job, service and function records."""
         return self._service.internal_handle(
-            f"{WORK_PREFIX}{account}/", account, partial(self.quota.admit, str(account))
+            f"{WORK_PREFIX}{account}/", account, partial(self._admit_write, account)
         )
+
+    def _admit_write(self, account: PeerId, puts: Mapping[str, bytes], deletes: Iterable[str] = ()) -> None:
+        if puts and (grant := self._policy.grant_of(account)) is not None and grant.isolation != "shared":
+            check_nodes_enforce_isolation(self._policy, self._members())
+        self.quota.admit(str(account), puts, deletes)
 
     def grant_of(self, account: str) -> Grant:
         """Return what the policy grants to an account."""

@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from wetware.errors import LocalError, WetwareError
+from wetware.host.required_isolation import check_kernel_provides
 from wetware.host.spawn_limits import max_limits_for
 from wetware.process.reasons import amount
 from wetware.sandbox.run import with_default_limits
@@ -122,6 +123,7 @@ class AdmissionControl:
         try:
             grant = self._accounts.grant_of(account)
             session.executor  # noqa: B018 - raises if it is not granted
+            check_kernel_provides(grant.isolation)
             if spec.get("network"):
                 session.network  # noqa: B018 - as above
             for directory in (spec.get("dirs") or {}).values():

@@ -1,0 +1,143 @@
+"""The policy key `isolation`: every way in which an account starts code ends in a worker."""
+
+from types import SimpleNamespace
+
+import pytest
+from cluster_of_nodes import until
+from guests_fixtures import NEEDS_PYTHON_GUESTS
+from tenant_cluster import SLEEPER, TENANT, tenant_cluster
+
+from wetware.base.plain_data import encode
+from wetware.cluster.core.policy import Policy
+from wetware.cluster.keys.key_file import ephemeral_key
+from wetware.errors import LocalError, RemoteError
+from wetware.host.executor import Executor
+from wetware.host.required_isolation import ISOLATION_META_ENTRY, check_nodes_enforce_isolation
+from wetware.wasm.isolation import confinement
+
+ISOLATED = f'{TENANT}\nisolation = "process"'
+CONFINED = f'{TENANT}\nisolation = "confined"'
+ADA, BOB = ephemeral_key().peer, ephemeral_key().peer
+PARENT = """
+import asyncio, sys
+from wetware.guest import connect
+
+async def main():
+    async with connect() as host:
+        await (await host.spawn(args=["child"])).wait()
+
+if not sys.argv[1:]:
+    asyncio.run(main())
+"""
+
+
+@pytest.fixture
+def started(monkeypatch):
+    """List whether each new process is isolated, including those that compile or import for a spawn."""
+    found, start = [], Executor.start
+
+    def record(self, plan):
+        process = start(self, plan)
+        found.append(process.isolated)
+        return process
+
+    monkeypatch.setattr(Executor, "start", record)
+    return found
+
+
+def policy(login="", ada="", rule="allow"):
+    return Policy.parse(f'[login]\npolicy = "{rule}"\n{login}\n[accounts."{ADA}"]\n{ada}')
+
+
+def test_account_inherits_the_default_isolation_unless_it_has_its_own():
+    assert policy().decide(ADA).isolation == "shared"
+    assert policy('isolation = "confined"', TENANT).decide(ADA).isolation == "confined"
+    exempted = policy('isolation = "process"', 'isolation = "shared"')
+    assert (exempted.decide(ADA).isolation, exempted.decide(BOB).isolation) == ("shared", "process")
+
+
+@pytest.mark.parametrize("value", ["true", '"Process"', '""', '["process"]', "{}"])
+@pytest.mark.parametrize("table", ["login", "ada"])
+def test_invalid_isolation_is_refused(table, value):
+    with pytest.raises(LocalError, match=r"invalid isolation .*: use one of shared, process, confined"):
+        policy(**{table: f"isolation = {value}"})
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "stricter"),
+    [
+        (policy(), policy(ada=ISOLATED), True),
+        (policy(ada=ISOLATED), policy(ada=CONFINED), True),
+        (policy(ada="deny = true"), policy(ada=ISOLATED), True),
+        (policy(ada=ISOLATED), policy(ISOLATED), True),
+        (policy(ISOLATED, rule="only"), policy(ISOLATED), True),
+        (policy(ada=ISOLATED), policy(ada=f"{ISOLATED}\nlimits.cpu = 1"), False),
+        (policy(ada=ISOLATED), policy(ada="deny = true"), False),
+        (policy(ada=CONFINED), policy(ada=ISOLATED), False),
+    ],
+)
+def test_only_a_new_requirement_makes_a_policy_stricter(before, after, stricter):
+    assert after.requires_more_isolation_than(before) is stricter
+
+
+def test_only_an_old_node_with_the_peering_grant_blocks_the_setting():
+    def member(peer, *meta):
+        return SimpleNamespace(beat=SimpleNamespace(peer=peer, meta=meta))
+
+    rules = policy(ISOLATED, 'grant = "all"')
+    check_nodes_enforce_isolation(rules, [member(ADA, ISOLATION_META_ENTRY), member(BOB)])
+    with pytest.raises(LocalError, match=f"too old .*: {ADA}; upgrade"):
+        check_nodes_enforce_isolation(rules, [member(ADA), member(BOB)])
+
+
+async def test_policy_isolates_every_spawn_of_an_account_whatever_it_requests(tmp_path, started):
+    async with tenant_cluster(tmp_path, 2, ada=ISOLATED, bob=TENANT) as cluster:
+        ada, bob = await cluster.login("ada"), await cluster.login("bob")
+        await bob.node.spawn(SLEEPER)
+        await ada.node.spawn(SLEEPER, isolation="shared")
+        own = ada.session.exec
+        dialled = (await own.dial_peer(peer_id=str(cluster.clusters[1].me).encode())).session.exec
+        for executor in (own, (await own.narrowed()).executor, dialled):
+            await executor.exec(bytecode=SLEEPER)
+        assert started == [False, True, True, True, True]
+
+
+async def test_new_requirement_ends_the_accounts_shared_processes(tmp_path, started):
+    async with tenant_cluster(tmp_path, ada=TENANT, bob=TENANT) as cluster:
+        for name in cluster.keys:
+            await (await cluster.login(name)).node.spawn(SLEEPER, name=name, detached=True)
+        cluster.clusters[0].use_policy(cluster.policy(ada=ISOLATED))
+        await until(lambda: [row.name for row in cluster.nodes[0].ps()] == ["bob"])
+        await (await cluster.login("ada")).node.spawn(SLEEPER)
+        assert started == [False, False, True]
+
+
+async def test_node_without_both_layers_starts_nothing_for_a_confined_account(tmp_path, monkeypatch, started):
+    monkeypatch.setattr(confinement, "missing_isolation_layers", lambda: ["Landlock"])
+    async with tenant_cluster(tmp_path, ada=CONFINED) as cluster:
+        ada = await cluster.login("ada")
+        with pytest.raises(RemoteError, match="kernel lacks Landlock"):
+            await ada.node.spawn(SLEEPER)
+        assert "kernel lacks Landlock" in (await ada.accounts.work_refusal(spec=encode({}))).reason
+        assert not started
+
+
+@pytest.mark.slow
+@NEEDS_PYTHON_GUESTS
+async def test_policy_isolates_children_imports_jobs_services_and_functions(tmp_path, started):
+    (tmp_path / "parent.py").write_text(PARENT)
+    async with tenant_cluster(tmp_path, ada=ISOLATED) as cluster:
+        ada = await cluster.login("ada")
+        assert await (await ada.node.spawn(tmp_path / "parent.py", executor=True)).wait() == 0
+        assert (await ada.node.run("1", imports=["fractions"])).value == 1
+        jobs = await ada.client.jobs("double")
+        await jobs.use("item * 2", isolation="shared")
+        await jobs.add({"half": 21})
+        assert [done.value async for done in jobs.results()] == [42]
+        service = await ada.client.service("sleeper")
+        await service.run(SLEEPER)
+        await service.ready()
+        await ada.client.functions.start("async def f():\n    await sleep(3)\n    return 7", name="f")
+        assert (await ada.client.functions.wait("f")).value == 7
+        assert len(started) >= 6
+        assert all(started)
