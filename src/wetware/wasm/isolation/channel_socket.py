@@ -112,6 +112,8 @@ class ChannelSocket:
 
     # --- to the guest ---
     def _send(self) -> None:
+        if self._closed:  # by the callback `ended`
+            return
         while self._writes:
             if not self._unsent:
                 content = self._reader.read(self, _CHUNK_BYTES)

@@ -29,8 +29,9 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.wasm.isolation.messages import Task
+    from wetware.wasm.limits import Limits
 
-__all__ = ["confine", "missing_isolation_layers"]
+__all__ = ["confine", "max_worker_bytes", "missing_isolation_layers"]
 
 _PR_SET_NO_NEW_PRIVS: Final = 38
 _WORKER_OVERHEAD_BYTES: Final = 1024 * 1024 * 1024
@@ -49,6 +50,11 @@ def missing_isolation_layers() -> list[str]:
     if not (has_seccomp_filter() and Path("/proc/sys/kernel/seccomp").exists()):
         missing.append("seccomp")
     return missing
+
+
+def max_worker_bytes(limits: Limits) -> int:
+    """Return the maximum memory of a whole worker whose guest has these limits."""
+    return _WORKER_OVERHEAD_BYTES + 2 * limits.memory
 
 
 def confine(task: Task, make_threads: Callable[[], object] = lambda: None) -> None:
@@ -74,7 +80,7 @@ def _set_rlimits(task: Task) -> None:
     limits = task.limits
     wanted = {resource.RLIMIT_CORE: 0}
     if limits.memory < _MAX_RLIMIT:
-        wanted[resource.RLIMIT_DATA] = _WORKER_OVERHEAD_BYTES + 2 * limits.memory
+        wanted[resource.RLIMIT_DATA] = max_worker_bytes(limits)
     if limits.cpu is not None and limits.cpu < _MAX_RLIMIT:
         wanted[resource.RLIMIT_CPU] = math.ceil(limits.cpu) + _CPU_GRACE_SECONDS
     for what, most in wanted.items():

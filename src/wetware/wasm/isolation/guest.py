@@ -6,6 +6,8 @@ Invariants:
 2. The exit is reported once: when the worker has sent its exit reason and all the guest's bytes have arrived,
    or when it is known how the worker died.
 3. The node also enforces the guest's limits itself, because the guest may have compromised its worker.
+4. `end` always leads to the exit report, whatever the worker has sent or left unread.
+5. A worker is killed as soon as the node stops serving its socket.
 """
 
 from __future__ import annotations
@@ -14,9 +16,9 @@ import asyncio
 import contextlib
 import os
 import pickle
+import re
 import signal
 import socket
-import sys
 import time
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Literal
@@ -26,12 +28,13 @@ from wetware.errors import LocalError
 from wetware.process.reasons import ExitReason, Limit, Trapped
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.channel_socket import ChannelSocket
+from wetware.wasm.isolation.confinement import max_worker_bytes
 from wetware.wasm.isolation.messages import (
     Directory,
     MessageError,
     Stream,
     Task,
-    decode_exit_reason,
+    decode_exit_report,
     encode_message,
 )
 from wetware.wasm.isolation.stream_server import StreamServer
@@ -58,7 +61,12 @@ if TYPE_CHECKING:
 __all__ = ["IsolatedGuest", "Worker"]
 
 _STATE_BY_PROC_LETTER: Final[dict[bytes, Literal["running", "parked"]]] = {b"R": "running", b"T": "parked"}
-_PAGE_BYTES: Final = os.sysconf("SC_PAGE_SIZE")
+_USAGE_FIELDS: Final = re.compile(rb"\n(VmRSS|RssAnon|VmSwap|VmPTE|Threads):\s*(\d+)")
+_KERNEL_BYTES_PER_THREAD: Final = 32 * 1024
+MAX_WORKER_THREADS: Final = 528 + (os.cpu_count() or 1)
+"""For files, wasmtime starts one thread per core, and up to 512 more. The worker has a few of its own."""
+KILL_TIMEOUT_SECONDS: Final = 2.0
+"""How long the node waits for a killed worker's last output. A hung file system can delay its death."""
 MEMORY_SLACK_BYTES: Final = 16 * 1024 * 1024
 """How much a worker's resident memory may grow without being charged to its guest."""
 _MAX_DEADLINE_SECONDS: Final = 1e9
@@ -74,7 +82,7 @@ class Worker:
         connection: The socket to the worker.
     """
 
-    __slots__ = ("_clock", "_pidfd", "_statm", "connection", "number", "pid")
+    __slots__ = ("_clock", "_pidfd", "_status_path", "connection", "number", "pid")
 
     def __init__(self, number: int, pid: int, connection: socket.socket, pidfd: int) -> None:
         self.number = number
@@ -83,7 +91,7 @@ class Worker:
         self._pidfd = pidfd
         # The CPU clock of all its threads, as `clock_getcpuclockid` would return it.
         self._clock = (~pid << 3) | 2
-        self._statm = f"/proc/{pid}/statm"
+        self._status_path = f"/proc/{pid}/status"
 
     def signal(self, number: int) -> None:
         with contextlib.suppress(ProcessLookupError):
@@ -96,14 +104,23 @@ class Worker:
         except OSError:
             return 0
 
-    def resident_bytes(self) -> int:
-        """Return the worker's resident memory in bytes, without file pages, or 0 if it is gone."""
+    def measure(self) -> tuple[int, int]:
+        """Return the worker's memory in bytes and its number of threads, or zeros if it is gone.
+
+        The memory consists of private pages of every kind, page tables and kernel stacks. A worker whose
+        memory cannot be measured is killed.
+        """
         try:
-            with open(self._statm, "rb") as file:  # noqa: PTH123 - many times a second
-                fields = file.read().split()
-            return (int(fields[1]) - int(fields[2])) * _PAGE_BYTES
-        except (OSError, IndexError):
-            return 0
+            with open(self._status_path, "rb", buffering=0) as file:  # noqa: PTH123 - many times a second
+                fields = dict(_USAGE_FIELDS.findall(file.read()))
+        except OSError:
+            return 0, 0
+        if b"VmRSS" not in fields:  # its first thread has exited, but others could continue
+            self.signal(signal.SIGKILL)
+            return 0, 0
+        threads = int(fields.get(b"Threads", 1))
+        kibibytes = sum(int(fields.get(name, 0)) for name in (b"RssAnon", b"VmSwap", b"VmPTE"))
+        return kibibytes * 1024 + threads * _KERNEL_BYTES_PER_THREAD, threads
 
     def state(self) -> Literal["running", "waiting", "parked"]:
         """Return whether the worker's thread is runnable, waiting or stopped."""
@@ -218,11 +235,15 @@ class IsolatedGuest:
         """Return the guest's memory use in bytes.
 
         This is the larger of the size that the worker reported and the measured growth of the worker process.
+        The guest is ended if its worker has more memory or threads than any intact worker needs.
         """
         if self.worker is not None:
-            self.size = max(
-                self.size, self.worker.resident_bytes() - self._resident_before - MEMORY_SLACK_BYTES
-            )
+            used, threads = self.worker.measure()
+            self.size = max(self.size, used - self._resident_before - MEMORY_SLACK_BYTES)
+            if used > max_worker_bytes(self.limits):  # `RLIMIT_DATA` misses stacks and read-only pages
+                self.end(Limit("memory", used, self.limits.memory))
+            elif threads > MAX_WORKER_THREADS:
+                self.end(Trapped(f"its worker started {threads} threads (maximum {MAX_WORKER_THREADS})"))
         return self.size
 
     @property
@@ -250,10 +271,19 @@ class IsolatedGuest:
         """Run the guest in a worker."""
         self.worker, self.number = worker, worker.number
         self._cpu_before = worker.cpu_ns() - self.program.spent_ns
-        self._resident_before = worker.resident_bytes()
-        self._server = StreamServer(worker.connection, self.inputs, self.outputs, self, self.network)
+        self._resident_before, _ = worker.measure()
+        self._server = StreamServer(
+            worker.connection, self.inputs, self.outputs, self, self.network, self.limits.output
+        )
         passed: list[socket.socket] = []
-        task, files = self._build_worker_task(passed)
+        try:
+            task, files = self._build_worker_task(passed)
+        except OSError as error:  # the node is out of descriptors
+            for connection in passed:
+                connection.close()
+            self._server.close()
+            self.end(Trapped(f"its worker could not be set up: {error.strerror or error}"))
+            return
         content, sent = encode_message(messages.START_TASK, pickle.dumps(task)), 0
         with contextlib.suppress(OSError):  # the worker is already dead, so `lost` will be called
             sent = messages.send_with_descriptors(worker.connection, content, files)
@@ -293,8 +323,8 @@ class IsolatedGuest:
             recipe=self._code.recipe(self.limits.memory),
             limits=self.limits,
             streams=[
-                _describe_stream(self.inputs[0], files),
-                *(_describe_stream(self.outputs[number], files) for number in (1, 2)),
+                _describe_stream(stream, files, self.limits)
+                for stream in (self.inputs[0], self.outputs[1], self.outputs[2])
             ],
             channel=channel,
             arguments=None if wasi is None else wasi.arguments,
@@ -328,12 +358,17 @@ class IsolatedGuest:
         if self.ending is not None:
             return
         self.ending = reason
-        if self.worker is not None and self._server is not None:
+        self._kill_worker()
+        if self._server is None or self._server.is_closed():  # no message or EOF will follow
+            asyncio.get_running_loop().call_soon(self._report_exit_when_ready)
+        else:
+            self._server.discard_blocked_output()
+            self._call_later("kill", KILL_TIMEOUT_SECONDS, self._report_exit_when_ready)
+
+    def _kill_worker(self) -> None:
+        if self.worker is not None:
             self.cpu_ns, self.private_memory_bytes()  # take a last sample while the worker exists
             self.worker.signal(signal.SIGKILL)
-            self._server.discard_blocked_output()
-        else:
-            asyncio.get_running_loop().call_soon(self._report_exit_when_ready)
 
     def suspend(self) -> None:
         """Stop the guest between two instructions, until `resume`."""
@@ -355,7 +390,7 @@ class IsolatedGuest:
         """Like `resumed.capture_when_idle`, but `callback` is called on the event loop."""
         from wetware.wasm.isolation.worker_snapshot import create_snapshot_file
 
-        if self._server is None:
+        if self._server is None or self._server.is_closed():
             callback(LocalError("this session has not started yet, or has ended"))
             return
         file = create_snapshot_file(self.limits)
@@ -373,25 +408,29 @@ class IsolatedGuest:
             callback(WorkerSnapshot(program, file, content))
         except LocalError as error:
             callback(error)
+        except MessageError as error:
+            callback(LocalError(f"the session cannot be saved: {error}"))
+            raise
 
     def on_memory_size(self, count: int) -> None:
         """Record the guest's new memory size, and end the guest if that exceeds a limit."""
-        self.size = count
+        # Otherwise a worker could claim all of the node's memory, without using any.
+        self.size = min(count, self.limits.memory)
         over = self._memory.charge_memory_growth(self)
         if over is not None:
             self.end(over)
 
-    def ended(self, reported: Any) -> None:
-        try:
-            self._reported_reason = decode_exit_reason(reported)
-            self._reported_output_bytes, self.memory_bytes = int(reported["output"]), int(reported["memory"])
-            # The worker may already have exited, and its clock with it. Its report can only raise the figure.
-            worker_cpu_ns = min(int(reported["cpu_ns"]), sys.maxsize)  # so that it converts to a float
-            self._cpu_ns = max(self._cpu_ns, worker_cpu_ns - self._cpu_before)
-        except (MessageError, KeyError, TypeError, ValueError) as error:
-            self.on_protocol_error(error)
-        else:
-            self._report_exit_when_ready()
+    def on_output_limit(self) -> None:
+        self.end(Limit("output", self.output_used, self.limits.output))
+
+    def ended(self, reported: object) -> None:
+        report = decode_exit_report(reported)
+        self._reported_reason = report.reason
+        self._reported_output_bytes, self.memory_bytes = report.output_bytes, report.memory_bytes
+        # The worker may already have exited, and its clock with it. Its report can only raise the figure.
+        self._cpu_ns = max(self._cpu_ns, report.cpu_ns - self._cpu_before)
+        self._report_exit_when_ready()
+        self._kill_worker()  # it could keep its channel open; the bytes that it has sent still arrive
 
     def on_protocol_error(self, error: Exception) -> None:
         """End the guest, because its worker has violated the protocol."""
@@ -402,6 +441,7 @@ class IsolatedGuest:
     def on_worker_disconnected(self) -> None:
         """Record that the worker closed its socket without reporting an exit reason."""
         self._closed_silently = True
+        self._kill_worker()  # this does not change the status of a worker that is already exiting
         self._finish_after_disconnect()
 
     def on_worker_exited(self, status: int | None) -> None:
@@ -456,13 +496,13 @@ class IsolatedGuest:
             streams.clear()
 
 
-def _describe_stream(stream: Input | Output, files: list[int]) -> Stream:
+def _describe_stream(stream: Input | Output, files: list[int], limits: Limits) -> Stream:
     """Describe a stream for a worker. A file's descriptor is appended to `files`."""
     if stream is CLOSED_INPUT or stream is NULL_OUTPUT:
         return Stream("null", stream.filetype)
     if isinstance(stream, BytesInput):
         return Stream("bytes", stream.filetype, stream.content)
-    if isinstance(stream, FileOutput):
+    if isinstance(stream, FileOutput) and limits.output is None:  # the node cannot limit direct writes
         files.append(stream.fileno())
         return Stream("file", stream.filetype)
     return Stream("node", stream.filetype)

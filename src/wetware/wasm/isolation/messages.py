@@ -12,10 +12,10 @@ from __future__ import annotations
 
 import socket
 import struct
+import sys
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.errors import LocalError
 from wetware.process.reasons import Exited, ExitReason, Limit, Trapped
 from wetware.wasm.buffers import copy_range
 
@@ -27,11 +27,12 @@ if TYPE_CHECKING:
 
 __all__ = [
     "Directory",
+    "ExitReport",
     "MessageError",
     "MessageParser",
     "Stream",
     "Task",
-    "decode_exit_reason",
+    "decode_exit_report",
     "encode_message",
 ]
 
@@ -89,6 +90,8 @@ MAX_MESSAGE_BYTES: Final = 256 * 1024
 """The maximum size of any message from a worker."""
 MAX_DESCRIPTORS: Final = 253
 """The number of descriptors that Linux passes with one write."""
+MAX_CONNECTIONS: Final = 256
+"""The maximum number of a worker's network connections that are pending or open."""
 U32: Final = struct.Struct("<I")
 U64: Final = struct.Struct("<Q")
 _HEADER: Final = struct.Struct("<BI")
@@ -201,20 +204,58 @@ class Task:
     application: str | None = None
 
 
-def decode_exit_reason(fields: Any) -> ExitReason:
-    """Decode an exit reason that a worker encoded with `ExitReason.to_dict`. Raises `MessageError`."""
-    try:
-        kind = fields["kind"]
-        if kind == Exited.kind:
-            return Exited(int(fields["code"]))
-        if kind == Trapped.kind:
-            return Trapped(str(fields["message"])[:_MAX_TEXT_LENGTH])
-        if kind == Limit.kind:
-            used, allowed = fields["used"], fields["allowed"]
-            for number in (used, allowed):
-                if number is not None:
-                    float(number)  # also rejects an integer too large to format
-            return Limit(str(fields["which"])[:64], used, allowed, str(fields["then"])[:_MAX_TEXT_LENGTH])
-    except (KeyError, TypeError, ValueError, OverflowError, LocalError) as error:
-        raise MessageError(f"the worker sent an invalid exit reason ({error!r})") from None
-    raise MessageError(f"the exit reason has the unknown kind {kind!r}")
+class ExitReport(NamedTuple):
+    """The content of `GUEST_ENDED`: the exit reason, and the resources that the worker says were used."""
+
+    reason: ExitReason
+    output_bytes: int
+    memory_bytes: int
+    cpu_ns: int
+
+
+def decode_exit_report(fields: object) -> ExitReport:
+    """Validate the JSON value of `GUEST_ENDED`. Raises `MessageError`.
+
+    The result can be formatted, stored and sent to other nodes.
+    """
+    if not isinstance(fields, dict):
+        raise MessageError("the exit report is not an object")
+    reason: ExitReason
+    match fields.get("kind"):
+        case Exited.kind:
+            reason = Exited(_count(fields, "code", bits=32))
+        case Trapped.kind:
+            reason = Trapped(_text(fields, "message"))
+        case Limit.kind:
+            used, allowed = _amount(fields, "used"), _amount(fields, "allowed")
+            reason = Limit(_text(fields, "which")[:64], used, allowed, _text(fields, "then"))
+        case _:
+            raise _invalid_field("kind")
+    return ExitReport(reason, _count(fields, "output"), _count(fields, "memory"), _count(fields, "cpu_ns"))
+
+
+def _invalid_field(name: str) -> MessageError:
+    return MessageError(f"the exit report's field {name!r} is missing or invalid")
+
+
+def _count(fields: Mapping[str, object], name: str, bits: int = 60) -> int:
+    value = fields.get(name)
+    if type(value) is not int or not 0 <= value < 1 << bits:
+        raise _invalid_field(name)
+    return value
+
+
+def _amount(fields: Mapping[str, object], name: str) -> float | None:
+    value = fields.get(name)
+    if value is None:
+        return None
+    if not isinstance(value, int | float) or not 0 <= value <= sys.float_info.max:  # also refuses NaN
+        raise _invalid_field(name)
+    return min(value, sys.maxsize)  # formatting multiplies it
+
+
+def _text(fields: Mapping[str, object], name: str) -> str:
+    value = fields.get(name)
+    if not isinstance(value, str):
+        raise _invalid_field(name)
+    return value[:_MAX_TEXT_LENGTH].encode(errors="replace").decode()  # JSON can hold lone surrogates

@@ -4,10 +4,12 @@ Invariants:
 
 1. As for any guest, its `Network` decides which addresses it can reach.
 2. At most `MAX_CONNECTIONS` connections are pending or open at a time.
+3. No connection is relayed for more than `LINGER_SECONDS` after its guest has ended.
 """
 
 from __future__ import annotations
 
+import asyncio
 import json
 import socket
 from functools import partial
@@ -15,7 +17,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.channel_socket import ChannelSocket
-from wetware.wasm.isolation.messages import U32, MessageError
+from wetware.wasm.isolation.messages import MAX_CONNECTIONS, U32, MessageError
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -25,7 +27,7 @@ if TYPE_CHECKING:
 
 __all__ = ["NetworkServer"]
 
-MAX_CONNECTIONS: Final = 256
+LINGER_SECONDS: Final = 60.0
 _MAX_NAME_BYTES: Final = 1024
 
 
@@ -43,15 +45,13 @@ class NetworkServer:
         self._pending: dict[int, ConnectionAttempt] = {}
         self._hung_up: set[int] = set()
         self._open: dict[int, tuple[ConnectionAttempt, ChannelSocket]] = {}
+        self._linger_timer: asyncio.TimerHandle | None = None
 
     def handle_request(self, kind: int, content: bytes) -> None:
-        """Handle a request from the worker. Raises `MessageError`."""
+        """Handle a request for a lookup or a connection. Raises `MessageError`."""
         if kind == messages.LOOKUP_REQUEST:
             found = self._network.lookup(content[:_MAX_NAME_BYTES].decode(errors="replace"))
             self._send(messages.LOOKUP_RESPONSE, json.dumps(found).encode(), None)
-            return
-        if kind == messages.CONNECTION_CLOSED and len(content) == U32.size:
-            self._hang_up(U32.unpack(content)[0])
             return
         if len(content) < 2 * U32.size:
             raise MessageError("a connection request is truncated")
@@ -73,13 +73,18 @@ class NetworkServer:
             if connecting.channel is None:
                 self._send(messages.CONNECT_RESPONSE, U32.pack(number) + connecting.problem.encode(), None)
                 continue
-            own, theirs = socket.socketpair()
+            try:
+                own, theirs = socket.socketpair()
+            except OSError:  # the node is out of descriptors
+                connecting.close()
+                self._send(messages.CONNECT_RESPONSE, U32.pack(number) + b"new-socket-limit", None)
+                continue
             theirs.setblocking(False)
             carrier = ChannelSocket(own, connecting.channel, partial(self._close_if_drained, number))
             self._open[number] = connecting, carrier
             self._send(messages.CONNECT_RESPONSE, U32.pack(number), theirs)
 
-    def _hang_up(self, number: int) -> None:
+    def hang_up(self, number: int) -> None:
         """Send a connection's remaining bytes and close it, because the guest has closed its socket."""
         begun = self._pending.pop(number, None)
         if begun is not None:
@@ -90,14 +95,24 @@ class NetworkServer:
 
     def _close_if_drained(self, number: int) -> None:
         """Close a connection if the guest has closed its socket and all of the guest's bytes have arrived."""
-        connecting, carrier = self._open[number]
-        if carrier.is_finished and number in self._hung_up:
-            del self._open[number]
-            self._hung_up.discard(number)
-            carrier.close()
-            connecting.close()
+        if number in self._hung_up and self._open[number][1].is_finished:
+            self._close_connection(number)
+
+    def _close_connection(self, number: int) -> None:
+        connecting, carrier = self._open.pop(number)
+        self._hung_up.discard(number)
+        carrier.close()
+        connecting.close()
+        if self._linger_timer is not None and not self._open:
+            self._linger_timer.cancel()  # it keeps the guest's network alive
+
+    def _stop_lingering(self) -> None:
+        for number in list(self._open):
+            self._close_connection(number)
 
     def close(self) -> None:
         """Close every connection, because the guest has ended."""
         for number in (*self._pending, *self._open):
-            self._hang_up(number)
+            self.hang_up(number)
+        if self._open:  # a peer that never reads would keep them open for good
+            self._linger_timer = asyncio.get_running_loop().call_later(LINGER_SECONDS, self._stop_lingering)

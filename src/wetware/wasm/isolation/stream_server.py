@@ -6,6 +6,10 @@ Invariants:
    messages stay in the socket, which applies backpressure to the guest.
 2. A worker can request only what its guest could do: write to its own outputs, read its own stdin, and exit.
 3. Only `wake` may be called off the event loop.
+4. Any exception from handling a message is a protocol error, after which nothing more is read.
+5. Unread responses are bounded. Input and code wait until the socket has taken all earlier bytes; the other
+   responses are short, and at most `MAX_UNREAD_RESPONSES` are queued.
+6. One turn of the event loop handles at most `MAX_MESSAGES_PER_TURN` messages, or one network request.
 """
 
 from __future__ import annotations
@@ -15,8 +19,9 @@ import contextlib
 import errno
 import json
 import socket
+import time
 from collections import deque
-from typing import IO, TYPE_CHECKING, Any, Final, Protocol
+from typing import IO, TYPE_CHECKING, Final, Protocol
 
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.messages import U32, U64, MessageError, MessageParser, encode_message
@@ -34,16 +39,24 @@ __all__ = ["StreamServer"]
 
 _RECEIVE_BYTES: Final = 256 * 1024
 _MAX_READ_BYTES: Final = 256 * 1024
+MAX_MESSAGES_PER_TURN: Final = 512
+"""More than the socket holds if each message is sent separately, as an intact worker does."""
+MAX_UNREAD_RESPONSES: Final = 1024
+"""Exceeding this is an error. Waiting instead would deadlock with a worker that is blocked in a write."""
+_NETWORK_REQUESTS: Final = (messages.LOOKUP_REQUEST, messages.CONNECT_REQUEST)
 
 
 class Listener(Protocol):
     """The receiver of a worker's messages about its guest.
 
-    Exactly one call of `ended`, `lost` or `on_protocol_error` is made.
+    Exactly one call of `ended`, `on_worker_disconnected` or `on_protocol_error` is made.
     """
 
     def on_memory_size(self, count: int) -> None:
         """Record the size of the guest's memory, in bytes."""
+
+    def on_output_limit(self) -> None:
+        """Handle an attempt to write more than the output limit allows."""
 
     def module_code(self, asker: StreamServer, path: str) -> bytes | None:
         """See `Program.module_code`."""
@@ -51,8 +64,8 @@ class Listener(Protocol):
     def on_snapshot_written(self, report: bytes) -> None:
         """Handle the worker's report of a snapshot, or of its failure. Raises `MessageError`."""
 
-    def ended(self, reported: Any) -> None:
-        """Handle the final message, which has the guest's exit reason."""
+    def ended(self, reported: object) -> None:
+        """Handle the final message, which has the guest's exit reason. Raises `MessageError`."""
 
     def on_worker_disconnected(self) -> None:
         """Handle the case that the worker's socket has closed without a final message."""
@@ -70,6 +83,7 @@ class StreamServer:
         outputs: The guest's outputs, by descriptor.
         listener: The receiver of all other messages.
         network: The network that the guest's sockets reach, if there is one.
+        max_output: The maximum for `written`; None for no limit.
 
     Attributes:
         written: The number of bytes that the guest has written.
@@ -83,6 +97,7 @@ class StreamServer:
         outputs: dict[int, Output],
         listener: Listener,
         network: Network | None = None,
+        max_output: int | None = None,
     ) -> None:
         connection.setblocking(False)
         self.written = 0
@@ -90,6 +105,9 @@ class StreamServer:
         self._socket = connection
         self._inputs = inputs
         self._outputs = outputs
+        self._max_output = max_output
+        self._broken_outputs: set[int] = set()
+        self._unread_responses = 0  # since the socket last took everything
         self._listener = listener
         self._loop = asyncio.get_running_loop()
         self._received = MessageParser()
@@ -110,14 +128,14 @@ class StreamServer:
         self._flush()
         self._read(on=True)
 
-    def _is_closed(self) -> bool:
+    def is_closed(self) -> bool:
         """Return whether the server is closed. Any callback can close it, so check again after each one."""
         return self._closed
 
     def discard_blocked_output(self) -> None:
         """Drop any output that cannot be written immediately, because the guest was killed."""
         self._discarding = True
-        self._handle_messages()
+        self.wake()  # not at once, because a message's handler may be the caller
 
     def close(self) -> None:
         """Stop serving."""
@@ -128,6 +146,13 @@ class StreamServer:
                 network.close()
             self._loop.remove_reader(self._socket)
             self._loop.remove_writer(self._socket)
+            self._drop_unsent()
+
+    def _drop_unsent(self) -> None:
+        self._unsent = b""
+        while self._messages_with_files:
+            if (file := self._messages_with_files.pop()[1]) is not None:
+                file.close()
 
     # --- a stream's `Waker` ---
     def wake(self) -> None:
@@ -172,6 +197,7 @@ class StreamServer:
         self._send(messages.SNAPSHOT_REQUEST, b"", file)
 
     def _send(self, kind: int, content: bytes, file: socket.socket | IO[bytes] | None = None) -> None:
+        self._unread_responses += 1
         if file is None and not self._messages_with_files:
             self._unsent += encode_message(kind, content)
         else:
@@ -199,8 +225,8 @@ class StreamServer:
             self._loop.add_writer(self._socket, self._on_writable)
             return
         except OSError:
-            self._messages_with_files.clear()
-            self._unsent = b""  # the worker is gone, as `_on_readable` will find, too
+            self._drop_unsent()  # the worker is gone, as `_on_readable` will find, too
+        self._unread_responses = 0
         if waiting:
             self._loop.remove_writer(self._socket)
 
@@ -210,28 +236,40 @@ class StreamServer:
 
     # --- messages of the worker ---
     def _handle_messages(self) -> None:
-        """Handle received messages until none is left or an output is full."""
-        if self._is_closed():
+        """Handle received messages, and read more only if none is left."""
+        if self.is_closed():
             return
         try:
-            if self._network is not None:
-                self._network.report_connections(self)
-            self._send_module_code()
-            if self._stdin_request is not None:
-                self._respond_to_stdin_request(*self._stdin_request)
-            while (following := self._pending or next(iter(self._received), None)) is not None:
-                self._pending = following
-                if not self._handle_message(*following):
-                    self._read(on=False)
-                    return
-                self._pending = None
-                if self._is_closed():
-                    return
-        except MessageError as error:
+            wants_more = self._take_turn()
+        except Exception as error:  # noqa: BLE001 - invariant 4; otherwise the guest would never end
             self.close()
             self._listener.on_protocol_error(error)
-            return
-        self._read(on=True)
+        else:
+            if not self.is_closed():
+                self._read(on=wants_more)
+
+    def _take_turn(self) -> bool:
+        """Handle messages until an output is full or the turn is over. Return True if none is left."""
+        started = time.thread_time_ns()
+        if self._network is not None:
+            self._network.report_connections(self)
+        self._send_module_code()
+        if self._stdin_request is not None:
+            self._respond_to_stdin_request(*self._stdin_request)
+        for _ in range(MAX_MESSAGES_PER_TURN):
+            if self._unread_responses > MAX_UNREAD_RESPONSES:
+                raise MessageError(f"more than {MAX_UNREAD_RESPONSES} responses are unread")
+            following = self._pending or next(iter(self._received), None)
+            if following is None:
+                return True
+            if not self._handle_message(*following) or self.is_closed():
+                return False
+            self._pending = None
+            if following[0] in _NETWORK_REQUESTS:
+                break
+        self.cpu_ns += time.thread_time_ns() - started  # such a turn costs the node more than the worker
+        self.wake()
+        return False
 
     def _handle_message(self, kind: int, content: bytes) -> bool:
         """Handle one message.
@@ -244,15 +282,13 @@ class StreamServer:
             self._flush_or_close_stream(kind, content[0])
         elif kind == messages.READ_INPUT and len(content) == U32.size:
             self._respond_to_stdin_request(kind, U32.unpack(content)[0])
-        elif kind == messages.POLL_INPUT:
+        elif kind == messages.POLL_INPUT and not content:
             self._respond_to_stdin_request(kind, 0)
-        elif (
-            kind in {messages.LOOKUP_REQUEST, messages.CONNECT_REQUEST, messages.CONNECTION_CLOSED}
-            and self._network is not None
-        ):
+        elif kind in _NETWORK_REQUESTS and self._network is not None:
             self._network.handle_request(kind, content)
-            self._network.report_connections(self)
-        elif kind == messages.CODE_REQUEST:
+        elif kind == messages.CONNECTION_CLOSED and len(content) == U32.size and self._network is not None:
+            self._network.hang_up(U32.unpack(content)[0])
+        elif kind == messages.CODE_REQUEST and self._requested_module is None:
             self._requested_module = content.decode(errors="replace")
             self._send_module_code()
         elif kind == messages.MEMORY_SIZE and len(content) == U64.size:
@@ -262,15 +298,20 @@ class StreamServer:
         elif kind == messages.GUEST_ENDED:
             self._on_guest_ended(content)
         else:
-            raise MessageError(f"a message of kind {kind} is unknown or malformed")
+            raise MessageError(f"a message of kind {kind} is unknown, malformed or out of turn")
         return True
 
     def _write(self, descriptor: int, content: bytes) -> bool:
         output = self._outputs.get(descriptor)
-        while content and output is not None:
+        while content and output is not None and descriptor not in self._broken_outputs:
+            allowed = content if self._max_output is None else content[: self._max_output - self.written]
+            if not allowed:
+                self._listener.on_output_limit()
+                return True
             try:
-                taken = output.write(self, content)
+                taken = output.write(self, allowed)
             except OSError as error:
+                self._broken_outputs.add(descriptor)
                 self._send(messages.OUTPUT_BROKEN, bytes([descriptor]) + U32.pack(error.errno or errno.EIO))
                 return True
             if taken is None:
