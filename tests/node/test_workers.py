@@ -218,7 +218,7 @@ async def test_isolated_python_works_after_background_recompilation(tmp_path):
         await compiling
         assert (await node.run(source, isolation="process")).value == 19999900000
         (code,) = codes._code_by_cid.values()
-        assert code.recipe(1 << 30).worker
+        assert code.recipe(1 << 30).interpreter.worker
         async with node.interpreter(isolation="process") as python:
             assert not (await python.run("kept = 41\nwhile True: pass", timeout=0.1)).ok
             assert (await python.run("kept + 1")).value == 42

@@ -14,6 +14,7 @@ from wetware.wasm.engine import Module
 from wetware.wasm.isolation.recipes import (
     ComponentRecipe,
     CoreModuleRecipe,
+    InterpreterRecipe,
     PythonRecipe,
     ResumedProgramRecipe,
 )
@@ -52,9 +53,10 @@ class WorkerCode:
 
     Attributes:
         files: The descriptors of the code, image and modules, open for this object's lifetime.
+        standard_interpreter: The recipe for `files` if they are the node's standard interpreter, else None.
     """
 
-    __slots__ = ("_owner", "files", "recipe")
+    __slots__ = ("_owner", "files", "recipe", "standard_interpreter")
 
     def __init__(
         self,
@@ -72,6 +74,7 @@ class WorkerCode:
             with module:
                 self.files.append(os.dup(module.fileno()))
         self.recipe = recipe
+        self.standard_interpreter: InterpreterRecipe | None = None
 
     def with_recipe(self, recipe: Callable[[int], Recipe]) -> WorkerCode:
         """Return a copy for another program that has the same native code and is described by `recipe`.
@@ -101,6 +104,7 @@ class WorkerCodeCache:
         self._code_by_cid: OrderedDict[tuple[Cid, Cid | None], WorkerCode] = OrderedDict()
         self._compilations: dict[tuple[Cid, Cid | None], asyncio.Future[WorkerCode]] = {}
         self._background_compilations: dict[Cid, asyncio.Task[None]] = {}
+        self._standard_cid: Cid | None = None
 
     async def get_or_compile(self, program: Program) -> WorkerCode:
         """Return a program's code for workers, compiling it if necessary.
@@ -147,9 +151,12 @@ class WorkerCodeCache:
         from wetware.wasm.python.bundle import MAIN_FILE_NAME
         from wetware.wasm.python.module_code import COMPILER_MAIN_SOURCE
         from wetware.wasm.python.program import PythonProgram
+        from wetware.wasm.python.runner import cid_of, sources
 
         command = program.engine.command
         if isinstance(program, PythonProgram):
+            if self._standard_cid is None:
+                self._standard_cid = await asyncio.to_thread(lambda: cid_of(sources()))
             runner = program.runner
             codes: dict[Cid, Component | Module] = {runner.parts.code: runner.component}
             codes |= {runner.parts.modules[name]: module for name, module in runner.modules.items()}
@@ -164,13 +171,13 @@ class WorkerCodeCache:
             file, *modules = files
             image = runner.parts.image
             parts = runner.cid.binary, runner.parts.memories, runner.parts.tables, runner.parts.landmarks
-            names = tuple(runner.modules)
-            python = PythonRecipe(*parts, program.encoded, worker, names, command)
+            interpreter = InterpreterRecipe(*parts, worker, tuple(runner.modules), command)
+            python = PythonRecipe(interpreter, program.encoded)
             made = WorkerCode(file, lambda _memory: python, image, modules)
+            if runner.cid == self._standard_cid:  # a hash, which an interpreter from a user cannot match
+                made.standard_interpreter = interpreter
             if program.modules is not None:
-                compiling = PythonRecipe(
-                    *parts, [(MAIN_FILE_NAME.encode(), COMPILER_MAIN_SOURCE)], worker, names, command
-                )
+                compiling = PythonRecipe(interpreter, [(MAIN_FILE_NAME.encode(), COMPILER_MAIN_SOURCE)])
                 program.modules.isolated = made.with_recipe(lambda _memory: compiling)
             return made
         if isinstance(program, ComponentProgram):

@@ -5,10 +5,12 @@ cannot be forked, because it has threads and secrets.
 
 Invariants:
 
-1. The server has one thread, and only code in its memory, so a worker inherits no secret.
-2. Each byte received requests one worker. After the first byte with the value 1, workers start with the
-   component engine ready. The response is a `WORKER_STATUS_RECORD` with two descriptors: the node's end of
-   the worker's socket, and a pidfd. Another record reports each worker's exit.
+1. The server has one thread, and holds only the node's own code, so a worker inherits no secret. It never
+   receives a task, and never instantiates the interpreter that it preloads: that would also seed wasmtime's
+   random generator, whose state all workers would then share.
+2. Each byte received is one request (`records.py`). The response to a request for a worker is a
+   `WORKER_STATUS_RECORD` with two descriptors: the node's end of the worker's socket, and a pidfd. Another
+   record reports each worker's exit.
 3. When the node closes its socket, the server kills its workers and exits. If the server itself is killed,
    the kernel kills them.
 """
@@ -19,6 +21,7 @@ import contextlib
 import ctypes
 import gc
 import os
+import pickle
 import select
 import signal
 import socket
@@ -26,8 +29,9 @@ import sys
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.linux import pidfd_open
+from wetware.errors import LocalError
 from wetware.wasm.asyncio_without_tls import import_asyncio_without_tls
-from wetware.wasm.isolation.records import STILL_RUNNING, WORKER_STATUS_RECORD
+from wetware.wasm.isolation.records import FORK_FOR_COMPONENTS, PRELOAD, STILL_RUNNING, WORKER_STATUS_RECORD
 
 if TYPE_CHECKING:
     from wetware.wasm.isolation.recipes import Engines
@@ -41,6 +45,7 @@ def main() -> None:
     """Fork workers until the node is gone."""
     import_asyncio_without_tls()
     from wetware.wasm.isolation import worker  # noqa: F401 - for the workers
+    from wetware.wasm.isolation.messages import MAX_DESCRIPTORS
     from wetware.wasm.isolation.recipes import Engines
 
     node = socket.socket(fileno=int(sys.argv[1]))
@@ -56,18 +61,24 @@ def main() -> None:
     poller.register(node, select.POLLIN)
     poller.register(reads, select.POLLIN)
     while True:
-        poller.poll()
-        _reap_workers(node, reads, numbers)
-        try:
-            asked = node.recv(64, socket.MSG_DONTWAIT)
-        except BlockingIOError:
+        ready = dict(poller.poll())
+        if reads in ready:
+            os.read(reads, 4096)
+            _reap_workers(node, numbers)
+        if node.fileno() not in ready:
             continue
+        try:
+            asked, files, _, _ = socket.recv_fds(node, 64, MAX_DESCRIPTORS)
         except ConnectionResetError:  # the node exited with unread records
             break
         if not asked:
             break
+        if files:  # first, or the workers that were requested earlier would inherit these descriptors
+            _preload(engines, files)
         for kind in asked:
-            if kind and not complete:
+            if kind == PRELOAD:
+                continue
+            if kind == FORK_FOR_COMPONENTS and not complete:
                 engines.component_engine_and_linkage()
                 _freeze_heap()
                 complete = True
@@ -94,6 +105,17 @@ def main() -> None:
     os._exit(0)  # skip interpreter shutdown, which is slow and has nothing to close
 
 
+def _preload(engines: Engines, files: list[int]) -> None:
+    """Load the interpreter that came with a `PRELOAD` request, and close the request's descriptors."""
+    with os.fdopen(files.pop(0), "rb") as file:
+        recipe = pickle.load(file)  # noqa: S301 - of the node that has started this process
+    with contextlib.suppress(LocalError, OSError):  # each worker then tries for itself, and reports the error
+        engines.preload(recipe, *(f"/proc/self/fd/{descriptor}" for descriptor in files))
+    for descriptor in files:
+        os.close(descriptor)
+    _freeze_heap()
+
+
 def _freeze_heap() -> None:
     """Exclude existing objects from garbage collection.
 
@@ -103,10 +125,8 @@ def _freeze_heap() -> None:
     gc.freeze()
 
 
-def _reap_workers(node: socket.socket, reads: int, numbers: dict[int, int]) -> None:
+def _reap_workers(node: socket.socket, numbers: dict[int, int]) -> None:
     """Reap the workers that have exited, and report them to the node."""
-    if select.select([reads], [], [], 0)[0]:
-        os.read(reads, 4096)
     while numbers:
         pid, status = os.waitpid(-1, os.WNOHANG)
         if not pid:

@@ -6,10 +6,13 @@ Invariants:
 2. Programs run on the worker engine. Until the Python interpreter has been compiled for it, the interpreter
    runs on an engine with the node's configuration and the node's own code, as other components do.
 3. No recipe starts threads, because Landlock restricts files per thread (`confinement.py`).
+4. The fork server preloads only the node's standard interpreter, which no user supplies. A worker that runs
+   anything else unloads it first.
 """
 
 from __future__ import annotations
 
+import os
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, ClassVar
 
@@ -29,9 +32,18 @@ if TYPE_CHECKING:
     from wetware.wasm.program import CoreModuleProperties, Program
     from wetware.wasm.python.interpreter_addresses import InterpreterAddresses
     from wetware.wasm.python.program import PythonProgram
+    from wetware.wasm.python.runner import Runner
     from wetware.wasm.wasi2.file_tree import SavedFile
 
-__all__ = ["ComponentRecipe", "CoreModuleRecipe", "Engines", "PythonRecipe", "Recipe", "ResumedProgramRecipe"]
+__all__ = [
+    "ComponentRecipe",
+    "CoreModuleRecipe",
+    "Engines",
+    "InterpreterRecipe",
+    "PythonRecipe",
+    "Recipe",
+    "ResumedProgramRecipe",
+]
 
 
 class Engines:
@@ -47,6 +59,29 @@ class Engines:
         self.core = Engine(worker=True, interpreted=interpreted, threads=False)
         self.linkage: Linkage = Linkage(self.core, inline=True)
         self._components: dict[bool, tuple[Engine, ComponentLinkage]] = {}
+        self._interpreters: dict[tuple[bool, bool], ComponentLinkage] = {}
+        self._preloaded: tuple[InterpreterRecipe, Runner] | None = None
+
+    def preload(self, recipe: InterpreterRecipe, *files: str) -> None:
+        """Load and link an interpreter for later workers, in place of the previous one. None of it runs."""
+        self.unload()
+        self._preloaded = recipe, recipe.load(self, *files)
+
+    def unload(self) -> None:
+        """Unmap the preloaded interpreter, if there is one, and close its files."""
+        self._preloaded = None
+
+    def interpreter(self, recipe: InterpreterRecipe, code: str, image: str, *modules: str) -> Runner:
+        """Return the preloaded interpreter if it is the one described, or else load that from its files."""
+        if (
+            self._preloaded is not None
+            and self._preloaded[0] == recipe
+            # Two builds from the same sources have one CID, but a snapshot fits only its own image.
+            and os.path.samestat(os.stat(image), os.fstat(self._preloaded[1].parts.image.fileno()))  # noqa: PTH116 - faster
+        ):
+            return self._preloaded[1]
+        self.unload()
+        return recipe.load(self, code, image, *modules)
 
     def interpreters(self, *, worker: bool, command: bool) -> ComponentLinkage:
         """Return the linkage for Python interpreters, whose memories start from an image.
@@ -57,10 +92,13 @@ class Engines:
         from wetware.wasm.component.linkage import ComponentLinkage
         from wetware.wasm.image_memory import ImageMemories
 
-        for_files, _ = self.component_engine_and_linkage()
-        engine = self.core if worker else for_files
-        other = engine.create_companion_engine(ImageMemories(), command=command and not worker)
-        return ComponentLinkage(other, for_files)
+        key = worker, command and not worker
+        if key not in self._interpreters:
+            for_files, _ = self.component_engine_and_linkage()
+            engine = self.core if worker else for_files
+            other = engine.create_companion_engine(ImageMemories(), command=key[1])
+            self._interpreters[key] = ComponentLinkage(other, for_files)
+        return self._interpreters[key]
 
     def component_engine_and_linkage(self, *, command: bool = False) -> tuple[Engine, ComponentLinkage]:
         """Return the engine and the linkage that run components.
@@ -95,6 +133,7 @@ class CoreModuleRecipe:
 
     def build_program(self, engines: Engines, cid: Cid, size: int, code: str) -> Program:
         """Make the program from the native code in a file."""
+        engines.unload()
         module = engines.core.load(code)
         parts = (engines.core, engines.linkage, BytecodeCache(), module, cid, size, self.needs)
         return CoreModuleProgram(*parts, lambda _memory: self.budget)
@@ -117,56 +156,70 @@ class ComponentRecipe:
         """See `CoreModuleRecipe.build_program`."""
         from wetware.wasm.component.program import ComponentProgram
 
+        engines.unload()
         engine, linkage = engines.component_engine_and_linkage(command=self.command)
         component = engine.load_component(code)
         return ComponentProgram(engine, linkage, BytecodeCache(), component, cid, size, self.info)
 
 
 @dataclass(frozen=True, slots=True)
-class PythonRecipe:
-    """The information that a worker needs to rebuild a Python program.
-
-    The native code is that of the Python interpreter.
+class InterpreterRecipe:
+    """The information that is needed to load a Python interpreter from its native code and memory image.
 
     Attributes:
-        interpreter: The interpreter's CID, in binary form.
+        cid: The interpreter's CID, in binary form.
         memories, tables: The memories and tables that the interpreter defines.
         landmarks: Known addresses in the interpreter's memory.
-        sources: The program's files, encoded for the engine.
         worker: Whether the native code was compiled for workers.
         modules: The names of the core modules that the interpreter imports.
         command: Whether the node compiled the code with the `COMMAND` engine configuration.
     """
 
-    interpreter: bytes
+    cid: bytes
     memories: list[MemoryType]
     tables: list[TableType]
     landmarks: InterpreterAddresses
-    sources: Sequence[tuple[bytes, bytes]]
     worker: bool
     modules: tuple[str, ...]
     command: bool
 
+    def load(self, engines: Engines, code: str, image: str, *modules: str) -> Runner:
+        """Map the interpreter's files, and resolve its imports."""
+        from wetware.wasm.image_memory import MemoryImage
+        from wetware.wasm.python.interpreter_files import InterpreterParts
+        from wetware.wasm.python.runner import Runner
+
+        linkage, name = engines.interpreters(worker=self.worker, command=self.command), Cid(self.cid)
+        component = linkage.engine.load_component(code)
+        parts = InterpreterParts(name, self.memories, self.tables, MemoryImage(image), self.landmarks)
+        imported = {name: linkage.engine.load(path) for name, path in zip(self.modules, modules, strict=True)}
+        return Runner(name, linkage, component, imported, parts)
+
+
+@dataclass(frozen=True, slots=True)
+class PythonRecipe:
+    """The information that a worker needs to rebuild a Python program.
+
+    Attributes:
+        interpreter: The interpreter, whose native code the program runs on.
+        sources: The program's files, encoded for the engine.
+    """
+
+    interpreter: InterpreterRecipe
+    sources: Sequence[tuple[bytes, bytes]]
+
     @property
     def files(self) -> int:
         """The number of attached files: the native code, the memory image, and one for each module."""
-        return 2 + len(self.modules)
+        return 2 + len(self.interpreter.modules)
 
     def build_program(
         self, engines: Engines, cid: Cid, size: int, code: str, image: str, *modules: str
     ) -> PythonProgram:
         """Like `CoreModuleRecipe.build_program`. `image` is the file with the initial memory image."""
-        import wetware.wasm.isolation.worker_snapshot  # noqa: F401 - nothing can be imported behind the walls
-        from wetware.wasm.image_memory import MemoryImage
-        from wetware.wasm.python.interpreter_files import InterpreterParts
         from wetware.wasm.python.program import PythonProgram
-        from wetware.wasm.python.runner import Runner
 
-        linkage, name = engines.interpreters(worker=self.worker, command=self.command), Cid(self.interpreter)
-        component = linkage.engine.load_component(code)
-        parts = InterpreterParts(name, self.memories, self.tables, MemoryImage(image), self.landmarks)
-        imported = {name: linkage.engine.load(path) for name, path in zip(self.modules, modules, strict=True)}
-        runner = Runner(name, linkage, component, imported, parts)
+        runner = engines.interpreter(self.interpreter, code, image, *modules)
         program = PythonProgram(BytecodeCache(), runner, cid, size, {})
         program.encoded = list(self.sources)
         return program

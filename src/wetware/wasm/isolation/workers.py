@@ -14,6 +14,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+import pickle
 import platform
 import socket
 import subprocess
@@ -22,17 +23,24 @@ from collections import deque
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.linux import pidfd_open
+from wetware.base.linux import memfd_create, pidfd_open
 from wetware.errors import LocalError
 from wetware.process.reasons import ExitReason, Trapped
 from wetware.wasm.installation import check_installation_unchanged
 from wetware.wasm.isolation.guest import IsolatedGuest, Worker
-from wetware.wasm.isolation.records import STILL_RUNNING, WORKER_STATUS_RECORD
+from wetware.wasm.isolation.records import (
+    FORK,
+    FORK_FOR_COMPONENTS,
+    PRELOAD,
+    STILL_RUNNING,
+    WORKER_STATUS_RECORD,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.process.states import Activity
+    from wetware.wasm.isolation.code import WorkerCode
     from wetware.wasm.node_memory import NodeMemory
 
 __all__ = ["Workers"]
@@ -109,6 +117,8 @@ class Workers:
                 worker = self._idle.popleft()
                 self._running[worker.number] = guest
                 guest.run_in_worker(worker)
+                if self._server is not None:
+                    self._server.preload_interpreter(guest._code)  # noqa: SLF001 - of this package
         # Guests that were killed before their workers arrived would otherwise leave them idle for good.
         while len(self._idle) > SPARE_WORKERS:
             self._idle.pop().close()
@@ -207,6 +217,7 @@ class _ForkServer:
     ) -> None:
         self._on_worker_status = received
         self._lost = lost
+        self._preloaded_rank: tuple[bool, ...] = ()
         self._loop = asyncio.get_running_loop()
         self._socket, theirs = socket.socketpair()
         check_installation_unchanged()
@@ -233,7 +244,20 @@ class _ForkServer:
 
         If `components` is true, the workers are prepared to run WebAssembly components.
         """
-        self._socket.send(bytes([components]) * count)
+        self._socket.send(bytes([FORK_FOR_COMPONENTS if components else FORK]) * count)
+
+    def preload_interpreter(self, code: WorkerCode) -> None:
+        """Make later workers start with `code` loaded, if it is the node's standard interpreter."""
+        recipe = code.standard_interpreter
+        # Only faster code replaces the preloaded code. Otherwise two programs could alternate forever.
+        if recipe is None or (rank := (recipe.worker, recipe.command)) <= self._preloaded_rank:
+            return
+        # After a failure, workers load the interpreter themselves, and the next guest tries again.
+        with contextlib.suppress(OSError), os.fdopen(memfd_create("ww-recipe"), "w+b") as file:
+            pickle.dump(recipe, file)
+            file.seek(0)
+            socket.send_fds(self._socket, [bytes([PRELOAD])], [file.fileno(), *code.files])
+            self._preloaded_rank = rank
 
     def _on_readable(self) -> None:
         while True:

@@ -1,0 +1,72 @@
+"""Workers inherit the standard interpreter from the fork server, and nothing from each other."""
+
+import contextlib
+import os
+import signal
+from pathlib import Path
+
+import pytest
+from node_guests import SLEEPING, until
+
+from wetware import Node
+from wetware.wasm.isolation.workers import SPARE_WORKERS
+from wetware.wasm.loading.cid import Cid
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture
+async def node():
+    async with Node(runners=1) as node:
+        yield node
+
+
+def server_pid(node):
+    return node._parts[2].workers._server._process.pid
+
+
+def interpreter_files(pid):
+    """Return the files of native code and memory images that a process has mapped or open."""
+    paths = {line.split(maxsplit=5)[-1] for line in Path(f"/proc/{pid}/maps").read_text().splitlines()}
+    for link in Path(f"/proc/{pid}/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):  # closed meanwhile
+            paths.add(str(link.readlink()))
+    return {path for path in paths if path.endswith(".cwasm") or "/runners/" in path}
+
+
+async def use_up_early_workers(node):
+    for _ in range(SPARE_WORKERS + 2):
+        assert (await node.run("1+1", isolation="process")).value == 2
+
+
+async def test_workers_of_one_fork_server_share_neither_random_numbers_nor_memory(node):
+    await use_up_early_workers(node)
+    assert interpreter_files(server_pid(node))
+    code = "import os, random\nseen = hasattr(os, 'mark')\nos.mark = 1\n"
+    code += "[seen, os.urandom(16).hex(), random.random()]"
+    values = [(await node.run(code, isolation="process")).value for _ in range(3)]
+    seen, tokens, numbers = map(set, zip(*values, strict=True))
+    assert (seen, len(tokens), len(numbers)) == ({False}, 3, 3)
+
+
+async def test_worker_of_another_program_keeps_nothing_of_the_interpreter(node):
+    await use_up_early_workers(node)
+    preloaded = interpreter_files(server_pid(node))
+    assert preloaded
+    process = await node.spawn(SLEEPING, isolation="process")
+    await until(lambda: process.fiber.size)  # reported when the guest first waits
+    assert not preloaded & interpreter_files(process.fiber.worker.pid)
+
+
+async def test_interpreter_is_not_preloaded_unless_it_is_the_standard_one(node):
+    node._parts[3].worker_code_cache._standard_cid = Cid.of(b"another interpreter")
+    await use_up_early_workers(node)
+    assert not interpreter_files(server_pid(node))
+
+
+async def test_interpreter_is_preloaded_again_after_the_fork_server_dies(node):
+    await use_up_early_workers(node)
+    os.kill(server_pid(node), signal.SIGKILL)
+    await until(lambda: node._parts[2].workers._server is None)
+    await use_up_early_workers(node)
+    assert interpreter_files(server_pid(node))
