@@ -8,7 +8,7 @@ import os
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from types import TracebackType
-from typing import TYPE_CHECKING, Final, Self, Unpack, cast
+from typing import TYPE_CHECKING, Final, Literal, Self, Unpack, cast
 
 from wetware.base.records import record
 from wetware.base.renamed import renamed_keywords
@@ -47,7 +47,6 @@ if TYPE_CHECKING:
     from wetware.sandbox.snapshots.session_store import SessionStore
     from wetware.services.blobs.client import Blobs
     from wetware.services.capstore.store import Store
-    from wetware.wasm.isolation.code import WorkerCode
     from wetware.work.access import NodeAccess
     from wetware.work.secrets import Secrets
 
@@ -216,7 +215,7 @@ class Node(WorkMethods):
             own_seconds=self._load_seconds,
         )
         loader = Loader(engine, linkage, self.bytecode, compiler)
-        self._module_compilers = ModuleCompilers(engine, self._max_memory)
+        self._module_compilers = ModuleCompilers(engine, self._max_memory, executor.memory)
         loader.start_module_compiler = self._module_compilers.start
         loader.run_alone = self._module_compilers.run
         self._parts = engine, linkage, executor, loader
@@ -313,8 +312,11 @@ class Node(WorkMethods):
                 spec["name"] = Path(program).name or None
             program = await loader.load(program)
         plan = build_spawn_plan(program, spec, loader.compiler.cache, self._connect)
-        if spec.get("isolation", "shared") != "shared":
-            plan["isolated"] = await self._compile_for_isolation(program, spec["isolation"])
+        isolated = "isolation" in spec and is_isolated(spec["isolation"])
+        if loader.owns_program(program):  # otherwise the spawn rejects it
+            if isolated:
+                _ = runs.workers  # start the isolated processes while the program compiles
+            plan["isolated"] = await loader.prepare_spawn(program, None, isolated=isolated)
         # Yield before the spawn, not after it: a task that was cancelled there would leak its process.
         self._spawn_burst += 1
         if self._spawn_burst >= MAX_SPAWN_BURST:
@@ -329,15 +331,6 @@ class Node(WorkMethods):
             address = await reserve_address(settings, loader)
             return sites.open(address, plan)
         return await runs.start_soon(plan)
-
-    async def _compile_for_isolation(self, program: Program, isolation: str) -> WorkerCode | None:
-        """Return the program compiled for isolated processes, or None if `isolation` does not need that."""
-        if not is_isolated(isolation):
-            return None
-        if not self._running_components[0].is_self_or_companion(program.engine):
-            return None  # loaded by another node; the spawn rejects it
-        _ = self._running_components[2].workers  # start the isolated processes while the program compiles
-        return await self._running_components[3].worker_code_cache.get_or_compile(program)
 
     async def run(self, source: str | Path | Program | bytes, **spec: Unpack[RunSpec]) -> Result:
         """Run Python source or a program to completion, and return its value, output and exit reason.
@@ -369,7 +362,13 @@ class Node(WorkMethods):
 
         return Pool(SingleNodeProvider(self), per_node_concurrency=per_node_concurrency)
 
-    async def prepare(self, *, packages: Sequence[str | Path] = (), imports: Sequence[str] = ()) -> None:
+    async def prepare(
+        self,
+        *,
+        packages: Sequence[str | Path] = (),
+        imports: Sequence[str] = (),
+        isolation: Literal["shared", "process"] = "shared",
+    ) -> None:
         """Prepare packages and imports in advance, so that later `run` calls can use them without delay.
 
         This downloads the packages, compiles or imports their modules, and links native modules into an
@@ -379,6 +378,7 @@ class Node(WorkMethods):
         Args:
             packages: as for `run`.
             imports: as for `run`.
+            isolation: that of the later runs. It also applies to the packages' code that this call runs.
 
         Raises:
             LocalError: a package or module does not exist or cannot be used; the message says why.
@@ -387,9 +387,11 @@ class Node(WorkMethods):
         """
         from wetware.sandbox.packages import compile_modules, program_with_packages
 
-        await self.load(await program_with_packages(packages, imports))
-        if packages and not imports:
-            await compile_modules(self, packages)
+        isolated = is_isolated(isolation)
+        program = await self.load(await program_with_packages(packages, imports))
+        await self._running_components[3].prepare_spawn(program, None, isolated=isolated)
+        if packages and (isolated or not imports):
+            await compile_modules(self, packages, imports, isolation)
         await self._running_components[3].interpreters.finish_recompilation()
 
     def interpreter(

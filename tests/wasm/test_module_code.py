@@ -48,7 +48,7 @@ class Compiler:
         self.gate = None
         self.waits = asyncio.Event()
 
-    def start(self, seconds, isolated):
+    def start(self, seconds, isolated, spawner):
         if self.refuses:
             raise LimitError("full", limit="processes", used=1, allowed=1)
         self.started.append(seconds)
@@ -158,6 +158,24 @@ async def test_module_that_crashes_the_compiler_is_not_retried(open_code, compil
     assert [await Process().ask(again, path) for path in ("a.py", "b.py")] == [b"", b"B = 2"]
     assert compiler.sources == [b"a = 1", b"b = 2"]
     await again.close()
+
+
+async def test_module_that_exceeds_one_spawners_limits_is_compiled_for_the_next(open_code, compiler):
+    code = open_code()
+    code.spawner, compiler.dies_at = object(), b"a = 1"
+    assert await Process().ask(code, "a.py") == b""
+    code.spawner = compiler.dies_at = None
+    assert await Process().ask(code, "a.py") == b"A = 1"
+    await code.close()
+
+
+async def test_shared_compiler_is_replaced_once_a_process_is_isolated(open_code, compiler):
+    code = open_code()
+    await Process().ask(code, "a.py")
+    code.isolated = object()
+    assert await Process().ask(code, "b.py") == b"B = 2"
+    assert (len(compiler.started), compiler.closed) == (2, 1)
+    await code.close()
 
 
 async def test_request_returns_no_code_while_the_compiler_is_unavailable_and_succeeds_later(

@@ -394,6 +394,7 @@ class RemoteNode(RemoteWorkMethods):
         *,
         packages: Sequence[str | Path] = (),
         imports: Sequence[str] = (),
+        isolation: Literal["shared", "process"] = "shared",
     ) -> None:
         """Make the node fetch and compile a program, so that the next spawn is fast.
 
@@ -406,7 +407,8 @@ class RemoteNode(RemoteWorkMethods):
         from wetware.sandbox.packages import compile_modules, program_with_packages
         from wetware.wasm.loading.loader import NotRunnableError
 
-        compiles = program is None and packages and not imports
+        preloads = program is None and imports and isolation == "shared"
+        compiles = program is None and packages and not preloads
         if program is None:
             program = await program_with_packages(packages, imports)
         cid, source = await _cid_and_source(program)
@@ -414,7 +416,14 @@ class RemoteNode(RemoteWorkMethods):
         if prepared.problem:
             raise NotRunnableError([RemoteError(prepared.problem[:MAX_REASON_LENGTH])])
         if compiles:
-            await compile_modules(self, packages)
+            await compile_modules(self, packages, imports, isolation)
+        elif preloads:  # a node runs a program's code only for a spawn
+            try:
+                await self.run("pass", packages=packages, imports=imports)
+            except RemoteError as error:
+                if "cannot be imported ahead" not in str(error):
+                    raise
+                raise NotRunnableError([error]) from None
 
     async def find(self, pid: int) -> RemoteProcess:
         """Return the live process with this pid.

@@ -73,9 +73,7 @@ async def start_directly(executor: ExecutorFacade, source: bytes | Path, spec: M
         "stderr": "pipe",
         "capabilities": with_network_capabilities(spec.get("capabilities"), None, None),
         "local": {"host": ""},  # as for a request; the default would reveal the node's host name
-        "isolated": await executor.worker_code_if_isolated(
-            program, asked=is_isolated(spec.get("isolation", "shared"))
-        ),
+        "isolated": await executor.prepare_spawn(program, asked=is_isolated(spec.get("isolation", "shared"))),
         "limits": cap_limits(Limits.of(spec.get("limits")), executor.client_session.limits),
     }
     return executor.guests.spawn(executor, plan, volumes=volumes)

@@ -41,6 +41,7 @@ from wetware.wasm.limits import DEFAULT_LIMITS
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.compiler import from_elsewhere
 from wetware.wasm.loading.loader import NotRunnableError
+from wetware.wasm.loading.spawner import Spawner
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -215,7 +216,7 @@ class ExecutorFacade(Executor_Server):
 
         async def begin() -> ProcessFacade:
             program = await self._load_program(source)
-            isolated = await self.worker_code_if_isolated(program, asked=False)
+            isolated = await self.prepare_spawn(program, asked=False)
             if self.root is None or not self.root.numbered:
                 return self._start(program, isolated, session, ppid, args)
             await self._start_lock.acquire()
@@ -262,14 +263,19 @@ class ExecutorFacade(Executor_Server):
         # Otherwise a process could escape its isolation by spawning a child.
         return asked or (self.root is not None and self.root.isolated)
 
-    async def worker_code_if_isolated(self, program: Program, *, asked: bool) -> WorkerCode | None:
-        """Return the compiled code that an isolated worker needs to run a program.
+    async def prepare_spawn(self, program: Program, *, asked: bool) -> WorkerCode | None:
+        """Call `Loader.prepare_spawn` for this holder. `asked` is whether the spawn requests isolation."""
+        isolated = self.must_isolate(asked=asked)
+        return await self._guests.loader.prepare_spawn(program, self._spawner, isolated=isolated)
 
-        Return None if the new process does not have to be isolated.
-        """
-        if not self.must_isolate(asked=asked):
-            return None
-        return await self._guests.loader.worker_code_cache.get_or_compile(program)
+    @property
+    def _spawner(self) -> Spawner | None:
+        """The holder's account and limits; None if the holder is the node's own user."""
+        if (root := self.root) is not None:
+            owner = root.entry.owner
+            return Spawner("" if owner is None else owner.name, root.fiber.limits, root.entry.budgets)
+        held = self.client_session
+        return None if held is None else Spawner(held.account or "", held.limits)
 
     def _start(
         self,
@@ -352,7 +358,7 @@ class ExecutorFacade(Executor_Server):
         volumes = (
             await local_volumes([(one.path, one.volume) for one in request.dirs]) if "dirs" in given else ()
         )
-        isolated = await self.worker_code_if_isolated(program, asked=request.isolated)
+        isolated = await self.prepare_spawn(program, asked=request.isolated)
         plan: SpawnPlan = {
             **cast("SpawnPlan", decode_spawn_arguments(request, guests.inherited_outputs(self.root))),
             "program": program,

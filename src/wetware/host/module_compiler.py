@@ -5,6 +5,7 @@ Invariants:
 1. These processes have their own table. Other guests cannot see or kill them, and they use none of the node's
    pids.
 2. Each process serves one program. It runs under limits, and has access only to the sources that it is sent.
+3. Those limits are at most the spawner's. Importing counts against the spawner's `total_cpu`.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.errors import BrokenError
 from wetware.host.executor import Executor
-from wetware.wasm.limits import Limits
+from wetware.wasm.loading.spawner import Spawner, helper_limits
 
 if TYPE_CHECKING:
     from wetware.host.process import Process
@@ -22,6 +23,7 @@ if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
     from wetware.wasm.engine import Engine
     from wetware.wasm.isolation.code import WorkerCode
+    from wetware.wasm.node_memory import NodeMemory
     from wetware.wasm.program import Program
 
 __all__ = ["ModuleCompilers"]
@@ -32,6 +34,8 @@ COMPILE_MEMORY_BYTES: Final = 512 * 1024 * 1024
 IMPORT_MEMORY_BYTES: Final = 512 * 1024 * 1024
 IMPORT_CPU_SECONDS: Final = 120.0
 """CPU time limit for importing a program's modules in advance (`wasm/python/preloading.py`)."""
+DEADLINE_SECONDS: Final = 600.0
+"""The lifetime of each process. One that sleeps would otherwise keep its place forever."""
 MAX_STDERR_BYTES: Final = 64 * 1024
 MAX_CODE_BYTES: Final = 32 * 1024 * 1024
 """The maximum size of one module's compiled code."""
@@ -45,9 +49,11 @@ class ModuleCompilers:
     Args:
         engine: the engine. It must outlive this object.
         max_memory: the node's memory limit. Processes are refused or killed if this OS process exceeds it.
+        accounting: charges the budgets of the node's ordinary processes.
     """
 
-    def __init__(self, engine: Engine, max_memory: int | None) -> None:
+    def __init__(self, engine: Engine, max_memory: int | None, accounting: NodeMemory) -> None:
+        self._accounting = accounting
         self._engine = engine
         self._max_memory = max_memory
         self._executor: Executor | None = None
@@ -59,13 +65,17 @@ class ModuleCompilers:
             )
         return self._executor
 
-    async def run(self, program: Program, name: str) -> tuple[ExitReason, str]:
+    async def run(self, program: Program, name: str, spawner: Spawner | None) -> tuple[ExitReason, str]:
         """Run a program without any grants. Return its exit reason and its standard error.
 
         Raises `LimitError` if there is no capacity for the process.
         """
-        limits = Limits(
-            memory=IMPORT_MEMORY_BYTES, cpu=IMPORT_CPU_SECONDS, children=0, output=MAX_STDERR_BYTES
+        limits = helper_limits(
+            spawner,
+            memory=IMPORT_MEMORY_BYTES,
+            cpu=IMPORT_CPU_SECONDS,
+            deadline=DEADLINE_SECONDS,
+            output=MAX_STDERR_BYTES,
         )
         plan: SpawnPlan = {"program": program, "name": name, "limits": limits, "channel": "none"}
         process = self._processes().start({**plan, "stdout": "null", "stderr": "capture"})
@@ -75,13 +85,17 @@ class ModuleCompilers:
             return reason, said.decode(errors="replace")
         finally:
             process.kill()
+            if spawner is not None:  # or a guest could compute without end, one archive after another
+                self._accounting.charge(spawner.budgets, process.fiber.cpu_ns)
 
-    def start(self, program: Program, cpu: float, isolated: WorkerCode | None) -> _Compiler:
+    def start(
+        self, program: Program, cpu: float, isolated: WorkerCode | None, spawner: Spawner | None
+    ) -> _Compiler:
         """Start `program` as a compiler process, in a worker if `isolated` is given. Raises `LimitError`."""
         plan: SpawnPlan = {
             "program": program,
             "name": "compile",
-            "limits": Limits(memory=COMPILE_MEMORY_BYTES, cpu=cpu, children=0),
+            "limits": helper_limits(spawner, memory=COMPILE_MEMORY_BYTES, cpu=cpu, deadline=DEADLINE_SECONDS),
             "channel": "stream",
             "stdout": "null",
             "stderr": "null",
@@ -126,7 +140,8 @@ class _Compiler:
     def _receive(self, content: bytes) -> None:
         self._received += content
         size = int.from_bytes(self._received[:_LENGTH_PREFIX_BYTES], "big")
-        if size > MAX_CODE_BYTES:
+        # The interpreter may come from a saved session, and send what was never requested.
+        if size > MAX_CODE_BYTES or len(self._received) > _LENGTH_PREFIX_BYTES + size:
             self._process.kill()
         elif (
             len(self._received) >= _LENGTH_PREFIX_BYTES + size

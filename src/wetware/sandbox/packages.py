@@ -64,7 +64,11 @@ _MAX_CACHED_PATHS: Final = 100
 
 
 async def program_with_packages(
-    packages: Iterable[str | Path], imports: Iterable[str] = (), *, node: Any = None
+    packages: Iterable[str | Path],
+    imports: Iterable[str] = (),
+    *,
+    node: Any = None,
+    isolation: str = "shared",
 ) -> Path:
     """Return the path of a program that runs snippets with these packages, building it if needed.
 
@@ -73,6 +77,7 @@ async def program_with_packages(
             the package index is not used.
         imports: The modules to import before a snippet starts.
         node: The `Node` or `RemoteNode` that compiles the modules of a newly built program.
+        isolation: The isolation of the process that imports them for that purpose.
 
     Raises:
         LocalError: A package does not exist, or has native code that cannot be linked.
@@ -96,7 +101,7 @@ async def program_with_packages(
     path, made = await asyncio.to_thread(_get_or_build_program, requirements, links, modules)
     uncompiled = made and (bool(links) or data_package.resolve_to_installed_wheels(requirements) is None)
     if uncompiled and node is not None and not modules and path.stat().st_size >= PRECOMPILE_THRESHOLD_BYTES:
-        await compile_modules(node, given)
+        await compile_modules(node, given, (), isolation)
     if not links:
         if len(_program_paths) >= _MAX_CACHED_PATHS:
             _program_paths.clear()
@@ -133,15 +138,17 @@ def script_with_packages(source: bytes, say: Callable[[str], object]) -> bytes |
     return create_archive({**unbundle(path.read_bytes()), MAIN_FILE_NAME: source})
 
 
-async def compile_modules(node: Any, packages: Iterable[str | Path]) -> None:
+async def compile_modules(
+    node: Any, packages: Iterable[str | Path], imports: Iterable[str], isolation: str
+) -> None:
     """Compile the packages' modules on a `Node` or `RemoteNode`, which caches the code for later runs."""
-    packages = list(packages)
+    spec = {"packages": list(packages), "imports": list(imports), "isolation": isolation}
     try:
-        await node.run(_IMPORT_ALL_SOURCE, packages=packages, limits=_PRECOMPILE_LIMITS)
+        await node.run(_IMPORT_ALL_SOURCE, limits=_PRECOMPILE_LIMITS, **spec)
     except OverloadedError:
         # A remote node's policy may allow less. The caller never asked for these limits, so they must not
         # be the reason that its run is refused.
-        await node.run(_IMPORT_ALL_SOURCE, packages=packages)
+        await node.run(_IMPORT_ALL_SOURCE, **spec)
 
 
 def _get_or_build_program(

@@ -250,7 +250,9 @@ async def snippet_runner_for(node: Spawner, options: dict[str, Any]) -> bytes | 
         return SNIPPET_RUNNER_PROGRAM
     from wetware.sandbox.packages import program_with_packages
 
-    return await program_with_packages(packages, imports, node=node)
+    return await program_with_packages(
+        packages, imports, node=node, isolation=options.get("isolation", "shared")
+    )
 
 
 def initial_request(token: str, options: dict[str, Any]) -> dict[str, object]:

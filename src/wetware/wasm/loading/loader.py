@@ -9,6 +9,7 @@ Invariants:
 3. Programs in use stay loaded, as do the `MAX_IDLE_PROGRAMS` most recently used others.
 4. A file is identified by its timestamps and size only if it had been unchanged for
    `MTIME_GRANULARITY_SECONDS` when it was read. Before that, it could change again without changing either.
+5. Loading runs none of the program's code. That starts with `prepare_spawn`, which knows the isolation.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from collections import OrderedDict
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from wetware.base.text import NotTextError, decode_text, strip_bom
 from wetware.base.uninterrupted import uninterrupted
@@ -51,9 +52,11 @@ from wetware.wasm.python.bundle import MAIN_FILE_NAME, BundleError, bundle, is_b
 if TYPE_CHECKING:
     from wetware.wasm.component.linkage import ComponentLinkage
     from wetware.wasm.isolation.code import WorkerCode, WorkerCodeCache
+    from wetware.wasm.loading.spawner import Spawner
     from wetware.wasm.python.interpreters import Interpreters
     from wetware.wasm.python.module_code import ModuleBytecodeCache, ModuleCompiler
     from wetware.wasm.python.preloading import IsolatedRunner, PreloadedPrograms
+    from wetware.wasm.python.program import PythonProgram
     from wetware.wasm.python.runner import Runner
 
 __all__ = ["Loader", "NotFoundError", "NotRunnableError", "program_bytes"]
@@ -124,10 +127,10 @@ class Loader:
         self._worker_codes: WorkerCodeCache | None = None
         self._interpreters: Interpreters | None = None
         self._module_code: set[ModuleBytecodeCache] = set()
-        self.start_module_compiler: Callable[[Program, float, WorkerCode | None], ModuleCompiler] | None = (
-            None
-        )
-        """Starts a module compiler process, given a CPU limit in seconds and, for isolation, worker code.
+        self.start_module_compiler: (
+            Callable[[Program, float, WorkerCode | None, Spawner | None], ModuleCompiler] | None
+        ) = None
+        """Starts a module compiler process, given a CPU limit in seconds, any worker code, and the spawner.
 
         Raises `LimitError`.
         """
@@ -325,7 +328,7 @@ class Loader:
     async def _load_python_program(self, cid: Cid, source: bytes, runner: Runner | None = None) -> Program:
         from wetware.wasm.python.linked_interpreter import find_native_modules
         from wetware.wasm.python.module_code import COMPILER_MAIN_SOURCE, ModuleBytecodeCache, code_cache_key
-        from wetware.wasm.python.preloading import IMPORTS_FILE, PreloadedPrograms, read_imports_file
+        from wetware.wasm.python.preloading import IMPORTS_FILE, read_imports_file
         from wetware.wasm.python.program import PythonProgram
 
         try:
@@ -355,14 +358,35 @@ class Loader:
                 ModuleBytecodeCache, cache, key, partial(start, compiling), self._module_code
             )
         program = python(cid, len(source), files, module_code)
-        if imports and self.run_alone is not None:
+        program.pending_imports = imports
+        return program
+
+    async def prepare_spawn(
+        self, program: Program, spawner: Spawner | None, *, isolated: bool
+    ) -> WorkerCode | None:
+        """Do the work that precedes a spawn. Return the program's code for workers if it is `isolated`.
+
+        `spawner` is None for the node's own user.
+
+        Raises:
+            NotRunnableError: A module cannot be preloaded.
+            LocalError, LimitError: See `WorkerCodeCache.get_or_compile`.
+        """
+        modules: ModuleBytecodeCache | None = getattr(program, "modules", None)
+        if modules is not None:
+            modules.spawner = spawner
+        if isolated:  # such a process imports its modules itself
+            return await self.worker_code_cache.get_or_compile(program)
+        if getattr(program, "pending_imports", b"") and self.run_alone is not None:
+            from wetware.wasm.python.preloading import PreloadedPrograms
+
             if self._preloading is None:
                 self._preloading = PreloadedPrograms(self._bytecode, self.run_alone)
             try:
-                await self._preloading.preload(program, imports)
+                await self._preloading.preload(cast("PythonProgram", program), spawner)
             except LocalError as error:
                 raise NotRunnableError([error]) from None
-        return program
+        return None
 
     @property
     def interpreters(self) -> Interpreters:

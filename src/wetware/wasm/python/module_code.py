@@ -15,6 +15,8 @@ Invariants:
    permanently. The time is charged to the first process that receives the code.
 5. The extras (`data_package.py`) ship the code of their modules. It is found by the hash of the source, so it
    serves every program that has the same file.
+6. A compiler process has at most the limits of the program's latest spawner, and is isolated once any process
+   of the program is.
 """
 
 from __future__ import annotations
@@ -40,6 +42,7 @@ if TYPE_CHECKING:
     from wetware.wasm.isolation.code import WorkerCode
     from wetware.wasm.loading.cid import Cid
     from wetware.wasm.loading.compiled_cache import CompiledCache
+    from wetware.wasm.loading.spawner import Spawner
 
 __all__ = [
     "COMPILER_MAIN_SOURCE",
@@ -101,7 +104,7 @@ class ModuleBytecodeCache:
     Args:
         cache: The disk cache; None to keep the code in memory only.
         key: The key of the program's cache entry.
-        start: Starts a compiler process, given its CPU limit in seconds and, for isolation, the worker code.
+        start: Starts a compiler process, given its CPU limit in seconds, `isolated` and `spawner`.
             Raises `LimitError`.
         active: A set that contains this object for as long as `close` still has to be called.
         files: The program's files as they are passed to the engine (bytes encoded as UTF-8 text).
@@ -109,13 +112,14 @@ class ModuleBytecodeCache:
     Attributes:
         isolated: The worker code, once any process of the program is isolated. Compilation is then isolated
             too.
+        spawner: The latest spawner of the program; None for the node's own user.
     """
 
     def __init__(
         self,
         cache: CompiledCache | None,
         key: str,
-        start: Callable[[float, WorkerCode | None], ModuleCompiler],
+        start: Callable[[float, WorkerCode | None, Spawner | None], ModuleCompiler],
         active: set[ModuleBytecodeCache],
         files: Mapping[str, bytes],
     ) -> None:
@@ -123,6 +127,9 @@ class ModuleBytecodeCache:
         self._key = key
         self._start = start
         self.isolated: WorkerCode | None = None
+        self.spawner: Spawner | None = None
+        self._compiler_is_shared = False
+        self._compiler_is_capped = False  # whether it has a spawner's limits
         self._active = active
         self._files = files
         self._cache_entry: _CacheEntry | None = None
@@ -151,6 +158,7 @@ class ModuleBytecodeCache:
         if code is None:
             if path in self._uncompiled_paths:
                 self._uncompiled_paths.discard(path)
+                requester.cpu_ns += self._costs.pop(path, 0)
                 return b""
             # `_waiting` belongs to the event loop's thread.
             requester.call_on_loop(partial(self._request_compilation, requester, path))
@@ -209,21 +217,30 @@ class ModuleBytecodeCache:
             waker.wake()
 
     async def _compile(self, path: str) -> None:
+        if self._compiler is not None and self._compiler_is_shared and self.isolated is not None:
+            await self._stop_compiler_and_save()
         if self._cpu_left <= 0:
             return
         if self._compiler is None:
             try:
-                self._compiler = self._start(self._cpu_left, self.isolated)
+                self._compiler = self._start(self._cpu_left, self.isolated, self.spawner)
             except LimitError:  # no capacity for another process now
                 return
+            self._compiler_is_shared = self.isolated is None
+            self._compiler_is_capped = self.spawner is not None
         before = self._compiler.cpu_seconds
         try:
             code = await self._compiler.compile(self._files[path].decode().encode("latin-1"))
-        except WetwareError:  # never retry this module; the next node retries the others
-            code = b""
-            self._cpu_left = 0
+        except WetwareError:
+            code = None
         self._costs[path] = int((self._compiler.cpu_seconds - before) * 1e9)
-        self._record_unsaved_code(path, code)
+        if code is not None:
+            self._record_unsaved_code(path, code)
+        elif self._compiler_is_capped:  # one account's low limits must not deny the code to all others
+            await self._stop_compiler_and_save()
+        else:  # never retry this module; the next node retries the others
+            self._cpu_left = 0
+            self._record_unsaved_code(path, b"")
 
     def _record_unsaved_code(self, path: str, code: bytes) -> None:
         size = self._unsaved_bytes + len(code) + (0 if self._cache_entry is None else self._cache_entry.size)

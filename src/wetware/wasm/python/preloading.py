@@ -9,33 +9,40 @@ Invariants:
 3. A process with granted directories imports the modules itself, because the image has recorded that there
    are none. So does a process whose memory limit is smaller than the image.
 4. A module that cannot be imported is an error for the caller that named it.
+5. The modules are imported for the first spawn that is not isolated, never when the program is loaded. That
+   spawner's limits apply, and an account has one importing process at a time.
+6. A failure under one spawner's limits does not affect a spawner with other limits.
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import logging
 import re
 import tempfile
 from collections import deque
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, Protocol
+from weakref import WeakValueDictionary
 
 from wetware.base.private_directory import UnsafeDirectoryError, cache_root, private_directory
 from wetware.errors import LimitError, LocalError
-from wetware.process.reasons import Exited, ExitReason
+from wetware.process.reasons import Exited, ExitReason, Limit
 from wetware.wasm.image_memory import MemoryImage, idle_memory_of
-from wetware.wasm.loading.compiler import from_elsewhere
 from wetware.wasm.python.bundle import BundleError
 from wetware.wasm.python.linked_interpreter import prune
 from wetware.wasm.python.module_code import code_cache_key
 from wetware.wasm.python.program import PythonProgram
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Hashable, Iterable
 
     from wetware.wasm.caller import Guest
+    from wetware.wasm.limits import Limits
     from wetware.wasm.loading.bytecode import BytecodeCache
+    from wetware.wasm.loading.cid import Cid
+    from wetware.wasm.loading.spawner import Spawner
     from wetware.wasm.program import Program
     from wetware.wasm.unsafe.store import Store
 
@@ -56,6 +63,7 @@ MAX_IMPORTS: Final = 200
 MAX_IMAGES: Final = 16
 """The maximum number of images. Each takes 50 to 200 MB."""
 
+_MAX_REMEMBERED_FAILURES: Final = 256
 _MODULE_NAME_PATTERN: Final = re.compile(r"[^\W\d]\w*(\.[^\W\d]\w*)*")
 _log = logging.getLogger(__name__)
 
@@ -63,7 +71,7 @@ _log = logging.getLogger(__name__)
 class IsolatedRunner(Protocol):
     """A function that runs a program with limits and without any grants."""
 
-    async def __call__(self, program: Program, name: str) -> tuple[ExitReason, str]:
+    async def __call__(self, program: Program, name: str, spawner: Spawner | None) -> tuple[ExitReason, str]:
         """Run the program, and return its exit reason and standard error."""
 
 
@@ -102,44 +110,71 @@ class PreloadedPrograms:
         self._bytecode = bytecode
         self._run = run
         self._programs: deque[PythonProgram] = deque()
+        self._locks: WeakValueDictionary[Hashable, asyncio.Lock] = WeakValueDictionary()
+        self._failures: deque[tuple[Cid, Hashable, Limits] | Cid] = deque(maxlen=_MAX_REMEMBERED_FAILURES)
 
-    async def preload(self, program: PythonProgram, imports: bytes) -> None:
-        """Make a program's processes start with these modules imported.
+    async def preload(self, program: PythonProgram, spawner: Spawner | None) -> None:
+        """Make a program's processes start with its `pending_imports` imported, if that is possible.
 
         Raises `LocalError` if a module cannot be imported.
         """
+        attempt = program.cid if spawner is None else (program.cid, spawner.account, spawner.limits)
+        if attempt in self._failures:
+            return
+        # The account's lock comes first, or one account's queue would hold up a program that others run too.
+        async with (
+            contextlib.nullcontext() if spawner is None else self._lock(spawner.account),
+            self._lock(program.cid),
+        ):
+            if not program.pending_imports or attempt in self._failures:
+                return
+            try:
+                problem = await self._set_start_image(program, spawner)
+            except LimitError as error:
+                if error.limit != "memory":
+                    _log.info("cannot preload modules now, so the next spawn tries again: %s", error)
+                    return
+                problem = str(error)
+            if problem:
+                _log.warning("cannot preload modules, so each run imports them itself: %s", problem)
+                self._failures.append(attempt)
+
+    def _lock(self, key: Hashable) -> asyncio.Lock:
+        return self._locks.setdefault(key, asyncio.Lock())
+
+    async def _set_start_image(self, program: PythonProgram, spawner: Spawner | None) -> str:
+        """Give a program its image, from the cache or newly made. Return an error message, or ""."""
         directory = None
-        if not from_elsewhere.get():
+        if spawner is None:
             try:
                 directory = private_directory(cache_root() / "preloaded")
             except UnsafeDirectoryError as error:
                 _log.warning("cannot cache preloaded imports: %s", error)
         with tempfile.TemporaryDirectory(prefix="ww-preload-") as scratch:
             kept = (directory or Path(scratch)) / f"{code_cache_key(program.cid, program.runner.cid)}.image"
-            problem = "" if kept.exists() else await self._import_and_save_memory(program, imports, kept)
+            problem = "" if kept.exists() else await self._import_and_save_memory(program, spawner, kept)
             if not problem:
                 try:
                     program.set_start_image(PROCESS_NAME, MemoryImage(kept))
                 except OSError as error:
                     problem = f"{error.strerror}"
             if problem:
-                _log.warning("cannot preload modules, so each run imports them itself: %s", problem)
-                return
+                return problem
+            program.pending_imports = b""
+            self._programs.append(program)
+            if len(self._programs) > MAX_IMAGES:
+                self._programs.popleft().set_start_image(PROCESS_NAME, None)
             if directory is not None:
                 await asyncio.to_thread(prune, directory, kept, ".image", MAX_IMAGES)
-        self._programs.append(program)
-        if len(self._programs) > MAX_IMAGES:
-            self._programs.popleft().set_start_image(PROCESS_NAME, None)
+        return ""
 
-    async def _import_and_save_memory(self, program: PythonProgram, imports: bytes, path: Path) -> str:
+    async def _import_and_save_memory(
+        self, program: PythonProgram, spawner: Spawner | None, path: Path
+    ) -> str:
         """Import modules, and write the process's memory to a file. Return an error message, or ""."""
-        try:
-            reason, said = await self._run(
-                _PreloaderProgram(self._bytecode, program, imports, path), PROCESS_NAME
-            )
-        except LimitError as error:
-            return str(error)
-        if "cannot be imported ahead" in said:
+        preloader = _PreloaderProgram(self._bytecode, program, program.pending_imports, path)
+        reason, said = await self._run(preloader, PROCESS_NAME, spawner)
+        if "cannot be imported ahead" in said and not isinstance(reason, Limit):
             raise LocalError(said.strip())
         if reason == Exited(1):
             return "its modules keep a stream or the network open, or leave a thread running"
@@ -161,10 +196,15 @@ class _PreloaderProgram(PythonProgram):
     def start_next_phase(self, fiber: Guest, store: Store, phase: int) -> bool:
         if phase == 0:
             self.begin_load(fiber, store)
+        elif fiber.refused_memory:
+            pass  # a module may have caught the `MemoryError`, and be incomplete for all other accounts
         # Otherwise the image would refer to handles or threads that later processes lack.
         elif not fiber.handles and not (fiber.threads is not None and fiber.threads.count):
             idle_memory_of(fiber).write_to_path(self._path)
         return phase == 0
 
-    def outcome(self, _fiber: Guest, _store: Store) -> ExitReason:
-        return Exited(0 if self._path.exists() else 1)
+    def outcome(self, fiber: Guest, _store: Store) -> ExitReason:
+        return self.abnormal_exit_reason(fiber, Exited(0 if self._path.exists() else 1))
+
+    def abnormal_exit_reason(self, fiber: Guest, reason: ExitReason) -> ExitReason:
+        return Limit("memory", None, fiber.limits.memory) if fiber.refused_memory else reason

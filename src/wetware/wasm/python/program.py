@@ -142,6 +142,7 @@ class PythonProgram(ComponentProgramBase):
         runner: The interpreter.
         encoded: The names and contents of the files, encoded as text for the engine.
         modules: The compiled code of the modules; None if the node does not cache it.
+        pending_imports: The modules to preload, until that is done (`preloading.py`).
     """
 
     explains = True  # `guest/runner/hints.py`
@@ -150,7 +151,7 @@ class PythonProgram(ComponentProgramBase):
 
     __slots__ = (
         *("_image", "_loaded", "_loads", "_own_files", "_preloaded", "_source", "_cid_text"),
-        *("_by_name", "_to_load", "encoded", "modules", "reads_first", "runner"),
+        *("_by_name", "_to_load", "encoded", "modules", "pending_imports", "reads_first", "runner"),
     )
 
     def __init__(
@@ -171,6 +172,7 @@ class PythonProgram(ComponentProgramBase):
         if runner.parts.landmarks.thrown:
             self.maps += MAPS_PER_MEMORY  # the engine's exception heap
         self.runner = runner
+        self.pending_imports = b""
         self._image = runner.parts.image
         self._loaded: _StartState | None = None
         self._preloaded: _StartState | None = None
