@@ -7,7 +7,8 @@ import copy
 import logging
 import os
 from collections import OrderedDict
-from typing import IO, TYPE_CHECKING, Any, Final
+from dataclasses import replace
+from typing import IO, TYPE_CHECKING, Any, Final, cast
 
 from wetware.errors import LocalError, WetwareError
 from wetware.wasm.engine import Module
@@ -30,6 +31,7 @@ if TYPE_CHECKING:
     from wetware.wasm.loading.cid import Cid
     from wetware.wasm.loading.compiler import Compiler
     from wetware.wasm.program import Program
+    from wetware.wasm.python.module_code import ModuleBytecodeCache
     from wetware.wasm.python.resumed import ProcessSnapshot
     from wetware.wasm.python.runner import Runner
 
@@ -120,12 +122,17 @@ class WorkerCodeCache:
         made = self._code_by_cid.get(key)
         if made is not None:
             self._code_by_cid.move_to_end(key)
-            return made
-        making = self._compilations.get(key)
-        if making is None:
-            making = self._compilations[key] = asyncio.ensure_future(self._compile_and_cache(program))
-            making.add_done_callback(lambda _: self._compilations.pop(key))
-        return await asyncio.shield(making)
+        else:
+            making = self._compilations.get(key)
+            if making is None:
+                making = self._compilations[key] = asyncio.ensure_future(self._compile_and_cache(program))
+                making.add_done_callback(lambda _: self._compilations.pop(key))
+            made = await asyncio.shield(making)
+        # Also for cached code: a reloaded program is a new object, whose compiler would run in the node.
+        modules: ModuleBytecodeCache | None = getattr(program, "modules", None)
+        if modules is not None and (modules.isolated is None or modules.isolated.files is not made.files):
+            modules.isolated = _code_for_module_compiler(made)
+        return made
 
     async def _compile_and_cache(self, program: Program) -> WorkerCode:
         made = await (
@@ -148,8 +155,6 @@ class WorkerCodeCache:
 
     async def _component_worker_code(self, program: Program) -> WorkerCode:
         from wetware.wasm.component.program import ComponentProgram
-        from wetware.wasm.python.bundle import MAIN_FILE_NAME
-        from wetware.wasm.python.module_code import COMPILER_MAIN_SOURCE
         from wetware.wasm.python.program import PythonProgram
         from wetware.wasm.python.runner import cid_of, sources
 
@@ -176,9 +181,6 @@ class WorkerCodeCache:
             made = WorkerCode(file, lambda _memory: python, image, modules)
             if runner.cid == self._standard_cid:  # a hash, which an interpreter from a user cannot match
                 made.standard_interpreter = interpreter
-            if program.modules is not None:
-                compiling = PythonRecipe(interpreter, [(MAIN_FILE_NAME.encode(), COMPILER_MAIN_SOURCE)])
-                program.modules.isolated = made.with_recipe(lambda _memory: compiling)
             return made
         if isinstance(program, ComponentProgram):
             file = await self._compiler.cached_native_code(program.cid, program.component, program.engine)
@@ -241,6 +243,17 @@ def _cache_key(program: Program) -> tuple[Cid, Cid | None]:
     """
     runner: Runner | None = getattr(program, "runner", None)
     return program.cid, None if runner is None else runner.cid
+
+
+def _code_for_module_compiler(code: WorkerCode) -> WorkerCode:
+    """Return the code of the process that compiles a Python program's modules."""
+    from wetware.wasm.python.bundle import MAIN_FILE_NAME
+    from wetware.wasm.python.module_code import COMPILER_MAIN_SOURCE
+
+    sources = [(MAIN_FILE_NAME.encode(), COMPILER_MAIN_SOURCE)]
+    return code.with_recipe(
+        lambda memory: replace(cast("PythonRecipe", code.recipe(memory)), sources=sources)
+    )
 
 
 def _code_for_snapshot(code: WorkerCode, state: ProcessSnapshot) -> WorkerCode:
