@@ -1,4 +1,4 @@
-"""Divides a process's memory limit between its memories and its tables.
+"""Divides a process's memory limit between its memories, its tables and its instances.
 
 The host counts memories as they grow (`memories.py`). Tables are bounded by wasmtime's store limiter, which
 applies one element cap to each of them. So the largest safe cap is derived from the module's declarations,
@@ -11,10 +11,11 @@ Invariants:
 3. Tables get their declared minimum, and may grow to at most a sixteenth of the limit. Memories get the rest.
 4. A table element counts as 8 bytes, the size of a function reference in the engine. No other reference is
    larger.
+5. Instances beyond `FREE_INSTANCE_BYTES` are taken from the tables' sixteenth first, so that a saved session
+   that has filled its memory still fits.
 
-Large native stacks share the memories' part of the limit (`stacks.py`). Globals and the heap of
-garbage-collected objects are not counted. An engine with garbage collection enabled must bound that heap
-itself.
+Large native stacks (`stacks.py`) and the host's objects (`host_memory.py`) share the memories' part of the
+limit. The heap of garbage-collected objects is not counted: an engine that enables it must bound it itself.
 """
 
 from __future__ import annotations
@@ -28,12 +29,16 @@ from wetware.errors import LimitError
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
+    from wetware.wasm.loading.module import ModuleInfo
     from wetware.wasm.loading.types import MemoryType, TableType
 
-__all__ = ["TABLE_ELEMENT_BYTES", "MemoryBudget", "MemoryLimitError", "memory_budget"]
+__all__ = ["TABLE_ELEMENT_BYTES", "MemoryBudget", "MemoryLimitError", "instance_bytes", "memory_budget"]
 
 TABLE_ELEMENT_BYTES = 8
+FREE_INSTANCE_BYTES = 1 << 20
+"""The part of a process's instances that is not counted. The instances of most programs are smaller."""
 _TABLE_BUDGET_DIVISOR = 16
+_TAG_SECTION = 13
 
 
 class MemoryLimitError(LimitError):
@@ -49,16 +54,39 @@ class MemoryBudget:
         table_elements: The cap on the elements of each table.
         memory_at_first: The initial size of all memories, in bytes.
         tables_at_most: The maximum size that all tables can reach, in bytes.
+        instances: The bytes that are set aside for instances.
     """
 
     memory_bytes: int
     table_elements: int
     memory_at_first: int
     tables_at_most: int
+    instances: int = 0
+
+    @property
+    def beyond_table_share(self) -> int:
+        """The bytes by which tables and instances exceed their usual sixteenth of the limit."""
+        size = self.tables_at_most + self.instances
+        return max(0, size - (size + self.memory_bytes) // _TABLE_BUDGET_DIVISOR)
 
 
-def memory_budget(memories: Sequence[MemoryType], tables: Sequence[TableType], limit: int) -> MemoryBudget:
+def instance_bytes(module: ModuleInfo) -> int:
+    """Return an upper bound on the engine's memory for one instance, apart from its memories and tables."""
+    tags = module.section(_TAG_SECTION)
+    exported = sum(each.kind == "function" for each in module.exports)
+    referenced = min(len(module.functions), module.elements + exported + module.globals)
+    values = (
+        module.globals + module.kept_elements + module.data_segments + (tags.end - tags.start if tags else 0)
+    )
+    return 1024 + 64 * len(module.imports) + 32 * referenced + 16 * values
+
+
+def memory_budget(
+    memories: Sequence[MemoryType], tables: Sequence[TableType], limit: int, instances: int = 0
+) -> MemoryBudget:
     """Compute the budget for a process with a memory limit of `limit` bytes.
+
+    `instances` is the sum of `instance_bytes` over its instances.
 
     Raises:
         MemoryLimitError: The declared minimum does not fit.
@@ -71,12 +99,13 @@ def memory_budget(memories: Sequence[MemoryType], tables: Sequence[TableType], l
     # minimum. The other tables could grow to that cap too, so that much must fit.
     low = max((t.minimum for t in tables), default=0)
     at_first = sum(memory.minimum_bytes for memory in memories)
-    if at_first + table_total(low) > limit:
-        raise _limit_error(at_first + table_total(low), limit)
+    instances = max(0, instances - FREE_INSTANCE_BYTES)
+    if (needed := at_first + table_total(low) + instances) > limit:
+        raise _limit_error(needed, limit)
     high = max((t.maximum_elements for t in tables), default=0)
-    for_tables = max(table_total(low), min(limit // _TABLE_BUDGET_DIVISOR, limit - at_first))
+    for_tables = max(table_total(low), min(limit // _TABLE_BUDGET_DIVISOR, limit - at_first) - instances)
     cap = _largest_cap_within_budget(table_total, low, high, for_tables)
-    return MemoryBudget(limit - table_total(cap), cap, at_first, table_total(cap))
+    return MemoryBudget(limit - table_total(cap) - instances, cap, at_first, table_total(cap), instances)
 
 
 def _largest_cap_within_budget(total: Callable[[int], int], low: int, high: int, allowed: int) -> int:

@@ -242,7 +242,7 @@ class Program:
         The result is a pair: the total, and the part of the total that is for linear memories.
         """
         budget = self.budget(memory)
-        return budget.memory_at_first + budget.tables_at_most, budget.memory_at_first
+        return budget.memory_at_first + budget.tables_at_most + budget.instances, budget.memory_at_first
 
     def module_code(self, _asker: Waker, _path: str) -> bytes | None:
         """Return the compiled code of one of the program's Python files (`wasm/python/module_code.py`)."""

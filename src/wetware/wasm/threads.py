@@ -10,7 +10,7 @@ Invariants:
    that the memory does not change while it reads a call's arguments. A thread that computes is asked to
    release the GIL (`request_yield`), and then calls the host.
 3. The process is one fiber to the scheduler, so kill, pause and the CPU limit apply to all of its threads.
-4. A thread is charged for its tables, its own memories, its native stack and its memory maps.
+4. A thread is charged for its instance, its tables, its own memories, its native stack and its memory maps.
 5. The main thread's store owns the memory, and is deleted last.
 6. While the process is idle between snippets, no thread runs.
 7. The guest is untrusted: an address that it passes is only an offset into its memory's region.
@@ -41,7 +41,7 @@ __all__ = ["MAX_THREADS", "Thread", "Threads"]
 MAX_THREADS: Final = 512
 """The maximum number of threads in a process, besides the main thread."""
 INSTANCE_BYTES: Final = 256 << 10
-"""The memory that a thread is charged for the engine's state of its instance, excluding tables."""
+"""The minimum that a thread is charged for the engine's state of its instance, excluding tables."""
 HEADROOM_BYTES: Final = 3 << 20
 """The memory that must be left to create a thread. `Thread.start` hangs if its thread runs out early."""
 MAX_MEMORY_MAP_FRACTION: Final = 0.75
@@ -148,7 +148,9 @@ class Threads:
         """
         fiber = self._fiber
         elements = min(table_elements, fiber.program.budget(fiber.limits.memory).table_elements)
-        size = INSTANCE_BYTES + fiber.program.counts[1] * elements * TABLE_ELEMENT_BYTES
+        # The estimate is an upper bound. Without some allowance, CPython itself could start fewer threads.
+        size = max(INSTANCE_BYTES, fiber.program.instance_bytes - INSTANCE_BYTES)
+        size += fiber.program.counts[1] * elements * TABLE_ELEMENT_BYTES
         if (
             self.count >= MAX_THREADS
             or not self.memory.size

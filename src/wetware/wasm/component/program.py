@@ -46,7 +46,7 @@ class ComponentProgramBase(Program):
 
     is_component = True
 
-    __slots__ = ("_linkage", "_linker")
+    __slots__ = ("_linkage", "_linker", "instance_bytes")
 
     def __init__(
         self,
@@ -58,8 +58,12 @@ class ComponentProgramBase(Program):
         tables: Sequence[TableType],
         linkage: ComponentLinkage,
         linker: ComponentLinker,
+        instance_bytes: int = 0,
     ) -> None:
-        super().__init__(engine, bytecode, cid, size, partial(memory_budget, memories, tables))
+        super().__init__(
+            engine, bytecode, cid, size, partial(memory_budget, memories, tables, instances=instance_bytes)
+        )
+        self.instance_bytes = instance_bytes
         self.counts = (-1, len(tables), len(memories))
         self.maps = memory_map_count(len(memories))
         self._linkage = linkage
@@ -111,7 +115,15 @@ class ComponentProgram(ComponentProgramBase):
     ) -> None:
         self.component = component
         super().__init__(
-            engine, bytecode, cid, size, info.memories, info.tables, linkage, linkage.linker(component)
+            engine,
+            bytecode,
+            cid,
+            size,
+            info.memories,
+            info.tables,
+            linkage,
+            linkage.linker(component),
+            info.instance_bytes,
         )
         self.can_talk = any(base_name(name) == _HOST_INTERFACE for name in info.imports)
         self.has_sockets = any(base_name(name) == _TCP_INTERFACE for name in info.imports)

@@ -75,7 +75,7 @@ MAX_NAME_BYTES = 100_000
 MAX_ITEM_BYTES = 4 * 1024 * 1024
 """The maximum total size of the sections whose entries are parsed individually."""
 
-
+_MAX_COUNTED_ELEMENT_BYTES = 256 * 1024
 _MAGIC = b"\0asm"
 _EXTERNAL_KINDS = ("function", "table", "memory", "global", "tag")
 _SECTION_NAMES = {
@@ -163,6 +163,9 @@ class ModuleInfo:
         globals: The number of globals, including imported ones.
         start: The index of the function that runs at instantiation, or None.
         code_bytes, data_bytes: The sizes of the code section and of the data section.
+        data_segments: The number of data segments.
+        elements, kept_elements: Upper bounds on the number of items in all element segments, and in those
+            that an instance may keep.
         sections: All sections in order, including custom ones.
     """
 
@@ -179,6 +182,9 @@ class ModuleInfo:
     start: int | None = None
     code_bytes: int = 0
     data_bytes: int = 0
+    data_segments: int = 0
+    elements: int = 0
+    kept_elements: int = 0
     sections: list[Section] = field(default_factory=list)
 
     @property
@@ -429,12 +435,29 @@ _SECTION_READERS = {
 }
 
 
+def _count_elements(cursor: Cursor, info: ModuleInfo) -> None:
+    """Count the items of ordinary active segments. From any other segment on, each byte counts as an item."""
+    left = cursor.read_unsigned()
+    while left and cursor.end - cursor.pos <= _MAX_COUNTED_ELEMENT_BYTES and not cursor.read_byte():
+        skip_expression(cursor)
+        info.elements += (count := cursor.read_unsigned())
+        if not (left := left - 1):  # most modules have one segment, whose items need not be read
+            return
+        for _ in range(count):
+            cursor.read_unsigned()
+    info.kept_elements = cursor.end - cursor.pos
+    info.elements += info.kept_elements
+
+
 def _check_code_section(data: Buffer, info: ModuleInfo) -> None:
     """Record the sizes of the skipped sections, and check that every function has a body."""
     if section := info.section(6):
         info.globals += Cursor(data, section.content, section.end, "the global section").read_unsigned()
+    if section := info.section(9):
+        _count_elements(Cursor(data, section.content, section.end, "the element section"), info)
     if section := info.section(11):
         info.data_bytes = section.end - section.content
+        info.data_segments = Cursor(data, section.content, section.end, "the data section").read_unsigned()
     bodies = 0
     if section := info.section(10):
         info.code_bytes = section.end - section.content

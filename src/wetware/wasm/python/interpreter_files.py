@@ -72,6 +72,7 @@ class InterpreterParts:
         landmarks: The addresses in that memory that the host accesses.
         source: The file of the complete component, with all core modules; None in a worker.
         modules: The CIDs of the core modules that the component imports, by import name.
+        instance_bytes: See `ComponentInfo`.
     """
 
     code: Cid
@@ -81,6 +82,7 @@ class InterpreterParts:
     landmarks: InterpreterAddresses
     source: OwnedFile | None = None
     modules: Mapping[str, Cid] = field(default_factory=dict)
+    instance_bytes: int = 0
 
 
 def write_atomically(path: Path, content: bytes | bytearray) -> None:
@@ -145,6 +147,7 @@ def _write_metadata(
         "memories": [[memory.minimum, memory.maximum] for memory in memories],
         "tables": [[table.minimum, table.maximum] for table in tables],
         "landmarks": landmarks,
+        "instance_bytes": read_component(source).instance_bytes,
     }
     write_atomically(path.with_suffix(".json"), json.dumps(note).encode())
     return units
@@ -199,8 +202,9 @@ def read_interpreter_files(path: Path) -> InterpreterParts | None:
         if image.size != memories[0].minimum_bytes:  # the image is corrupt
             return None
         landmarks = InterpreterAddresses(*note["landmarks"])
+        size = int(note.get("instance_bytes") or read_component(path.read_bytes()).instance_bytes)
         return InterpreterParts(
-            Cid.parse(note["code"]), memories, tables, image, landmarks, OwnedFile(path), modules
+            Cid.parse(note["code"]), memories, tables, image, landmarks, OwnedFile(path), modules, size
         )
     except (OSError, ValueError, KeyError, TypeError, AttributeError, LocalError):
         return None

@@ -88,4 +88,10 @@ def _parse_interpreter(
     memories = [MemoryType(size // WASM_PAGE_BYTES, None), *info.memories[1:]]
     modules = {name: Cid.of(module) for name, module in units.modules.items()}
     code = Cid.of(units.component)
-    return name, units, InterpreterParts(code, memories, info.tables, made, landmarks, component, modules)
+    return (
+        name,
+        units,
+        InterpreterParts(
+            code, memories, info.tables, made, landmarks, component, modules, info.instance_bytes
+        ),
+    )
