@@ -18,12 +18,14 @@ ATTEMPTS = """
 import fcntl, json, mmap, os, socket, sys
 from types import SimpleNamespace
 from wetware.base.linux import memfd_create
+from wetware.wasm.dirty_pages import OwnedFile
 from wetware.wasm.isolation.confinement import confine
 from wetware.wasm.isolation.messages import Directory
 from wetware.wasm.limits import Limits
 
 read_only, writable, port, granted = json.loads(sys.argv[1])
 opened = socket.socket()
+left_open, image = os.open(f"{read_only}/file", os.O_RDONLY), OwnedFile(f"{read_only}/file")
 directories = [Directory(path, "/x", path == writable) for path in (read_only, writable) if granted and path]
 
 attempts = {
@@ -32,6 +34,8 @@ attempts = {
     "write where it was not": lambda: open(f"{read_only}/new", "w"),
     "read beside": lambda: open(f"{read_only}/../beside").read(),
     "change a mode": lambda: os.fchmod(os.open(f"{writable or read_only}/file", os.O_RDONLY), 0o600),
+    "change a time": lambda: os.utime(f"{writable or read_only}/file"),
+    "copy an image's descriptor": lambda: os.fchmod(os.dup(image.descriptor), 0o600),
     "connect": lambda: opened.connect(("127.0.0.1", port)),
     "open a socket": socket.socket,
     "start a program": lambda: os.execv("/bin/true", ["true"]),
@@ -40,7 +44,14 @@ attempts = {
     "make code": lambda: mmap.mmap(-1, 4096, prot=mmap.PROT_READ | mmap.PROT_WRITE | mmap.PROT_EXEC),
     "make memory that nobody counts": lambda: memfd_create("x"),
     "have a signal sent": lambda: fcntl.fcntl(opened, 8, os.getppid()),
-    "take memory": lambda: mmap.mmap(-1, 1 << 20).close(),
+    "take memory": lambda: mmap.mmap(-1, 1 << 20, mmap.MAP_PRIVATE).close(),
+    "take shared memory": lambda: mmap.mmap(-1, 1 << 20, mmap.MAP_SHARED),
+    "grow a mapping": lambda: mmap.mmap(-1, 4096, mmap.MAP_PRIVATE).resize(1 << 20),
+    "set the setuid bit": lambda: os.fchmod(os.open(f"{writable}/file", os.O_RDONLY), 0o4700),
+    "read a file that was open": lambda: os.pread(left_open, 1, 0),
+    "change the mode of an image": lambda: os.fchmod(image.descriptor, 0o600),
+    "lock an image": lambda: fcntl.flock(image.descriptor, fcntl.LOCK_EX),
+    "hold many descriptors": lambda: [os.dup(1) for _ in range(900)],
 }
 confine(SimpleNamespace(limits=Limits(), directories=directories))
 done = []
@@ -76,6 +87,7 @@ def test_confined_process_can_access_only_its_grants(tmp_path, port):
         "read what was granted",
         "write where that was granted",
         "change a mode",
+        "change a time",
         "take memory",
     ]
 
@@ -94,7 +106,7 @@ def test_confined_process_can_open_no_file_if_no_directory_is_granted(tmp_path, 
 @pytest.mark.parametrize("machine", ["x86_64", "aarch64"])
 @pytest.mark.parametrize("files", [False, True])
 def test_seccomp_filter_jumps_stay_in_bounds(machine, files):
-    program = build_seccomp_filter(machine, 1, files=files)
+    program = build_seccomp_filter(machine, 1, files=files, writable=files, images=[7, 8])
     code = [program[at : at + 8] for at in range(0, len(program), 8)]
     for place, instruction in enumerate(code):
         # a return has no jump target
@@ -118,6 +130,52 @@ def test_cpu_rlimit_signal_is_reported_as_the_cpu_limit():
     child = subprocess.run([sys.executable, "-c", ENDLESS], check=False)
     assert child.returncode == -signal.SIGXCPU
     assert _crash_reason(child.returncode, Limits(cpu=0)) == Limit("cpu", None, 0)
+
+
+ALIASED = """
+import mmap, os
+from wetware.base.linux import memfd_create
+from wetware.wasm.unsafe.memory import make_code_read_only
+
+os.write(file := memfd_create("callbacks"), b"a" * mmap.PAGESIZE)
+code, alias = mmap.mmap(file, 0, prot=mmap.PROT_READ | mmap.PROT_EXEC), mmap.mmap(file, 0)
+make_code_read_only()
+alias[:1] = b"b"
+os.pwrite(file, b"c", 1)
+print(code[:2].decode(), alias[:2].decode())
+"""
+
+
+def test_code_cannot_be_changed_through_a_second_mapping_or_its_file():
+    assert subprocess.check_output([sys.executable, "-c", ALIASED], text=True) == "aa ba\n"
+
+
+REFUSED = """
+import asyncio, ctypes, struct, sys
+import wetware
+from wetware.wasm.isolation import system_calls as calls
+
+# This filter, which workers inherit, makes one system call fail.
+number = 446 if sys.argv[1] == "Landlock" else calls._SECCOMP_SYSCALL[calls.MACHINE == "aarch64"]
+code = calls._assemble([calls._LOAD_NUMBER, *calls._if_any([number], calls._REFUSE), calls._ALLOW])
+calls.build_seccomp_filter = lambda *_, **__: code
+ctypes.CDLL(None).prctl(38, 1, 0, 0, 0)
+calls.restrict_system_calls(files=False)
+
+async def main():
+    async with wetware.Node(runners=1) as node:
+        print(await (await node.spawn(b'(module (func (export "_start")))', isolation="process")).monitor())
+
+asyncio.run(main())
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not landlock_version(), reason="this kernel has no Landlock")
+@pytest.mark.parametrize("layer", ["Landlock", "seccomp"])
+def test_guest_does_not_run_if_the_kernel_refuses_a_layer(layer):
+    reason = subprocess.check_output([sys.executable, "-c", REFUSED, layer], text=True)
+    assert f"was not started, because its worker could not be confined: applying {layer} failed" in reason
 
 
 THREADED = """

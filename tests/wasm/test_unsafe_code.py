@@ -27,9 +27,9 @@ CTYPES_USERS = {
     **dict.fromkeys(
         ("base/linux.py", "cli/checks.py", "host/heap.py", "wasm/wasi2/kernel_stat.py"), PLAIN_CTYPES
     ),
-    **{f"wasm/isolation/{name}.py": PLAIN_CTYPES for name in ("confinement", "files", "fork_server")},
+    **{f"wasm/isolation/{name}.py": PLAIN_CTYPES for name in ("confinement", "fork_server")},
     # These two take the address of the host's own data, for the kernel and for a comparison.
-    "wasm/isolation/system_calls.py": PLAIN_CTYPES | {"addressof", "c_void_p"},
+    "wasm/isolation/system_calls.py": PLAIN_CTYPES | {"addressof"},
     "bench/thread_states.py": {"addressof", "c_char", "pythonapi"},
     "wasm/unsafe/capi.py": PLAIN_CTYPES | {"PyDLL", "CFUNCTYPE", "POINTER", "Array", "cast", "c_void_p"},
 }

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import os
 import threading
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, ClassVar, Final
 
 from wetware.wasm.unsafe.memory import PAGE_BYTES, Buffer
 
@@ -27,11 +27,15 @@ _SCAN_RESULT_BYTES: Final = 48 << 10  # 2,048 ranges
 class OwnedFile:
     """An open file, given by path or descriptor, which is closed when this object is garbage-collected."""
 
+    open_descriptors: ClassVar[set[int]] = set()  # a worker keeps these (`isolation/descriptors.py`)
+
     def __init__(self, file: str | os.PathLike[str] | int) -> None:
         self.descriptor = file if isinstance(file, int) else os.open(file, os.O_RDONLY | os.O_CLOEXEC)
+        self.open_descriptors.add(self.descriptor)
 
     def __del__(self, close: Callable[[int], None] = os.close) -> None:
         if hasattr(self, "descriptor"):
+            self.open_descriptors.discard(self.descriptor)
             close(self.descriptor)
 
 

@@ -13,6 +13,7 @@ Invariants:
 
 from __future__ import annotations
 
+import fcntl
 import os
 from collections import Counter
 from typing import TYPE_CHECKING, Final, NamedTuple
@@ -43,6 +44,7 @@ MIN_MAPPED_BYTES: Final = 64 * PAGE_BYTES
 MAX_GAP_BYTES: Final = 4 * PAGE_BYTES
 """Changed pages that are at most this far apart are merged into one run."""
 
+_F_ADD_SEALS, _ALL_SEALS = 1033, 0b1111
 _COMPARISON_BLOCK_BYTES: Final = 8 * PAGE_BYTES
 """The block size for the first, coarse comparison."""
 
@@ -248,11 +250,12 @@ def merge_nearby_page_ranges(parts: Iterable[MemoryRange]) -> Iterator[MemoryRan
 
 def _store_in_new_file(parts: Iterable[MemoryRange]) -> list[PageRun]:
     """Write page ranges to a new in-memory file, and return their locations as `PageRun` objects."""
-    file = OwnedFile(memfd_create("ww-memory"))
+    file = OwnedFile(memfd_create("ww-memory", sealable=True))
     runs, offset = [], 0
     for begin, size in write_ranges(file.descriptor, parts):
         runs.append(PageRun(begin, size, file, offset))
         offset += size
+    fcntl.fcntl(file.descriptor, _F_ADD_SEALS, _ALL_SEALS)  # a worker could reopen it for writing
     return runs
 
 

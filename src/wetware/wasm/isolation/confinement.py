@@ -8,30 +8,41 @@ Invariants:
 1. Every file and module that the worker still needs is opened and loaded first.
 2. The worker has a single thread when it restricts its files. Landlock applies to the calling thread and
    those that it creates later, so any other thread could still open everything that the node's user can.
-3. A layer that the system lacks is skipped, and `ww doctor` reports that. The guest still runs.
+3. A layer that the system lacks is skipped, and `ww doctor` reports that. Every other layer is applied, or
+   else the guest does not run.
+4. Afterwards, no ctypes callback is created or freed: either would write to a page of code.
 """
 
 from __future__ import annotations
 
 import contextlib
 import ctypes
+import gc
 import math
 import os
 import resource
-from pathlib import Path
+import struct
 from typing import TYPE_CHECKING, Final
 
-from wetware.errors import InternalError
+from wetware.errors import InternalError, LocalError
+from wetware.wasm.isolation.descriptors import revoke_descriptors
 from wetware.wasm.isolation.files import landlock_version, restrict_files
-from wetware.wasm.isolation.system_calls import has_seccomp_filter, restrict_system_calls
+from wetware.wasm.isolation.messages import MAX_CONNECTIONS
+from wetware.wasm.isolation.system_calls import (
+    MACHINE,
+    build_seccomp_filter,
+    has_seccomp,
+    restrict_system_calls,
+)
+from wetware.wasm.unsafe.memory import make_code_read_only
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator
 
     from wetware.wasm.isolation.messages import Task
     from wetware.wasm.limits import Limits
 
-__all__ = ["confine", "max_worker_bytes", "missing_isolation_layers"]
+__all__ = ["confine", "max_worker_bytes", "missing_isolation_layers", "prepare"]
 
 _PR_SET_NO_NEW_PRIVS: Final = 38
 _WORKER_OVERHEAD_BYTES: Final = 1024 * 1024 * 1024
@@ -40,6 +51,17 @@ _MAX_RLIMIT: Final = 1 << 60
 """Resource limits at or above this value are not set, because they could overflow the kernel's 64 bits."""
 _CPU_GRACE_SECONDS: Final = 2
 """How long a guest may exceed its CPU limit before the kernel kills it, in case the node fails to."""
+_SPARE_DESCRIPTORS: Final = 256
+"""For the engine, which can hold one descriptor for each component of a path that it resolves."""
+_HOST_DESCRIPTORS_PER_FILE: Final = 4
+_MAX_PENDING_SIGNALS: Final = 64
+
+_CAP_DAC_OVERRIDE, _CAP_DAC_READ_SEARCH, _CAP_FOWNER = 1 << 1, 1 << 2, 1 << 3
+_CAPABILITY_HEADER: Final = struct.pack("Ii", 0x2008_0522, 0)  # version 3, this thread
+_CAPABILITY_SETS: Final = struct.Struct("6I")  # effective, permitted, inheritable; the lower halves first
+
+_libc: Final = ctypes.CDLL(None, use_errno=True)
+_prctl, _capget, _capset = _libc.prctl, _libc.capget, _libc.capset
 
 
 def missing_isolation_layers() -> list[str]:
@@ -47,7 +69,7 @@ def missing_isolation_layers() -> list[str]:
     missing = []
     if not landlock_version():
         missing.append("Landlock")
-    if not (has_seccomp_filter() and Path("/proc/sys/kernel/seccomp").exists()):
+    if not has_seccomp():
         missing.append("seccomp")
     return missing
 
@@ -57,38 +79,94 @@ def max_worker_bytes(limits: Limits) -> int:
     return _WORKER_OVERHEAD_BYTES + 2 * limits.memory
 
 
+def prepare() -> None:
+    """Compute what all workers have in common, so that those forked afterwards start faster."""
+    if "seccomp" not in missing_isolation_layers():
+        for files, writable in ((False, False), (True, False), (True, True)):
+            build_seccomp_filter(MACHINE, 0, files=files, writable=writable)
+
+
 def confine(task: Task, make_threads: Callable[[], object] = lambda: None) -> None:
     """Drop every privilege that the task does not need, before the guest's first instruction.
 
-    `make_threads` starts the worker's own threads, which are confined too.
+    `make_threads` starts the worker's own threads, which are confined too. Raises `LocalError` if the kernel
+    refuses a step.
     """
-    _set_rlimits(task)
-    os.dup2(0, 2)  # keep a crashing engine's messages off the node's terminal
-    ctypes.CDLL(None).prctl(_PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)
     if (threads := len(os.listdir("/proc/self/task"))) > 1:  # noqa: PTH208 - a count is all that is wanted
         raise InternalError(f"cannot restrict file access: the worker has {threads} threads instead of one")
-    # The order matters: earlier threads would keep their file access, and later none can be created.
-    restrict_files(task.directories)
+    files, writable = bool(task.directories), any(each.writable for each in task.directories)
+    gc.freeze()  # existing garbage may contain callbacks (invariant 4)
+    with _step("write-protecting its code"):
+        make_code_read_only()
+    with _step("limiting its resources"):
+        images = revoke_descriptors()
+        _set_rlimits(task)
+        _check(_prctl(_PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0))
+    # The order matters: earlier threads would keep their privileges, and later none can be created.
+    if landlock_version():
+        with _step("applying Landlock"):
+            restrict_files(task.directories)
+    with _step("dropping its Linux capabilities"):
+        _drop_capabilities(files=files, writable=writable)
     make_threads()
-    restrict_system_calls(
-        files=bool(task.directories), writable=any(each.writable for each in task.directories)
-    )
+    if has_seccomp():
+        with _step("applying seccomp"):
+            restrict_system_calls(files=files, writable=writable, images=images)
+
+
+@contextlib.contextmanager
+def _step(action: str) -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        raise LocalError(
+            f"the program was not started, because its worker could not be confined: {action} failed "
+            f"({error}); check the restrictions of the container or service that runs the node"
+        ) from error
+
+
+def _check(result: int) -> None:
+    if result:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+
+
+def _drop_capabilities(*, files: bool, writable: bool) -> None:
+    """Keep only the Linux capabilities with which root uses granted directories of other users."""
+    sets = ctypes.create_string_buffer(_CAPABILITY_SETS.size)
+    _check(_capget(_CAPABILITY_HEADER, sets))
+    if not any(sets.raw):  # a service's own filter may forbid `capset`
+        return
+    held, kept = _CAPABILITY_SETS.unpack(sets.raw)[0], 0
+    if files:  # containers usually have only the second
+        kept = held & _CAP_DAC_READ_SEARCH or held & _CAP_DAC_OVERRIDE
+    if writable:
+        kept = (held & _CAP_DAC_OVERRIDE or kept) | held & _CAP_FOWNER
+    _check(_capset(_CAPABILITY_HEADER, _CAPABILITY_SETS.pack(kept, kept, 0, 0, 0, 0)))
 
 
 def _set_rlimits(task: Task) -> None:
     """Set kernel resource limits, as a backstop for the limits that the engine and the node enforce."""
     limits = task.limits
-    wanted = {resource.RLIMIT_CORE: 0}
+    wanted = {resource.RLIMIT_CORE: 0, resource.RLIMIT_SIGPENDING: _MAX_PENDING_SIGNALS}
+    # Each descriptor can hold kernel memory, such as a socket's buffer.
+    wanted[resource.RLIMIT_NOFILE] = (
+        len(os.listdir("/proc/self/fd"))  # noqa: PTH208 - a count is all that is wanted
+        + _HOST_DESCRIPTORS_PER_FILE * limits.descriptors
+        + MAX_CONNECTIONS
+        + _SPARE_DESCRIPTORS
+    )
     if limits.memory < _MAX_RLIMIT:
         wanted[resource.RLIMIT_DATA] = max_worker_bytes(limits)
     if limits.cpu is not None and limits.cpu < _MAX_RLIMIT:
         wanted[resource.RLIMIT_CPU] = math.ceil(limits.cpu) + _CPU_GRACE_SECONDS
     for what, most in wanted.items():
-        _, hard = resource.getrlimit(what)
+        soft, hard = resource.getrlimit(what)
+        if what == resource.RLIMIT_NOFILE:  # raising it could give descriptors that are too high for `select`
+            hard = soft
         least = most if hard == resource.RLIM_INFINITY else min(most, hard)
         # The soft limit sends SIGXCPU, from which the node learns the cause. The hard limit sends SIGKILL.
         last = least + 1 if what == resource.RLIMIT_CPU and least != hard else least
         with contextlib.suppress(ValueError, OSError):
             resource.setrlimit(what, (least, last))
-    with contextlib.suppress(OSError):  # make the OOM killer prefer guests to their node
-        Path("/proc/self/oom_score_adj").write_text("500", encoding="ascii")
+    with contextlib.suppress(OSError), open("/proc/self/oom_score_adj", "wb", buffering=0) as score:  # noqa: PTH123
+        score.write(b"500")  # make the OOM killer prefer guests to their node

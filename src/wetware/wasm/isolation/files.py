@@ -8,10 +8,12 @@ Invariants:
 
 from __future__ import annotations
 
-import ctypes
 import os
 import struct
+from functools import cache
 from typing import TYPE_CHECKING, Final
+
+from wetware.wasm.isolation.system_calls import syscall
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -38,42 +40,35 @@ _NETWORK_RIGHTS: Final = 0b11  # to bind TCP and to connect, from version 4 on
 _SCOPE_FLAGS: Final = 0b11  # abstract sockets and signals, from version 6 on
 
 
-def _syscall(number: int, *arguments: object) -> int:
-    return int(ctypes.CDLL(None, use_errno=True).syscall(ctypes.c_long(number), *arguments))
-
-
+@cache
 def landlock_version() -> int:
     """Return this kernel's Landlock ABI version, or 0 if it has none."""
-    return max(0, _syscall(_CREATE, None, ctypes.c_size_t(0), ctypes.c_uint32(_CREATE_RULESET_VERSION_FLAG)))
+    try:
+        return syscall(_CREATE, 0, 0, _CREATE_RULESET_VERSION_FLAG)
+    except OSError:
+        return 0
 
 
-def restrict_files(directories: Sequence[Directory]) -> bool:
+def restrict_files(directories: Sequence[Directory]) -> None:
     """Restrict this thread, and the threads that it starts later, to the given directories.
 
-    Return False if the kernel does not support this.
-
     The process must have set `no_new_privs` first, or else the kernel rejects the restriction. Raises
-    `OSError` for a missing directory.
+    `OSError` for a missing directory, or if the kernel refuses.
     """
     version = landlock_version()
-    if not version:
-        return False
     handled = (1 << _ACCESS_BITS_BY_VERSION.get(version, 16)) - 1
     rules = struct.pack("<QQQ", handled, _NETWORK_RIGHTS * (version >= 4), _SCOPE_FLAGS * (version >= 6))
     size = 8 if version < 4 else 16 if version < 6 else 24
-    ruleset = _syscall(_CREATE, rules, ctypes.c_size_t(size), ctypes.c_uint32(0))
-    if ruleset < 0:
-        return False
+    ruleset = syscall(_CREATE, rules, size, 0)
     try:
         for directory in directories:
             place = os.open(directory.host, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
             try:
                 allowed = (_READ_RIGHTS | _WRITE_RIGHTS if directory.writable else _READ_RIGHTS) & handled
                 rule = struct.pack("<Qi", allowed, place)
-                if _syscall(_ADD, ruleset, ctypes.c_int(_RULE_PATH_BENEATH), rule, ctypes.c_uint32(0)):
-                    return False
+                syscall(_ADD, ruleset, _RULE_PATH_BENEATH, rule, 0)
             finally:
                 os.close(place)
-        return not _syscall(_RESTRICT, ruleset, ctypes.c_uint32(0))
+        syscall(_RESTRICT, ruleset, 0)
     finally:
         os.close(ruleset)

@@ -20,6 +20,7 @@ import re
 import signal
 import socket
 import time
+import weakref
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Literal
 
@@ -208,6 +209,7 @@ class IsolatedGuest:
         self._cpu_before = 0
         self._resident_before = 0
         self._timers: dict[str, asyncio.TimerHandle] = {}
+        self._spare_snapshot_files: list[OwnedFile] = []
         self._snapshot_request: tuple[OwnedFile, Callable[[WorkerSnapshot | Exception], object]] | None = None
 
     def connect(self, channel: Channel, *, listening: bool, late: bool = False) -> None:
@@ -239,6 +241,8 @@ class IsolatedGuest:
         """
         if self.worker is not None:
             used, threads = self.worker.measure()
+            for file in self._spare_snapshot_files:  # empty, unless the worker has kept and filled them
+                used += os.fstat(file.descriptor).st_blocks * 512
             self.size = max(self.size, used - self._resident_before - MEMORY_SLACK_BYTES)
             if used > max_worker_bytes(self.limits):  # `RLIMIT_DATA` misses stacks and read-only pages
                 self.end(Limit("memory", used, self.limits.memory))
@@ -393,24 +397,32 @@ class IsolatedGuest:
         if self._server is None or self._server.is_closed():
             callback(LocalError("this session has not started yet, or has ended"))
             return
-        file = create_snapshot_file(self.limits)
+        if self._snapshot_request is not None:  # the worker still has the file of an earlier request
+            self._snapshot_request = self._snapshot_request[0], callback
+            return
+        spare = self._spare_snapshot_files
+        file = spare.pop() if spare else create_snapshot_file(self.limits)
         self._snapshot_request = file, callback
         self._server.request_snapshot(os.fdopen(os.dup(file.descriptor), "wb"))
 
     def on_snapshot_written(self, content: bytes) -> None:
-        from wetware.wasm.isolation.worker_snapshot import WorkerSnapshot
+        from wetware.wasm.isolation.worker_snapshot import WorkerSnapshot, recycle_snapshot_file
 
         if self._snapshot_request is None:
             raise MessageError("the worker sent a snapshot that was not requested")
         (file, callback), self._snapshot_request = self._snapshot_request, None
         program: Any = self.program
         try:
-            callback(WorkerSnapshot(program, file, content))
+            snapshot = WorkerSnapshot(program, file, content)
         except LocalError as error:
+            recycle_snapshot_file(file, self._spare_snapshot_files)
             callback(error)
         except MessageError as error:
             callback(LocalError(f"the session cannot be saved: {error}"))
             raise
+        else:
+            weakref.finalize(snapshot, recycle_snapshot_file, file, self._spare_snapshot_files)
+            callback(snapshot)
 
     def on_memory_size(self, count: int) -> None:
         """Record the guest's new memory size, and end the guest if that exceeds a limit."""
@@ -482,7 +494,8 @@ class IsolatedGuest:
         if self.worker is not None:
             self.worker.close()
             self.worker = None
-        self.network = None
+        self.network = self._snapshot_request = None
+        self._spare_snapshot_files = []
         for carrier in self._relays:
             carrier.close()
         for carried in (self._channel, self._requests):

@@ -5,19 +5,26 @@ Invariants:
 1. Unlisted calls fail with EPERM, which the engine handles like any other error.
 2. No more memory can become executable, so an attacker in a worker is limited to the loaded code.
 3. No process can be created. Only guests with directories can create threads, which wasmtime uses for files.
-4. Only such guests can open and modify files, and Landlock decides which (`files.py`).
-5. No permitted call allocates memory that the kernel's resource limits do not count.
+4. Only such guests can open files, and Landlock decides which (`files.py`). Changing metadata, which Landlock
+   does not cover, needs a writable directory.
+5. New mappings are private, so the node's measurement includes their pages (`Worker.measure`).
 """
 
 from __future__ import annotations
 
 import ctypes
+import errno
 import os
 import platform
+import stat
 import struct
-from typing import Final
+from functools import cache
+from typing import TYPE_CHECKING, Final
 
-__all__ = ["build_seccomp_filter", "has_seccomp_filter", "restrict_system_calls"]
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+__all__ = ["MACHINE", "build_seccomp_filter", "has_seccomp", "restrict_system_calls", "syscall"]
 
 # The numbers on x86_64 and aarch64, or None if the call does not exist. The most frequent come first.
 _BASE_SYSCALLS: Final = {
@@ -33,7 +40,6 @@ _BASE_SYSCALLS: Final = {
     "munmap": (11, 215),
     "madvise": (28, 233),
     "mincore": (27, 232),  # for measuring native stacks
-    "mremap": (25, 216),
     "brk": (12, 214),
     "clock_nanosleep": (230, 115),
     "nanosleep": (35, 101),
@@ -65,30 +71,16 @@ _BASE_SYSCALLS: Final = {
     "set_robust_list": (273, 99),
     "rseq": (334, 293),
     "membarrier": (324, 283),
-    "epoll_create1": (291, 20),
-    "epoll_ctl": (233, 21),
-    "epoll_wait": (232, None),
-    "epoll_pwait": (281, 22),
-    "eventfd2": (290, 19),
 }
 _FILE_SYSCALLS: Final = {
-    "ftruncate": (77, 46),
     "openat": (257, 56),
     "openat2": (437, 437),
     "newfstatat": (262, 79),
     "statx": (332, 291),
     "readlinkat": (267, 78),
-    "mkdirat": (258, 34),
-    "unlinkat": (263, 35),
-    "renameat": (264, 38),
-    "renameat2": (316, 276),
-    "symlinkat": (266, 36),
-    "linkat": (265, 37),
-    "utimensat": (280, 88),
     "getdents64": (217, 61),
     "fsync": (74, 82),
     "fdatasync": (75, 83),
-    "fallocate": (285, 47),
     "fadvise64": (221, 223),
     "preadv": (295, 69),
     "pwritev": (296, 70),
@@ -97,6 +89,23 @@ _FILE_SYSCALLS: Final = {
     "flock": (73, 32),
     "faccessat": (269, 48),
     "faccessat2": (439, 439),
+    # For wasmtime's file threads.
+    "epoll_create1": (291, 20),
+    "epoll_ctl": (233, 21),
+    "epoll_wait": (232, None),
+    "epoll_pwait": (281, 22),
+    "eventfd2": (290, 19),
+}
+_WRITING_SYSCALLS: Final = {
+    "ftruncate": (77, 46),
+    "mkdirat": (258, 34),
+    "unlinkat": (263, 35),
+    "renameat": (264, 38),
+    "renameat2": (316, 276),
+    "symlinkat": (266, 36),
+    "linkat": (265, 37),
+    "utimensat": (280, 88),
+    "fallocate": (285, 47),
 }
 _FCHMOD_SYSCALL: Final = (91, 52)
 """Allowed only with a writable directory, because Landlock does not restrict changes of modes.
@@ -105,98 +114,147 @@ For the same reason `fchmodat` is never allowed: it would reach every file.
 """
 _MMAP_SYSCALL: Final = (9, 222)
 _MPROTECT_SYSCALL: Final = (10, 226)
+_MREMAP_SYSCALL: Final = (25, 216)
+_PRCTL_SYSCALL: Final = (157, 167)
 _CLONE_SYSCALL: Final = (56, 220)
 _CLONE3_SYSCALL: Final = (435, 435)
 _TGKILL_SYSCALL: Final = (234, 131)
 _FCNTL_SYSCALL: Final = (72, 25)
+_SYSCALLS_REFUSED_FOR_IMAGES: Final = (
+    _FCHMOD_SYSCALL,
+    _FCNTL_SYSCALL,
+    _FILE_SYSCALLS["flock"],
+    _BASE_SYSCALLS["dup"],
+    _BASE_SYSCALLS["close"],  # or another file would get the number, and these restrictions with it
+)
 
+MACHINE: Final = platform.machine()  # this also fills its cache: a confined worker may not call `uname`
 _ARCHITECTURES: Final = {"x86_64": (0, 0xC000003E), "aarch64": (1, 0xC00000B7)}
 
 # BPF instructions and seccomp return values.
 _LOAD, _EQUAL, _GREATER, _ANY_BIT, _RETURN = 0x20, 0x15, 0x25, 0x45, 0x06
-_ALLOW, _KILL, _ERROR = 0x7FFF0000, 0x80000000, 0x00050000
-_EPERM, _ENOSYS = 1, 38
-_NUMBER, _MACHINE = 0, 4
-_ARGUMENT_OFFSETS: Final = (16, 24, 32)  # their lower halves
+_AND, _COPY_TO_X, _WITH_X = 0x54, 0x07, 0x08
+_KILL, _ERROR = 0x80000000, 0x00050000
+_ALLOW, _REFUSE = (_RETURN, 0, 0, 0x7FFF0000), (_RETURN, 0, 0, _ERROR | errno.EPERM)
+_LOAD_NUMBER, _LOAD_MACHINE = (_LOAD, 0, 0, 0), (_LOAD, 0, 0, 4)
+_INSTRUCTION: Final = struct.Struct("<HBBI")
+_Instruction = tuple[int, int, int, int]
+"""An operation, the instructions to skip if it is true and if it is false, and its operand."""
 
 _PROT_EXEC: Final = 4
-_CLONE_THREAD: Final = 0x10000
+_PRIVATE_MAP_FLAGS: Final = 0x2 | 0x10 | 0x20 | 0x100 | 0x4000 | 0x8000 | 0x20000
+"""PRIVATE, FIXED, ANONYMOUS, GROWSDOWN, NORESERVE, POPULATE and STACK."""
+_CLONE_THREAD_AND_FILES: Final = 0x10400
+"""A thread with a descriptor table of its own would multiply the limit on descriptors."""
 _F_SETFL: Final = 4
 _F_OFD_GETLK, _F_OFD_SETLK = 36, 37
 _F_DUPFD_CLOEXEC: Final = 1030
+_PR_SET_SECCOMP, _SECCOMP_MODE_FILTER = 22, 2
 _SECCOMP_SYSCALL: Final = (317, 277)
 _SECCOMP_SET_MODE_FILTER: Final = 1
 _SECCOMP_FILTER_FLAG_TSYNC: Final = 1
 
+_syscall: Final = ctypes.CDLL(None, use_errno=True).syscall
 
-def build_seccomp_filter(machine: str, pid: int, *, files: bool, writable: bool = False) -> bytes:
+
+def syscall(*arguments: int | bytes) -> int:
+    """Make a system call by its number. Raises `OSError`."""
+    result: int = _syscall(*[ctypes.c_long(each) if isinstance(each, int) else each for each in arguments])
+    if result < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    return result
+
+
+def _argument(index: int, *, upper: bool = False) -> _Instruction:
+    """Return the instruction that loads one half of an argument."""
+    return _LOAD, 0, 0, 16 + 8 * index + 4 * upper
+
+
+def _refuse_bits(index: int, bits: int) -> list[_Instruction]:
+    return [_argument(index), (_ANY_BIT, 0, 1, bits & 0xFFFF_FFFF), _REFUSE]
+
+
+def _if_any(values: Sequence[int], *then: _Instruction) -> list[_Instruction]:
+    """Return instructions that skip `then` unless the loaded word is one of `values`."""
+    *first, last = values
+    tests = [(_EQUAL, len(first) - place, 0, value) for place, value in enumerate(first)]
+    return [*tests, (_EQUAL, 0, len(then), last), *then]
+
+
+def _assemble(code: Sequence[_Instruction]) -> bytes:
+    return b"".join([_INSTRUCTION.pack(*instruction) for instruction in code])
+
+
+@cache
+def _common_rules(column: int, files: bool, writable: bool) -> bytes:
+    """Return the end of the filter, which does not depend on the process."""
+    # The calls whose arguments are checked: their numbers, and the instructions that decide them.
+    checked: dict[tuple[int, int], list[_Instruction]] = {
+        # Its flags cannot be inspected; libc falls back to `clone`.
+        _CLONE3_SYSCALL: [(_RETURN, 0, 0, _ERROR | errno.ENOSYS)],
+        _MMAP_SYSCALL: [*_refuse_bits(2, _PROT_EXEC), *_refuse_bits(3, ~_PRIVATE_MAP_FLAGS), _ALLOW],
+        _MPROTECT_SYSCALL: [*_refuse_bits(2, _PROT_EXEC), _ALLOW],
+        # Growing a mapping of code would make the guest's data, which follows in the file, executable.
+        # `realloc` falls back to copying.
+        _MREMAP_SYSCALL: [
+            *(_argument(1, upper=True), (_COPY_TO_X, 0, 0, 0), _argument(2, upper=True)),
+            *((_GREATER | _WITH_X, 0, 1, 0), _REFUSE),
+            *(_argument(1), (_COPY_TO_X, 0, 0, 0), _argument(2)),
+            *((_GREATER | _WITH_X, 0, 1, 0), _REFUSE, _ALLOW),
+        ],
+        _FCNTL_SYSCALL: [  # except the commands that cause signals to be sent
+            _argument(1),
+            *_if_any([_F_DUPFD_CLOEXEC, *[_F_OFD_GETLK, _F_OFD_SETLK] * files], _ALLOW),
+            *((_GREATER, 0, 1, _F_SETFL), _REFUSE, _ALLOW),
+        ],
+    }
+    allowed = list(_BASE_SYSCALLS.values())
+    if files:
+        allowed += _FILE_SYSCALLS.values()
+        flags = _CLONE_THREAD_AND_FILES
+        checked[_CLONE_SYSCALL] = [_argument(0), (_AND, 0, 0, flags), *_if_any([flags], _ALLOW), _REFUSE]
+    if writable:
+        allowed += _WRITING_SYSCALLS.values()
+        checked[_FCHMOD_SYSCALL] = [*_refuse_bits(1, stat.S_ISUID), _ALLOW]
+    code = [each for numbers, decision in checked.items() for each in _if_any([numbers[column]], *decision)]
+    known = [number for numbers in allowed if (number := numbers[column]) is not None]
+    return _assemble([*code, *_if_any(known, _ALLOW), _REFUSE])
+
+
+def build_seccomp_filter(
+    machine: str, pid: int, *, files: bool, writable: bool = False, images: Sequence[int] = ()
+) -> bytes:
     """Return the filter for an architecture and process. Raises `KeyError` for an unknown architecture."""
     column, audit = _ARCHITECTURES[machine]
-    allowed = [numbers[column] for numbers in (_BASE_SYSCALLS | (_FILE_SYSCALLS if files else {})).values()]
-    if writable:
-        allowed.append(_FCHMOD_SYSCALL[column])
-    allow, refuse = (_RETURN, 0, 0, _ALLOW), (_RETURN, 0, 0, _ERROR | _EPERM)
-    # The calls whose arguments are checked: their numbers, and the instructions that decide them.
-    closer = [
-        (
-            (_MMAP_SYSCALL, _MPROTECT_SYSCALL),
-            [(_LOAD, 0, 0, _ARGUMENT_OFFSETS[2]), (_ANY_BIT, 0, 1, _PROT_EXEC), refuse, allow],
-        ),
-        ((_TGKILL_SYSCALL,), [(_LOAD, 0, 0, _ARGUMENT_OFFSETS[0]), (_EQUAL, 0, 1, pid), allow, refuse]),
-        (  # except the commands that cause signals to be sent
-            (_FCNTL_SYSCALL,),
-            [
-                (_LOAD, 0, 0, _ARGUMENT_OFFSETS[1]),
-                (_EQUAL, 3, 0, _F_OFD_GETLK),
-                (_EQUAL, 2, 0, _F_OFD_SETLK),
-                (_EQUAL, 1, 0, _F_DUPFD_CLOEXEC),
-                (_GREATER, 1, 0, _F_SETFL),
-                allow,
-                refuse,
-            ],
-        ),
-    ]
-    if files:
-        threads = [(_LOAD, 0, 0, _ARGUMENT_OFFSETS[0]), (_ANY_BIT, 0, 1, _CLONE_THREAD), allow, refuse]
-        closer.append(((_CLONE_SYSCALL,), threads))
-    code: list[tuple[int, int, int, int]] = [
-        (_LOAD, 0, 0, _MACHINE),
-        (_EQUAL, 1, 0, audit),
-        (_RETURN, 0, 0, _KILL),
-        (_LOAD, 0, 0, _NUMBER),
-        (_EQUAL, 0, 1, _CLONE3_SYSCALL[column]),  # its flags cannot be inspected; libc falls back to `clone`
-        (_RETURN, 0, 0, _ERROR | _ENOSYS),
-    ]
-    for calls, answer in closer:
-        for numbers in calls:
-            code += [(_EQUAL, 0, len(answer), numbers[column]), *answer]
-    known = [number for number in allowed if number is not None]
-    code += [(_EQUAL, len(known) - place, 0, number) for place, number in enumerate(known)]
-    return b"".join(struct.pack("<HBBI", *instruction) for instruction in (*code, refuse, allow))
+    code = [_LOAD_MACHINE, (_EQUAL, 1, 0, audit), (_RETURN, 0, 0, _KILL), _LOAD_NUMBER]
+    code += _if_any([_TGKILL_SYSCALL[column]], _argument(0), *_if_any([pid], _ALLOW), _REFUSE)
+    if files and images:
+        calls = [number for each in _SYSCALLS_REFUSED_FOR_IMAGES if (number := each[column]) is not None]
+        code += _if_any(calls, _argument(0), *_if_any(images, _REFUSE), _LOAD_NUMBER)
+    return _assemble(code) + _common_rules(column, files, writable)
 
 
-def has_seccomp_filter() -> bool:
-    """Return whether there is a filter for this architecture."""
-    return platform.machine() in _ARCHITECTURES
-
-
-def restrict_system_calls(*, files: bool, writable: bool = False) -> bool:
-    """Restrict all threads of this process to the listed calls. Return False if unsupported.
-
-    `files` permits opening and modifying files, and `writable` permits changing file modes. The process must
-    have set `no_new_privs` first.
-    """
-    try:
-        program = build_seccomp_filter(platform.machine(), os.getpid(), files=files, writable=writable)
-    except KeyError:
+@cache
+def has_seccomp() -> bool:
+    """Return whether the kernel supports filters, and there is one for this architecture."""
+    if MACHINE not in _ARCHITECTURES:
         return False
+    try:  # no filter is given, so a kernel that supports them reports EFAULT
+        syscall(_PRCTL_SYSCALL[_ARCHITECTURES[MACHINE][0]], _PR_SET_SECCOMP, _SECCOMP_MODE_FILTER, 0, 0, 0)
+    except OSError as error:
+        return error.errno not in {errno.EINVAL, errno.ENOSYS}
+    return True
+
+
+def restrict_system_calls(*, files: bool, writable: bool = False, images: Sequence[int] = ()) -> None:
+    """Restrict all threads of this process to the listed calls. Raises `OSError` if the kernel refuses.
+
+    `files` permits opening files, and `writable` permits changing them. `images` are the descriptors of files
+    that other processes use too. The process must have set `no_new_privs` first.
+    """
+    program = build_seccomp_filter(MACHINE, os.getpid(), files=files, writable=writable, images=images)
     code = ctypes.create_string_buffer(program, len(program))
-    header = struct.pack("@HP", len(program) // 8, ctypes.addressof(code))
-    filter_ = ctypes.create_string_buffer(header, len(header))
-    number = _SECCOMP_SYSCALL[_ARCHITECTURES[platform.machine()][0]]
-    return not ctypes.CDLL(None).syscall(
-        number,
-        _SECCOMP_SET_MODE_FILTER,
-        _SECCOMP_FILTER_FLAG_TSYNC,
-        ctypes.c_void_p(ctypes.addressof(filter_)),
-    )
+    header = struct.pack("@HP", len(program) // _INSTRUCTION.size, ctypes.addressof(code))
+    number = _SECCOMP_SYSCALL[_ARCHITECTURES[MACHINE][0]]
+    if thread := syscall(number, _SECCOMP_SET_MODE_FILTER, _SECCOMP_FILTER_FLAG_TSYNC, header):
+        raise OSError(errno.ESRCH, f"the thread {thread} has another filter")

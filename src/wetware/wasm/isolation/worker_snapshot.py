@@ -8,10 +8,14 @@ Invariants:
 1. The file's size is fixed and sealed. A compromised worker can write to it, but cannot truncate it while the
    node reads it.
 2. The node makes a copy, and validates the description as untrusted input.
+3. The file is then emptied, and used for the guest's next snapshot. A worker could keep every file that it is
+   given, so a new one each time would let it hold any amount of memory.
 """
 
 from __future__ import annotations
 
+import contextlib
+import mmap
 import os
 from typing import TYPE_CHECKING, Any, Final
 
@@ -36,7 +40,7 @@ if TYPE_CHECKING:
     from wetware.wasm.limits import Limits
     from wetware.wasm.python.program import PythonProgram
 
-__all__ = ["SnapshotWriter", "WorkerSnapshot", "create_snapshot_file"]
+__all__ = ["SnapshotWriter", "WorkerSnapshot", "create_snapshot_file", "recycle_snapshot_file"]
 
 _MAX_DESCRIPTION_AND_FILES_BYTES: Final = layout.MAX_DESCRIPTION_BYTES + layout.MAX_CONTENT_BYTES
 """The maximum size of a snapshot, excluding its memory pages."""
@@ -94,6 +98,13 @@ def create_snapshot_file(limits: Limits) -> OwnedFile:
     os.ftruncate(file, min(limits.memory, layout.MAX_MEMORY_BYTES) + _MAX_DESCRIPTION_AND_FILES_BYTES)
     seal_size(file)
     return held
+
+
+def recycle_snapshot_file(file: OwnedFile, spare: list[OwnedFile]) -> None:
+    """Free a snapshot file's pages, and add it to its guest's spare files. Thread-safe."""
+    with contextlib.suppress(OSError), mmap.mmap(file.descriptor, 0) as content:
+        content.madvise(mmap.MADV_REMOVE)
+    spare.append(file)
 
 
 class WorkerSnapshot:

@@ -41,6 +41,7 @@ __all__ = [
     "OutOfAddressSpaceError",
     "Region",
     "loan_at",
+    "make_code_read_only",
     "native_reader",
     "native_writer",
     "read_native",
@@ -220,6 +221,33 @@ class Region:
             if not count:
                 raise OSError(errno.EIO, "a file of the memory image is truncated")
             offset, file_offset = offset + count, file_offset + count
+
+
+def make_code_read_only() -> None:
+    """Leave this process, which must have one thread, no way to write to its code. Raises `OSError`.
+
+    libffi keeps callbacks in pages that are writable and executable. If the system forbids those, it maps one
+    file twice instead; both mappings are replaced by private copies.
+    """
+    with open("/proc/self/maps", "rb", buffering=0) as file:  # noqa: PTH123 - pathlib is slow after a fork
+        maps = file.read()
+    for mode in (b" rwxp ", b" rwxs ", b" r-xs ", b" rw-s "):
+        at = 0
+        while (at := maps.find(mode, at + 1)) > 0:
+            fields = maps[maps.rfind(b"\n", 0, at) + 1 : maps.index(b"\n", at)].split()
+            if fields[1] != mode.strip():  # found in a file's name
+                continue
+            begin, end = (int(each, 16) for each in fields[0].split(b"-"))
+            if b"s" in mode:
+                # SAFETY: The kernel lists the range as readable, and it gets the same content again.
+                content = bytes(_ADDRESS_SPACE[begin:end])
+                if _mmap(begin, end - begin, _READ_WRITE, _ANONYMOUS | _MAP_FIXED, -1, 0) != begin:
+                    raise _out_of_space()
+                _ADDRESS_SPACE[begin:end] = content
+            is_code = b"x" in mode and fields[-1] != b"[stack]"
+            # SAFETY: No region contains executable pages.
+            if _mprotect(begin, end - begin, mmap.PROT_READ | mmap.PROT_EXEC if is_code else _READ_WRITE):
+                raise _out_of_space()
 
 
 def write_to_file(file: int, ranges: Sequence[tuple[Region, int, int]]) -> None:
