@@ -1,6 +1,7 @@
 """Workers inherit the standard interpreter from the fork server, and nothing from each other."""
 
 import contextlib
+import ctypes
 import os
 import signal
 from pathlib import Path
@@ -9,10 +10,13 @@ import pytest
 from node_guests import SLEEPING, until
 
 from wetware import Node
+from wetware.base.linux import pidfd_open
 from wetware.wasm.isolation.workers import SPARE_WORKERS
 from wetware.wasm.loading.cid import Cid
 
 pytestmark = pytest.mark.slow
+
+PIDFD_GETFD = 438  # on every architecture
 
 
 @pytest.fixture
@@ -32,6 +36,23 @@ def interpreter_files(pid):
         with contextlib.suppress(FileNotFoundError):  # closed meanwhile
             paths.add(str(link.readlink()))
     return {path for path in paths if path.endswith(".cwasm") or "/runners/" in path}
+
+
+def shared_files(pid, other):
+    """Return the regular files for which two processes have one offset."""
+    shared = []
+    for link in Path(f"/proc/{other}/fd").iterdir():
+        if int(link.name) > 2 and link.is_file():
+            process = pidfd_open(other)
+            file = ctypes.CDLL(None).syscall(PIDFD_GETFD, process, int(link.name), 0)
+            os.close(process)
+            if file < 0:
+                pytest.skip("this system does not allow copying a child's descriptor")
+            os.lseek(file, 123, os.SEEK_SET)
+            os.close(file)
+            if Path(f"/proc/{pid}/fdinfo/{link.name}").read_text().split()[1] == "123":
+                shared.append(link.readlink())
+    return shared
 
 
 async def use_up_early_workers(node):
@@ -56,6 +77,15 @@ async def test_worker_of_another_program_keeps_nothing_of_the_interpreter(node):
     process = await node.spawn(SLEEPING, isolation="process")
     await until(lambda: process.fiber.size)  # reported when the guest first waits
     assert not preloaded & interpreter_files(process.fiber.worker.pid)
+
+
+async def test_worker_shares_no_open_file_with_the_fork_server(node):
+    await use_up_early_workers(node)
+    async with node.interpreter(isolation="process") as python:
+        assert (await python.run("1+1")).value == 2
+        worker, server = python._process.fiber.worker.pid, server_pid(node)
+        assert interpreter_files(worker) == interpreter_files(server)
+        assert not shared_files(worker, server)
 
 
 async def test_interpreter_is_not_preloaded_unless_it_is_the_standard_one(node):

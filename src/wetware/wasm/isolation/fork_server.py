@@ -39,6 +39,7 @@ if TYPE_CHECKING:
 __all__ = ["main"]
 
 _PR_SET_PDEATHSIG: Final = 1
+_prctl: Final = ctypes.CDLL(None).prctl
 
 
 def main() -> None:
@@ -54,6 +55,7 @@ def main() -> None:
     os.set_blocking(writes, False)
     signal.set_wakeup_fd(writes, warn_on_full_buffer=False)
     signal.signal(signal.SIGCHLD, lambda *_: None)
+    _warm_up()
     _freeze_heap()
     numbers: dict[int, int] = {}
     count, complete = 0, False
@@ -105,6 +107,17 @@ def main() -> None:
     os._exit(0)  # skip interpreter shutdown, which is slow and has nothing to close
 
 
+def _warm_up() -> None:
+    """Do once what each worker would otherwise do on first use."""
+    from wetware.process.reasons import Exited
+    from wetware.wasm.isolation import confinement
+    from wetware.wasm.memory_budget import memory_budget
+
+    confinement.prepare()
+    Exited(0).to_dict()  # a record's constructor is compiled by its first call
+    memory_budget([], [], 0)
+
+
 def _preload(engines: Engines, files: list[int]) -> None:
     """Load the interpreter that came with a `PRELOAD` request, and close the request's descriptors."""
     with os.fdopen(files.pop(0), "rb") as file:
@@ -143,7 +156,7 @@ def _become_worker(engines: Engines, own: socket.socket, server: int) -> None:
     try:
         signal.set_wakeup_fd(-1)
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
-        ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0)
+        _prctl(_PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0)
         # If the server died before the line above, no signal will come, and this worker would never exit.
         if os.getppid() == server:
             worker.run(engines, own, *worker.receive_task(own))

@@ -31,8 +31,8 @@ if TYPE_CHECKING:
     from wetware.wasm.memory_budget import MemoryBudget
     from wetware.wasm.program import CoreModuleProperties, Program
     from wetware.wasm.python.interpreter_addresses import InterpreterAddresses
+    from wetware.wasm.python.loaded_interpreter import Runner
     from wetware.wasm.python.program import PythonProgram
-    from wetware.wasm.python.runner import Runner
     from wetware.wasm.wasi2.file_tree import SavedFile
 
 __all__ = [
@@ -64,8 +64,11 @@ class Engines:
 
     def preload(self, recipe: InterpreterRecipe, *files: str) -> None:
         """Load and link an interpreter for later workers, in place of the previous one. None of it runs."""
+        from wetware.wasm.python.program import prepare_calls
+
         self.unload()
         self._preloaded = recipe, recipe.load(self, *files)
+        prepare_calls()
 
     def unload(self) -> None:
         """Unmap the preloaded interpreter, if there is one, and close its files."""
@@ -79,7 +82,12 @@ class Engines:
             # Two builds from the same sources have one CID, but a snapshot fits only its own image.
             and os.path.samestat(os.stat(image), os.fstat(self._preloaded[1].parts.image.fileno()))  # noqa: PTH116 - faster
         ):
-            return self._preloaded[1]
+            runner = self._preloaded[1]
+            # Workers could signal each other through the offset and the locks of the inherited descriptor.
+            own = os.open(image, os.O_RDONLY)
+            os.dup2(own, runner.parts.image.fileno(), inheritable=False)
+            os.close(own)
+            return runner
         self.unload()
         return recipe.load(self, code, image, *modules)
 
@@ -106,9 +114,10 @@ class Engines:
         If `command` is true, the engine has the configuration for `ww` commands (`COMMAND`).
         """
         if command not in self._components:
+            import wetware.wasm.component.reader
             import wetware.wasm.isolation.worker_snapshot
-            import wetware.wasm.python.program
-            import wetware.wasm.python.runner  # noqa: F401 - for workers forked after this
+            import wetware.wasm.python.loaded_interpreter
+            import wetware.wasm.python.program  # noqa: F401 - for workers forked after this
             from wetware.wasm.component.linkage import ComponentLinkage
             from wetware.wasm.wasi2.file_nodes import TIME_ZONES
 
@@ -186,8 +195,7 @@ class InterpreterRecipe:
     def load(self, engines: Engines, code: str, image: str, *modules: str) -> Runner:
         """Map the interpreter's files, and resolve its imports."""
         from wetware.wasm.image_memory import MemoryImage
-        from wetware.wasm.python.interpreter_files import InterpreterParts
-        from wetware.wasm.python.runner import Runner
+        from wetware.wasm.python.loaded_interpreter import InterpreterParts, Runner
 
         linkage, name = engines.interpreters(worker=self.worker, command=self.command), Cid(self.cid)
         component = linkage.engine.load_component(code)

@@ -13,7 +13,6 @@ from __future__ import annotations
 
 import json
 import tempfile
-from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -42,6 +41,7 @@ from wetware.wasm.python.interpreter_addresses import (
     find_gil,
     find_interpreter_addresses,
 )
+from wetware.wasm.python.loaded_interpreter import InterpreterParts
 from wetware.wasm.python.slot_corrections import correct_type_slots
 from wetware.wasm.python.sqlite_corrections import correct_sqlite_functions, use_posix_locks
 
@@ -59,30 +59,6 @@ __all__ = [
 SUFFIXES: Final = (".wasm", ".image", ".symbols", ".json")
 """The suffixes of an interpreter's files."""
 _WASM_PAGE_BYTES: Final = 65536
-
-
-@dataclass(frozen=True, slots=True)
-class InterpreterParts:
-    """The parts of an interpreter other than its native code.
-
-    Attributes:
-        code: The component's CID, which is the lookup key for the native code.
-        memories, tables: The memories and tables that the core modules define.
-        image: The initial content of the memory.
-        landmarks: The addresses in that memory that the host accesses.
-        source: The file of the complete component, with all core modules; None in a worker.
-        modules: The CIDs of the core modules that the component imports, by import name.
-        instance_bytes: See `ComponentInfo`.
-    """
-
-    code: Cid
-    memories: list[MemoryType]
-    tables: list[TableType]
-    image: MemoryImage
-    landmarks: InterpreterAddresses
-    source: OwnedFile | None = None
-    modules: Mapping[str, Cid] = field(default_factory=dict)
-    instance_bytes: int = 0
 
 
 def write_atomically(path: Path, content: bytes | bytearray) -> None:

@@ -61,7 +61,7 @@ if TYPE_CHECKING:
     from wetware.wasm.unsafe.memory import Region
     from wetware.wasm.unsafe.store import Store
 
-__all__ = ["SNIPPET_RUNNER_SOURCE", "PythonProgram"]
+__all__ = ["SNIPPET_RUNNER_SOURCE", "PythonProgram", "prepare_calls"]
 
 SNIPPET_RUNNER_SOURCE: Final = b"from wetware.guest.snippets import main\nmain()\n"
 """The main module of the program that reads and runs snippets."""
@@ -102,6 +102,12 @@ class _StartState:
     name: str
     image: MemoryImage
     skips: int
+
+
+def prepare_calls() -> None:
+    """Do the work that the first calls into an interpreter would otherwise do."""
+    for export in (_LOAD, _RUN, _RESUME):
+        export.prepare()
 
 
 def _is_snippet_runner(main: bytes) -> bool:

@@ -39,6 +39,7 @@ from wetware.wasm.loading.module import read_module
 from wetware.wasm.loading.preparation import REWRITE_VERSION
 from wetware.wasm.python import data_package
 from wetware.wasm.python.interpreter_files import read_interpreter_files, write_interpreter_files
+from wetware.wasm.python.loaded_interpreter import Runner
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
@@ -111,35 +112,6 @@ _building: Final[list[Cid]] = []
 
 class MissingBuilderError(LocalError):
     """The Python interpreter must be built, but its builder is not installed."""
-
-
-class Runner:
-    """The compiled Python interpreter for guests (the "runner"), with its imports resolved.
-
-    Attributes:
-        cid: The CID of the runner's sources.
-        linkage: Creates the linker, and the resources of each process.
-        linker: The linker that resolves the component's imports.
-        modules: The core modules that the component imports, by import name.
-        parts: The parts other than the native code.
-    """
-
-    __slots__ = ("cid", "component", "linkage", "linker", "modules", "parts")
-
-    def __init__(
-        self,
-        cid: Cid,
-        linkage: ComponentLinkage,
-        component: Component,
-        modules: Mapping[str, Module],
-        parts: InterpreterParts,
-    ) -> None:
-        self.cid = cid
-        self.parts = parts
-        self.component = component
-        self.modules = modules
-        self.linkage = linkage
-        self.linker = linkage.linker(component, modules)
 
 
 def _checked_runner(

@@ -446,6 +446,13 @@ class Export:
     def __init__(self, path: Sequence[str], signature: Signature) -> None:
         self._path, self._signature = [name.encode() for name in path], signature
 
+    def prepare(self) -> None:
+        """Build and cache the encoders and the decoder, which the first call would otherwise do."""
+        for kind in self._signature.parameters:
+            encoder(kind, numbered=False)
+        if self._signature.result is not None:
+            decoder(self._signature.result, numbered=False)
+
     def was_called_last(self, store: Store) -> bool:
         """Return whether the store's latest call is of this export."""
         return isinstance(store._borrowed, _Call) and store._borrowed.export is self

@@ -1,0 +1,75 @@
+"""A Python interpreter that is ready to run processes.
+
+The fork server imports this module, but not those that build interpreters: every fork pays for its memory.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from wetware.wasm.component.linkage import ComponentLinkage
+    from wetware.wasm.dirty_pages import OwnedFile
+    from wetware.wasm.engine import Component, Module
+    from wetware.wasm.loading.cid import Cid
+    from wetware.wasm.loading.types import MemoryType, TableType
+    from wetware.wasm.memory_image import MemoryImage
+    from wetware.wasm.python.interpreter_addresses import InterpreterAddresses
+
+__all__ = ["InterpreterParts", "Runner"]
+
+
+@dataclass(frozen=True, slots=True)
+class InterpreterParts:
+    """The parts of an interpreter other than its native code.
+
+    Attributes:
+        code: The component's CID, which is the lookup key for the native code.
+        memories, tables: The memories and tables that the core modules define.
+        image: The initial content of the memory.
+        landmarks: The addresses in that memory that the host accesses.
+        source: The file of the complete component, with all core modules; None in a worker.
+        modules: The CIDs of the core modules that the component imports, by import name.
+        instance_bytes: See `ComponentInfo`.
+    """
+
+    code: Cid
+    memories: list[MemoryType]
+    tables: list[TableType]
+    image: MemoryImage
+    landmarks: InterpreterAddresses
+    source: OwnedFile | None = None
+    modules: Mapping[str, Cid] = field(default_factory=dict)
+    instance_bytes: int = 0
+
+
+class Runner:
+    """The compiled Python interpreter for guests (the "runner"), with its imports resolved.
+
+    Attributes:
+        cid: The CID of the runner's sources.
+        linkage: Creates the linker, and the resources of each process.
+        linker: The linker that resolves the component's imports.
+        modules: The core modules that the component imports, by import name.
+        parts: The parts other than the native code.
+    """
+
+    __slots__ = ("cid", "component", "linkage", "linker", "modules", "parts")
+
+    def __init__(
+        self,
+        cid: Cid,
+        linkage: ComponentLinkage,
+        component: Component,
+        modules: Mapping[str, Module],
+        parts: InterpreterParts,
+    ) -> None:
+        self.cid = cid
+        self.parts = parts
+        self.component = component
+        self.modules = modules
+        self.linkage = linkage
+        self.linker = linkage.linker(component, modules)
