@@ -47,12 +47,11 @@ def node_completions(rows: list[NodeRow], prefix: str) -> list[CompletionItem]:
 def _query_cluster(ctx: click.Context, *, processes: bool) -> tuple[list[NodeRow], list[tuple[str, str]]]:
     from wetware.cli.fleet_connection import fleet
 
-    options = {name: ctx.params.get(name) for name in ("peers", "cluster_key")}
-    options["peers"] = options["peers"] or ()
+    peers, cluster_key = ctx.params.get("peers") or (), ctx.params.get("cluster_key")
     ns = ctx.params.get("ns") or "ww"
 
     async def query() -> tuple[list[NodeRow], list[tuple[str, str]]]:
-        async with fleet(timeout=TIMEOUT_SECONDS, ns=ns, **options) as cluster:
+        async with fleet(peers=peers, ns=ns, cluster_key=cluster_key, timeout=TIMEOUT_SECONDS) as cluster:
             if not processes:
                 return cluster.rows, []
             found, _ = await cluster.processes(cluster.rows)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from wetware.admin.fleet import Fleet
 from wetware.admin.nodes import NodeRow
@@ -13,14 +13,23 @@ from wetware.errors import BrokenError
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
+    from pathlib import Path
 
 __all__ = ["fleet"]
 
 
 @contextlib.asynccontextmanager
-async def fleet(*, timeout: float, **options: Any) -> AsyncIterator[Fleet]:  # noqa: ASYNC109 - an option of the command line
+async def fleet(
+    *,
+    peers: tuple[str, ...],
+    ns: str,
+    cluster_key: Path | None,
+    timeout: float,  # noqa: ASYNC109 - an option of the command line
+) -> AsyncIterator[Fleet]:
     """Connect to the cluster that the command-line options select."""
-    async with cluster_connection(timeout=timeout, reconnect=True, **options) as client:
+    async with cluster_connection(
+        peers=peers, ns=ns, cluster_key=cluster_key, timeout=timeout, reconnect=True
+    ) as client:
         try:
             async with asyncio.timeout(timeout):
                 rows = [NodeRow.of(record) for record in await client.nodes()]

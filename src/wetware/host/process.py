@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Self, TypeVar, overload
+from typing import TYPE_CHECKING, Protocol, Self, TypeVar, cast, overload
 
 from wetware.base.completed import COMPLETED, CompletedAwaitable
 from wetware.errors import LocalError
@@ -303,7 +303,15 @@ class Process:
         return f"<process {self.pid} {self.name!r} {self.info().state}>"
 
 
-def _require_handle(other: ProcessHandle) -> ProcessHandle:
+class _RemoteHandle(Protocol):
+    """The handle of a remote process, which can also be linked to a capability."""
+
+    def link(self, other: Server) -> Awaitable[None]: ...
+
+    def unlink(self, other: Server) -> Awaitable[None]: ...
+
+
+def _require_handle(other: ProcessHandle) -> _RemoteHandle:
     if not hasattr(other, "link"):
         raise LocalError(f"{other!r} is not a process: pass the result of `spawn` or `find`")
-    return other
+    return cast("_RemoteHandle", other)

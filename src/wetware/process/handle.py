@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable
@@ -24,10 +24,10 @@ class ProcessHandle(Protocol):
     def resume(self) -> Awaitable[None]:
         """Resume the process."""
 
-    def link(self, other: Any) -> Awaitable[None]:
+    def link(self, other: ProcessHandle) -> Awaitable[None]:
         """Link two processes: if either one exits, the other is killed."""
 
-    def unlink(self, other: Any) -> Awaitable[None]:
+    def unlink(self, other: ProcessHandle) -> Awaitable[None]:
         """Remove a link."""
 
     async def wait(self) -> int:
