@@ -66,6 +66,7 @@ jobs:
       - name: Install the programs that recipes need
         run: |
           apt-get update
+          # shellcheck disable=SC2046 # one argument per package
           apt-get install --yes $(PYTHONPATH=native python3 -c 'from builder.recipe import read_recipes
           print(*{name for recipe in read_recipes().values() for name in recipe.programs})')
       - run: python3 make.py data all
