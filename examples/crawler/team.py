@@ -16,8 +16,8 @@ from crawler_worker.worker_capnp import Worker
 
 from wetware import ClusterClient, RemoteNode, RemoteProcess
 from wetware.base.renamed import renamed_settings
-from wetware.client.core.placement import Candidate, spread
 from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
+from wetware.pool.core.placement import Candidate, spread
 
 __all__ = [
     "VOLUME",

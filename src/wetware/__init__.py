@@ -65,10 +65,10 @@ __all__ = [
 __version__ = "0.1.0"
 
 _MODULE_BY_NAME = {
-    "Backoff": "client.supervisor",
+    "Backoff": "pool.supervisor",
     "Blobs": "services.blobs.client",
     "Channel": "services.channels",
-    "Child": "client.supervisor",
+    "Child": "pool.supervisor",
     "Cluster": "cluster_node",
     "ClusterClient": "cluster_client",
     "DataAccess": "protocols",
@@ -92,7 +92,7 @@ _MODULE_BY_NAME = {
     "Service": "work.services",
     "SpawnSpec": "spawn.spec",
     "Store": "kv.client",
-    "Supervisor": "client.supervisor",
+    "Supervisor": "pool.supervisor",
     "Tcp": "services.tcp.capability",
     "Usage": "spawn.usage",
     "WetwareError": "errors",

@@ -4,7 +4,6 @@ from wetware.blocking import run
 from wetware.capnp.rpc.membrane import Membrane
 from wetware.client.failover import FailoverSpawner, Roaming
 from wetware.client.remote import RemoteNode, RemoteProcess
-from wetware.client.supervisor import Backoff, Child, Supervisor
 from wetware.cluster.core.policy import Policy
 from wetware.cluster_client import ClusterClient, connect
 from wetware.cluster_node import Cluster
@@ -24,6 +23,7 @@ from wetware.node import (
     UnreadableError,
 )
 from wetware.pool.pool import Pool
+from wetware.pool.supervisor import Backoff, Child, Supervisor
 from wetware.protocols import DataAccess, ProcessHandle, WorkAccess
 from wetware.sandbox.interpreter import Interpreter
 from wetware.sandbox.result import Result

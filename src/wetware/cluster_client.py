@@ -47,7 +47,6 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
 
     from wetware.capnp.rpc.vat import Connection
-    from wetware.client.core.placement import Condition
     from wetware.client.node_search import NodeLogin
     from wetware.client.reconnecting import ReconnectingProcess
     from wetware.client.remote import RemoteNode
@@ -55,6 +54,7 @@ if TYPE_CHECKING:
     from wetware.cluster.keys.identity import NodeKey
     from wetware.cluster.net.runtime_directory import RuntimeDirectory
     from wetware.kv.client import Store
+    from wetware.pool.core.placement import Condition
     from wetware.pool.pool import Pool
     from wetware.schema.cluster_capnp import View_Record
     from wetware.schema.core_capnp import Session

@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from wetware.host.extension import Extension
     from wetware.kv.cluster_store import ClusterStore
     from wetware.serving.sites import Sites
+    from wetware.work.node.names import Accounts, AccountSession
 
 __all__ = ["Features", "GuestsWithLegacyAttributes", "grant_names"]
 
@@ -33,7 +34,7 @@ class Features:
         self.sandbox = SandboxExtension(guests)
         self.serving = ServingExtension(guests)
         self.kv = KvExtension(guests, data, etcd, lambda: self.sandbox.replicas)
-        self.work = WorkExtension(guests, self.kv, self.sandbox)
+        self.work = WorkExtension(guests, self.kv, self.sandbox, _open_work_session)
         self.leashes = LeashExtension(self.work.approval_requests)
         self.accounts = AccountsExtension(guests, self.kv, self.work)
         self.ordered: list[Extension] = [
@@ -44,6 +45,12 @@ class Features:
             self.leashes,
             self.accounts,
         ]
+
+
+def _open_work_session(accounts: Accounts, account: str) -> AccountSession:
+    from wetware.accounts.work_session import WorkSession  # a node without work need not load the client
+
+    return WorkSession(accounts, account)
 
 
 def grant_names() -> frozenset[str]:

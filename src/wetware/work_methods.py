@@ -11,12 +11,12 @@ from typing import TYPE_CHECKING, TypeVar
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from wetware.client.remote import RemoteNode
     from wetware.work.access import Access
     from wetware.work.functions import Functions
     from wetware.work.jobs import Jobs
     from wetware.work.secrets import Secrets
     from wetware.work.services import Service, ServiceState
+    from wetware.work.sessions import NodeSession
 
 __all__ = ["RemoteWorkMethods", "WorkMethods"]
 
@@ -82,7 +82,7 @@ class WorkMethods:
 class RemoteWorkMethods(WorkMethods):
     """Implements `WorkMethods` through a session on a remote node."""
 
-    async def repeat(self, question: Callable[[RemoteNode], Awaitable[T]]) -> T:
+    async def repeat(self, question: Callable[[NodeSession], Awaitable[T]]) -> T:
         """Send an idempotent request to a node."""
         raise NotImplementedError
 
@@ -92,10 +92,11 @@ class RemoteWorkMethods(WorkMethods):
         return ClientAccess(self)
 
     async def _checked_access(self) -> Access:
+        from wetware.capnp.client import Client
         from wetware.work.core.records import JOBS_GRANT
 
-        async def check(node: RemoteNode) -> None:
-            node.capability(JOBS_GRANT)
+        async def check(node: NodeSession) -> None:
+            node.capability(JOBS_GRANT, Client)
 
         await self.repeat(check)
         return self._work_access()

@@ -8,11 +8,11 @@ import pytest
 from memory_cluster import EXIT_7, SLEEP
 from started_nodes import started
 
-from wetware.client.core.placement import Candidate, NoNodeError
 from wetware.client.failover import FailoverSpawner, RemoteCluster
 from wetware.client.remote import RemoteNode
-from wetware.client.supervisor import Backoff, Child, Supervisor
 from wetware.errors import BrokenError, RemoteError
+from wetware.pool.core.placement import Candidate, NoNodeError
+from wetware.pool.supervisor import Backoff, Child, Supervisor
 from wetware.process.reasons import Exited, Linked, NodeLost, Shutdown
 
 

@@ -6,7 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from wetware.client.core.placement import (
+from wetware.errors import LocalError
+from wetware.pool.core.placement import (
     Candidate,
     Condition,
     NoNodeError,
@@ -15,7 +16,6 @@ from wetware.client.core.placement import (
     matching,
     spread,
 )
-from wetware.errors import LocalError
 
 NODES = [
     Candidate("12D3KooWb", "bert", 11, ("ww.load=0.5", "gpu=yes", "disk=big")),

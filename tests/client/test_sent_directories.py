@@ -9,11 +9,11 @@ from blob_nodes import blob_nodes
 from memory_cluster import SLEEP, WAIT_SECONDS, until
 
 from wetware import Dir
-from wetware.client.core.placement import NoNodeError
 from wetware.client.failover import FailoverSpawner, RemoteCluster
 from wetware.client.sent_directories import SentDirectory
 from wetware.cluster.core.policy import Grant, Policy
 from wetware.errors import LocalError, RemoteError
+from wetware.pool.core.placement import NoNodeError
 from wetware.services.volumes import reserve_volume
 
 LARGE = os.urandom(3_000_000)

@@ -8,7 +8,8 @@ from pathlib import Path
 import pytest
 from supervision_transcript import replay
 
-from wetware.client.core.supervision import (
+from wetware.errors import InternalError, LocalError
+from wetware.pool.core.supervision import (
     Backoff,
     GaveUp,
     StartChild,
@@ -16,7 +17,6 @@ from wetware.client.core.supervision import (
     Supervision,
     SupervisionFinished,
 )
-from wetware.errors import InternalError, LocalError
 
 TRANSCRIPTS = sorted((Path(__file__).parent / "transcripts").glob("*.txt"))
 

@@ -6,8 +6,8 @@ import pytest
 from memory_cluster import EXIT_7, SLEEP, WAIT_SECONDS, Cluster, until
 
 from wetware import Node
-from wetware.client.supervisor import Backoff, Child, GaveUpError, Supervisor
 from wetware.errors import BrokenError, LocalError
+from wetware.pool.supervisor import Backoff, Child, GaveUpError, Supervisor
 from wetware.process.reasons import Killed
 
 OFTEN = {"intensity": 1000, "backoff": Backoff(0, 0)}

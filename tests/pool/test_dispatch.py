@@ -5,7 +5,6 @@ from collections import Counter
 
 import pytest
 
-from wetware.client.core.placement import Candidate
 from wetware.pool.core.dispatch import (
     LOST_NODE_BACKOFF_SECONDS,
     MAX_REJECTIONS_PER_RUN,
@@ -15,6 +14,7 @@ from wetware.pool.core.dispatch import (
     RunDispatcher,
     StartRun,
 )
+from wetware.pool.core.placement import Candidate
 
 
 def node(peer, processors=1, server=0, load=None):

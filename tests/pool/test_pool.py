@@ -8,8 +8,8 @@ from guests_fixtures import PYTHON_GUESTS
 
 from wetware import Node
 from wetware.capnp.rpc.exceptions import OverloadedError
-from wetware.client.core.placement import Candidate, NoNodeError
 from wetware.errors import BrokenError, LimitError, LocalError, NodeLostError
+from wetware.pool.core.placement import Candidate, NoNodeError
 from wetware.pool.pool import Pool
 
 pytestmark = PYTHON_GUESTS

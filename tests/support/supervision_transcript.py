@@ -13,7 +13,7 @@ output per command. The commands are:
 WW_REWRITE=1 rewrites the expected output.
 """
 
-from wetware.client.core.supervision import (
+from wetware.pool.core.supervision import (
     Backoff,
     GaveUp,
     StartChild,

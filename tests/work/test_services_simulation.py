@@ -11,10 +11,10 @@ import virtual_time
 from simulated_store import SimulatedStore
 
 import wetware.capnp.rpc.vat  # noqa: F401 - it makes capabilities of servers
-from wetware.client.core.placement import Candidate
 from wetware.errors import BrokenError
 from wetware.kv.internal_records import InternalRecords
 from wetware.kv.server import StoreService
+from wetware.pool.core.placement import Candidate
 from wetware.process.reasons import Exited, Killed, Shutdown
 from wetware.work.access import NodeAccess, list_queues_and_services
 from wetware.work.node import replica_runner, worker

@@ -18,10 +18,10 @@ from simulated_store import SimulatedStore
 from virtual_time import VirtualTimeLoop
 
 import wetware.capnp.rpc.vat  # noqa: F401 - it turns servers into capabilities
-from wetware.client.core.placement import Candidate
 from wetware.errors import LimitError, LocalError
 from wetware.kv.internal_records import InternalRecords
 from wetware.kv.server import StoreService
+from wetware.pool.core.placement import Candidate
 from wetware.process.reasons import Exited, Killed
 from wetware.sandbox.result import Result
 from wetware.services.blobs.core.blob_cid import BlobCid

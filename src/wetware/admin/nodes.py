@@ -18,8 +18,8 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import click
 
 from wetware.admin.command_error import CommandError, ExitCode
-from wetware.client.core.placement import Candidate, Condition
 from wetware.errors import LocalError
+from wetware.pool.core.placement import Candidate, Condition
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence

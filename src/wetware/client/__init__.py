@@ -1,1 +1,1 @@
-"""The client API: connects to a cluster, chooses nodes, and runs and supervises processes on them."""
+"""The client API: connects to a cluster, runs processes on its nodes, and fails over between them."""

@@ -1,4 +1,4 @@
-"""The interfaces through which handles reach a cluster. `ClusterClient` implements both."""
+"""The interface through which handles reach a cluster. `ClusterClient` implements it."""
 
 from __future__ import annotations
 
@@ -13,19 +13,12 @@ if TYPE_CHECKING:
     from wetware.schema.cluster_capnp import View_Record
     from wetware.schema.core_capnp import Session
 
-__all__ = ["FailoverClient", "RequestSender"]
+__all__ = ["FailoverClient"]
 
 T = TypeVar("T")
 
 
-class RequestSender(Protocol):
-    """Sends requests to a node: a `ClusterClient`, which retries them on another node, or a `RemoteNode`."""
-
-    async def repeat(self, question: Callable[[RemoteNode], Awaitable[T]]) -> T:
-        """Send an idempotent request to a node."""
-
-
-class FailoverClient(RequestSender, Protocol):
+class FailoverClient(Protocol):
     """A client that is logged in to one node, and fails over to another if that one is lost."""
 
     @property
@@ -35,6 +28,9 @@ class FailoverClient(RequestSender, Protocol):
     @property
     def connection(self) -> Connection:
         """The connection to the current node."""
+
+    async def repeat(self, question: Callable[[RemoteNode], Awaitable[T]]) -> T:
+        """Send an idempotent request to a node."""
 
     async def nodes(self) -> list[View_Record]:
         """Return the cluster's nodes."""

@@ -29,9 +29,9 @@ from collections import Counter
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.client.core.placement import Candidate, NoNodeError, here, least_loaded, matching
 from wetware.client.remote import RemoteNode
 from wetware.errors import BrokenError, LimitError, LocalError, RemoteError, WetwareError
+from wetware.pool.core.placement import Candidate, NoNodeError, here, least_loaded, matching
 from wetware.process.reasons import NodeLost
 from wetware.schema.cluster_capnp import View_Handler_Server
 
@@ -39,8 +39,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from wetware.client.connections import FailoverClient
-    from wetware.client.core.placement import Condition
     from wetware.client.remote import RemoteProcess
+    from wetware.pool.core.placement import Condition
     from wetware.schema.cluster_capnp import View_Record
     from wetware.services.blobs.program_source import ProgramSource
     from wetware.wasm.loading.cid import Cid

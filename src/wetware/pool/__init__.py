@@ -1,1 +1,1 @@
-"""Pools: run work on whichever node has capacity, and retry it elsewhere if that node is lost."""
+"""Pools and supervisors: run work on a node that has capacity, and restart it if it fails."""

@@ -28,11 +28,10 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, Unpack
 from wetware.base.keyword_arguments import positive_count
 from wetware.base.renamed import renamed_keywords
 from wetware.capnp.rpc.exceptions import OverloadedError
-from wetware.client.core.placement import PROCESSORS_KEY, Candidate, matching
-from wetware.client.remote import RemoteNode
 from wetware.cluster.net.addresses import parse_address
 from wetware.errors import BrokenError, LimitError, LocalError, NodeLostError, RemoteError, WetwareError
 from wetware.pool.core.dispatch import Run, RunDispatcher, StartRun
+from wetware.pool.core.placement import PROCESSORS_KEY, Candidate, matching
 from wetware.pool.mapping import map_concurrently
 from wetware.sandbox.function_source import ITEM_VARIABLE, source_with_call
 from wetware.sandbox.run import RunSpec
@@ -44,8 +43,8 @@ if TYPE_CHECKING:
     from os import PathLike
     from pathlib import Path
 
-    from wetware.client.core.placement import Condition
     from wetware.pool.core.dispatch import FailRun, Instruction
+    from wetware.pool.core.placement import Condition
     from wetware.pool.site import PoolSite
     from wetware.sandbox.result import Result
     from wetware.serving.settings import Serve
@@ -108,7 +107,7 @@ class SingleNodeProvider:
     async def create_spawner(
         self, program: Any, _where: Sequence[Condition | str], spec: dict[str, Any]
     ) -> Callable[[], Awaitable[Any]]:
-        if isinstance(self._node, RemoteNode):
+        if not hasattr(self._node, "load"):  # a `RemoteNode` sends the program when it spawns
             return partial(self._node.spawn, program, **spec)
         return partial(self._node.spawn, await self._node.load(program), **spec)
 

@@ -21,10 +21,9 @@ import logging
 from collections import Counter
 from typing import TYPE_CHECKING, Any, Final, Self
 
-from wetware.client.remote_site import RemoteSite
-from wetware.client.supervisor import Backoff, Child, Supervisor
 from wetware.errors import BrokenError, ClosedError, LocalError, NodeLostError, RemoteError
 from wetware.pool.relay import Relay, SocketStream
+from wetware.pool.supervisor import Backoff, Child, Supervisor
 from wetware.process.reasons import NodeLost, Shutdown
 from wetware.sandbox.running import read_until_eof
 
@@ -205,8 +204,9 @@ class _CountedStream:
 
 async def _connect_to_replica(process: Any) -> Stream:
     site = process.site
-    if isinstance(site, RemoteSite):
-        return await site.connect()
+    if hasattr(site, "connect"):  # a `RemoteSite`, whose address may be unreachable from here
+        stream: Stream = await site.connect()
+        return stream
     if site is None:
         raise LocalError("the program is not serving a web application")
     return await SocketStream.open(*site.host_and_port)

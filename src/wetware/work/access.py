@@ -19,9 +19,8 @@ from wetware.work.core.replicas import RUN_PREFIX, SERVICE_KEY
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
 
-    from wetware.client.connections import RequestSender
-    from wetware.client.remote import RemoteNode
     from wetware.kv.server import StoreService
+    from wetware.work.sessions import NodeSession, RequestSender
 
     _Check = Callable[[str, Mapping[str, Any]], Awaitable[str]]
 
@@ -74,7 +73,7 @@ class ClientAccess:
 
         checked = plain_data.encode({name: spec[name] for name in _POLICY_CHECKED_ARGUMENTS if name in spec})
 
-        async def call_node(node: RemoteNode) -> str:
+        async def call_node(node: NodeSession) -> str:
             if not node.session.accounts:  # nodes of format 4 cannot check in advance
                 return ""
             accounts = node.session.accounts._as(Accounts)  # noqa: SLF001 - the way to cast a capability

@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from wetware.work.monitor.follower import IndexFollower
     from wetware.work.node.accounts import WorkAccounts
     from wetware.work.node.admission import AdmissionControl
+    from wetware.work.node.names import Accounts, AccountSession
     from wetware.work.node.secret_store import SecretStore
 
 __all__ = ["WorkExtension"]
@@ -45,10 +46,17 @@ class WorkExtension(Extension):
     _cluster: ClusterContext
     _accounts: WorkAccounts
 
-    def __init__(self, guests: Guests, kv: KvExtension, sandbox: SandboxExtension) -> None:
+    def __init__(
+        self,
+        guests: Guests,
+        kv: KvExtension,
+        sandbox: SandboxExtension,
+        open_session: Callable[[Accounts, str], AccountSession],
+    ) -> None:
         self._guests = guests
         self._kv = kv
         self._sandbox = sandbox
+        self._open_session = open_session
         self._admission: AdmissionControl | None = None  # while the worker runs
 
     @cached_property
@@ -95,7 +103,8 @@ class WorkExtension(Extension):
         """Return why this node would refuse an account's work with these arguments, or "" if it would not."""
         from wetware.work.node.admission import AdmissionControl
 
-        reason = await (self._admission or AdmissionControl(self._accounts)).refusal_reason(account, spec)
+        admission = self._admission or AdmissionControl(self._accounts, self._open_session)
+        reason = await admission.refusal_reason(account, spec)
         return reason and f"node {self._cluster.heartbeat().peer}: {reason}"
 
     def _record_store(self) -> Store | None:
@@ -157,7 +166,7 @@ class WorkExtension(Extension):
         from wetware.work.node.admission import AdmissionControl
         from wetware.work.node.runners import run_worker
 
-        admission = self._admission = AdmissionControl(self._accounts)
+        admission = self._admission = AdmissionControl(self._accounts, self._open_session)
         try:
             await run_worker(
                 store.service, self._accounts, self._cluster.heartbeat, admission, self._sandbox.sessions

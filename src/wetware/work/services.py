@@ -25,9 +25,9 @@ from typing import TYPE_CHECKING, Any, Final, Literal, TypeVar, Unpack
 
 from wetware.base.renamed import renamed_keywords
 from wetware.base.text import strip_bom
-from wetware.client.core.placement import Condition
 from wetware.errors import LocalError, RemoteError
 from wetware.kv.client import Store
+from wetware.pool.core.placement import Condition
 from wetware.serving.settings import Serve
 from wetware.spawn.host_objects import exported
 from wetware.work.access import list_queues_and_services

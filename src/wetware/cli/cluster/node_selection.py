@@ -36,8 +36,8 @@ def choose_nodes(
     Raises:
         CommandError: no node matches.
     """
-    from wetware.client.core.placement import least_loaded
-    from wetware.client.core.placement import spread as spread_evenly
+    from wetware.pool.core.placement import least_loaded
+    from wetware.pool.core.placement import spread as spread_evenly
 
     rows = cluster.select_nodes([on] if on is not None else [], where)
     if not rows:

@@ -1,1 +1,1 @@
-"""The scheduling decisions of a pool, without I/O."""
+"""Decisions on placement, scheduling and restarts, without I/O."""

@@ -30,12 +30,12 @@ from collections import Counter
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, Literal
 
-from wetware.client.core.placement import least_loaded
+from wetware.pool.core.placement import least_loaded
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from wetware.client.core.placement import Candidate
+    from wetware.pool.core.placement import Candidate
 
 __all__ = ["NO_NODE_TIMEOUT_SECONDS", "FailRun", "Run", "RunDispatcher", "StartRun"]
 

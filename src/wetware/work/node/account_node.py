@@ -12,10 +12,10 @@ from wetware.capnp.rpc.vat import local
 from wetware.sandbox.snapshots.session_states import SessionStates
 
 if TYPE_CHECKING:
-    from wetware.client.remote import RemoteNode
     from wetware.sandbox.snapshots.saved import SavedSession
     from wetware.sandbox.snapshots.session_store import SessionStore
     from wetware.wasm.limits import Limits
+    from wetware.work.node.names import AccountSession
 
 __all__ = ["AccountSpawner"]
 
@@ -31,7 +31,7 @@ class AccountSpawner:
         account: the account.
     """
 
-    def __init__(self, session: RemoteNode, store: SessionStore, account: str) -> None:
+    def __init__(self, session: AccountSession, store: SessionStore, account: str) -> None:
         # An account can write any CID into its records: it must resume only its own sessions.
         store = store.for_account(account, None)
         self._session = session

@@ -17,14 +17,13 @@ from wetware.spawn.spec import SERVE_GRANT
 from wetware.wasm.limits import DEFAULT_LIMITS, Limits
 from wetware.work.core.waiting import RefusedError
 from wetware.work.node.grants import capability_for_grant
-from wetware.work.node.names import AccountSession
 from wetware.work.node.secret_store import SECRETS_GRANT
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Mapping
 
     from wetware.cluster.keys.identity import PeerId
-    from wetware.work.node.names import Accounts
+    from wetware.work.node.names import Accounts, AccountSession
 
 __all__ = ["AdmissionControl", "clamp_limits"]
 
@@ -72,9 +71,11 @@ class AdmissionControl:
 
     Args:
         accounts: the rights of accounts on this node.
+        open_session: creates an account's session.
     """
 
-    def __init__(self, accounts: Accounts) -> None:
+    def __init__(self, accounts: Accounts, open_session: Callable[[Accounts, str], AccountSession]) -> None:
+        self._open_session = open_session
         self._accounts = accounts
         self._revoked: dict[tuple[str, int], str] = {}
         self._recent: dict[str, _RecentSession] = {}
@@ -89,11 +90,9 @@ class AdmissionControl:
         if why := self._revoked.get((account, self._accounts.policy_revision)):
             raise RefusedError(why)
         try:
-            session = AccountSession(self._accounts, account)
-            session.max_output = self._accounts.grant_of(account).limits.output
+            return self._open_session(self._accounts, account)
         except WetwareError as error:
             raise RefusedError(str(error)) from None
-        return session
 
     def recent_session(self, account: str) -> AccountSession:
         """Return a cached session for an account, which may be shared with the account's other jobs."""

@@ -20,9 +20,9 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
 
     from wetware.capnp.runtime import Server
-    from wetware.client.remote import RemoteNode
     from wetware.kv.client import Store
     from wetware.services.blobs.client import Blobs
+    from wetware.work.node.names import AccountSession
 
 __all__ = ["capability_for_grant"]
 
@@ -32,7 +32,7 @@ T = TypeVar("T")
 class _SessionAccess:
     """An `Access` that reaches an account's records and blobs through that account's session."""
 
-    def __init__(self, node: RemoteNode) -> None:
+    def __init__(self, node: AccountSession) -> None:
         self._node = node
         self._work = node.work
 
@@ -46,7 +46,7 @@ class _SessionAccess:
         return ""  # a guest has no log to which a warning could go
 
 
-def capability_for_grant(node: RemoteNode, grant: Any) -> Server:
+def capability_for_grant(node: AccountSession, grant: Any) -> Server:
     """Return the capability for a stored grant. Raises `LocalError` if the node does not grant it."""
     match grant:
         case {"kind": "queue", "name": str(name)}:

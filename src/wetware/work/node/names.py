@@ -15,22 +15,25 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
-from wetware.capnp.rpc.vat import local
-from wetware.client.remote import RemoteNode
 from wetware.errors import LocalError
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.outbound.grants import HTTP_GRANT, NETWORK_GRANT_NAMES
 from wetware.work.node.named_objects import DEFAULT_CALL_TIMEOUT_SECONDS, NamedObject
+from wetware.work.sessions import NodeSession
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
 
+    from wetware.capnp.client import Client
     from wetware.cluster.core.policy import Grant
-    from wetware.schema.core_capnp import Session_Builder
+    from wetware.kv.client import Store as KeyValueStore
+    from wetware.schema.core_capnp import Executor, Session_Builder, Volume
     from wetware.services.blobs.client import Blobs
+    from wetware.services.capstore.store import Store
     from wetware.serving.settings import Serve
     from wetware.work.core.quota import WorkQuota
+    from wetware.work.sessions import ReplicaProcess
 
 __all__ = ["AccountSession", "Accounts", "probe_capacity", "read_single_file_blob", "resolve_spec"]
 
@@ -69,28 +72,31 @@ class Accounts(Protocol):
         """Return an account's HTTP capability, with secret headers by host."""
 
 
-class AccountSession(RemoteNode):
-    """An account's session on the node that runs its work. Unlike a client session, it can read secrets."""
+class AccountSession(NodeSession, Protocol):
+    """An account's session on the node that runs its work. `accounts/work_session.py` implements it."""
 
-    max_output: int | None = None
-    """The policy's limit on the output of a process, which `run` stays within."""
+    @property
+    def executor(self) -> Executor: ...
 
-    def __init__(self, accounts: Accounts, account: str) -> None:
-        super().__init__(accounts.create_session(account))
-        self.secret = partial(accounts.secret, account)
-        self.http_with = partial(accounts.http_capability, account)
+    @property
+    def store(self) -> KeyValueStore: ...
 
-    async def spawn_run(self, program: Any, **spec: Any) -> Any:
-        """Start a process that runs one job or snippet to completion.
+    @property
+    def cap_store(self) -> Store: ...
 
-        This bypasses RPC messages, unless the policy restricts the executor with a leash.
-        """
-        from wetware.host.direct_start import can_start_directly, start_directly  # clients import this module
+    @property
+    def network(self) -> dict[str, Client]: ...
 
-        executor = local(self.executor)
-        if can_start_directly(executor, spec):
-            return await start_directly(executor, program, spec)
-        return await super().spawn_run(program, **spec)
+    @property
+    def spawn(self) -> Callable[..., Awaitable[ReplicaProcess]]: ...
+
+    def volume(self, name: str) -> Volume: ...
+
+    async def secret(self, name: str) -> str:
+        """Return the value of one of the account's secrets."""
+
+    def http_with(self, headers: Mapping[str, Mapping[str, str]]) -> object:
+        """Return the account's HTTP capability, with secret headers by host."""
 
 
 async def resolve_spec(
@@ -134,7 +140,7 @@ async def resolve_spec(
     return found
 
 
-async def probe_capacity(node: RemoteNode, spec: Mapping[str, Any]) -> None:
+async def probe_capacity(node: AccountSession, spec: Mapping[str, Any]) -> None:
     """Run an empty program with the limits in `spec`. Raises `LimitError` if the node has no capacity."""
     options: dict[str, Any] = {name: spec[name] for name in ("limits", "isolation") if spec.get(name)}
     await (await node.spawn(_EMPTY_PROGRAM, name="probe", **options)).monitor()
@@ -144,7 +150,7 @@ async def _secret_values(node: AccountSession, names: Mapping[str, str]) -> dict
     return {key: await node.secret(name) for key, name in names.items()}
 
 
-async def _resolve_volume(node: RemoteNode, given: Any) -> Any:
+async def _resolve_volume(node: AccountSession, given: Any) -> Any:
     if not isinstance(given, dict):
         return node.volume(str(given))
     return await blobs_of(node.session).directory(BlobCid.parse(given["blob"]))

@@ -21,8 +21,8 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
-from wetware.client.core.placement import Condition
 from wetware.errors import LocalError, NodeLostError, WetwareError
+from wetware.pool.core.placement import Condition
 from wetware.process.reasons import NodeLost, Shutdown
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.program_source import ProgramSource
@@ -56,12 +56,12 @@ from wetware.work.node.task_runner import TaskRunner
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from wetware.client.core.placement import Candidate
-    from wetware.client.remote import RemoteProcess
+    from wetware.pool.core.placement import Candidate
     from wetware.work.core.records import RecordKey
     from wetware.work.core.schedule import ClaimCandidate
     from wetware.work.node.names import AccountSession
     from wetware.work.node.worker import Worker
+    from wetware.work.sessions import ReplicaProcess
 
 __all__ = ["ReplicaRunner"]
 
@@ -287,7 +287,7 @@ class ReplicaRunner(TaskRunner[Replica]):
         elif self._node_is_stopping:  # or the replica would count as ready until another node claims it
             await self._update_record(place, version, Replica.without_node)
 
-    async def _start(self, place: RecordKey, task: Replica, run: int) -> RemoteProcess:
+    async def _start(self, place: RecordKey, task: Replica, run: int) -> ReplicaProcess:
         """Start the process of a replica. Raises the errors of `RemoteNode.spawn`."""
         node, version, program, spec = await self._load_spawn_inputs(place, task)
         if serve := spec.pop("serve", None):
@@ -327,7 +327,7 @@ class ReplicaRunner(TaskRunner[Replica]):
         await probe_capacity(node, spec)
 
     @staticmethod
-    async def _wait_until_ready(process: RemoteProcess) -> str:
+    async def _wait_until_ready(process: ReplicaProcess) -> str:
         """Wait until a replica is ready, and return its address."""
         if process.site is None:
             await asyncio.sleep(READY_AFTER_SECONDS)
@@ -340,7 +340,7 @@ class ReplicaRunner(TaskRunner[Replica]):
         self,
         place: RecordKey,
         run: int,
-        process: RemoteProcess,
+        process: ReplicaProcess,
         end: asyncio.Future[Any],
         ready: asyncio.Future[str],
         cut_off: asyncio.Future[Any],
@@ -369,7 +369,7 @@ class ReplicaRunner(TaskRunner[Replica]):
                 waiting.cancel()
 
     async def _reconcile(
-        self, place: RecordKey, run: int, process: RemoteProcess, ready: asyncio.Future[str]
+        self, place: RecordKey, run: int, process: ReplicaProcess, ready: asyncio.Future[str]
     ) -> bool:
         """Compare a running replica with the service's desired state.
 
@@ -466,7 +466,7 @@ class ReplicaRunner(TaskRunner[Replica]):
                 return
 
 
-async def _drain(process: RemoteProcess) -> None:
+async def _drain(process: ReplicaProcess) -> None:
     """Let a replica finish its requests in progress. The caller then kills it."""
     if process.site is not None:
         with contextlib.suppress(WetwareError, TimeoutError):
@@ -474,7 +474,7 @@ async def _drain(process: RemoteProcess) -> None:
                 await process.site.drain()
 
 
-async def _kill_and_wait(process: RemoteProcess) -> None:
+async def _kill_and_wait(process: ReplicaProcess) -> None:
     """Kill a replica and wait for its exit. Otherwise a singleton could overlap with its successor."""
     await process.kill()
     await process.monitor()

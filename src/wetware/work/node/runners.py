@@ -5,8 +5,8 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from wetware.client.core.placement import Candidate
 from wetware.kv.internal_records import InternalRecords
+from wetware.pool.core.placement import Candidate
 from wetware.work.node.admission import AdmissionControl
 from wetware.work.node.function_runner import FunctionRunner
 from wetware.work.node.job_runner import JobRunner

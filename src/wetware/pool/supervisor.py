@@ -31,7 +31,8 @@ import logging
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, Protocol, Self
 
-from wetware.client.core.supervision import (
+from wetware.errors import BrokenError, LocalError, WetwareError
+from wetware.pool.core.supervision import (
     Backoff,
     GaveUp,
     StartChild,
@@ -39,14 +40,13 @@ from wetware.client.core.supervision import (
     Supervision,
     SupervisionFinished,
 )
-from wetware.errors import BrokenError, LocalError, WetwareError
 from wetware.process.reasons import Exited
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
     from types import TracebackType
 
-    from wetware.client.core.supervision import Instruction, Restart, Strategy
+    from wetware.pool.core.supervision import Instruction, Restart, Strategy
     from wetware.process.reasons import ExitReason
 
 __all__ = ["Backoff", "Child", "GaveUpError", "Supervisor"]

@@ -1,0 +1,46 @@
+"""The session through which a node runs an account's jobs, services and durable functions."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from wetware.capnp.rpc.vat import local
+from wetware.client.remote import RemoteNode
+from wetware.host.direct_start import can_start_directly, start_directly
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from wetware.work.node.names import Accounts
+
+__all__ = ["WorkSession"]
+
+
+class WorkSession(RemoteNode):
+    """Implements `AccountSession`. Unlike a client's session, it can read secrets.
+
+    Attributes:
+        max_output: the policy's limit on the output of a process, which `run` stays within.
+    """
+
+    def __init__(self, accounts: Accounts, account: str) -> None:
+        super().__init__(accounts.create_session(account))
+        self._accounts = accounts
+        self._account = account
+        self.max_output = accounts.grant_of(account).limits.output
+
+    async def secret(self, name: str) -> str:
+        return await self._accounts.secret(self._account, name)
+
+    def http_with(self, headers: Mapping[str, Mapping[str, str]]) -> object:
+        return self._accounts.http_capability(self._account, headers)
+
+    async def spawn_run(self, program: Any, **spec: Any) -> Any:
+        """Start a process that runs one job or snippet to completion.
+
+        This bypasses RPC messages, unless the policy restricts the executor with a leash.
+        """
+        executor = local(self.executor)
+        if can_start_directly(executor, spec):
+            return await start_directly(executor, program, spec)
+        return await super().spawn_run(program, **spec)

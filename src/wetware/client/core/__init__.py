@@ -1,1 +1,0 @@
-"""Client-side placement and supervision logic, without I/O."""
