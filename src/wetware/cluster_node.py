@@ -44,6 +44,7 @@ from wetware.cluster.net.peers import Peers
 from wetware.cluster.net.runtime_directory import Entry, Registration
 from wetware.cluster.net.tls import Tls, channel_of
 from wetware.cluster.net.view import ViewServer
+from wetware.cluster.private_paths import keep_private
 from wetware.errors import BrokenError, ClosedError, LimitError, LocalError
 from wetware.host.account_sessions import AccountSessions
 from wetware.host.cluster_keys import ClusterKeys
@@ -215,9 +216,10 @@ class Cluster:
         async with contextlib.AsyncExitStack() as stack:
             for sock in (*streams, *datagrams):
                 stack.callback(sock.close)
+            if directory is not None:
+                stack.enter_context(keep_private({"runtime directory": directory.path}))
             for name, path in self._volumes.items():
-                away = () if directory is None else (directory.path,)
-                volume = stack.enter_context(reserve_volume(name, path, away))
+                volume = stack.enter_context(reserve_volume(name, path))
                 self.extras[VOLUME_PREFIX + name] = _constant_factory(volume)
                 stack.callback(self.extras.pop, VOLUME_PREFIX + name)
             self.node.guests.blobs.rights_of = self._sessions.blob_rights

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import math
 import os
 from collections.abc import Callable, Sequence
@@ -12,6 +13,7 @@ from typing import TYPE_CHECKING, Final, Literal, Self, Unpack, cast
 
 from wetware.base.records import record
 from wetware.base.renamed import renamed_keywords
+from wetware.cluster.private_paths import keep_private
 from wetware.errors import ClosedError, LocalError
 from wetware.host.executor import Executor
 from wetware.host.module_compiler import ModuleCompilers
@@ -180,6 +182,7 @@ class Node(WorkMethods):
         self._clean = clean
         self._blob_dir = blob_dir if blob_dir is not None or data is None else data / "blobs"
         self._data = data
+        self._private_paths = contextlib.ExitStack()
         self._etcd = store
         self._blob_space = blob_space
         self._compile_seconds = compile_seconds
@@ -218,6 +221,8 @@ class Node(WorkMethods):
         self._module_compilers = ModuleCompilers(engine, self._max_memory, executor.memory)
         loader.start_module_compiler = self._module_compilers.start
         loader.run_alone = self._module_compilers.run
+        own = {"compilation cache": self._cache_dir, "data directory": self._data, "blobs": self._blob_dir}
+        self._private_paths.enter_context(keep_private(own))
         self._parts = engine, linkage, executor, loader
         return self
 
@@ -243,6 +248,7 @@ class Node(WorkMethods):
                 await self._guests.close()
         finally:
             self._guests = None
+            self._private_paths.close()
             await loader.close()
             await self._module_compilers.close()
             engine.close()
@@ -311,7 +317,7 @@ class Node(WorkMethods):
             if spec.get("name") is None and not isinstance(program, bytes):
                 spec["name"] = Path(program).name or None
             program = await loader.load(program)
-        plan = build_spawn_plan(program, spec, loader.compiler.cache, self._connect)
+        plan = build_spawn_plan(program, spec, self._connect)
         isolated = "isolation" in spec and is_isolated(spec["isolation"])
         if loader.owns_program(program):  # otherwise the spawn rejects it
             if isolated:

@@ -157,7 +157,7 @@ def test_runtime_path_ignores_tmpdir_and_skips_an_unusable_directory(monkeypatch
     assert not runtime_path({}).is_relative_to(tmp_path)
     places = [tmp_path / "open", tmp_path / "usable"]
     places[0].mkdir(mode=0o755)
-    monkeypatch.setattr("wetware.cluster.net.runtime_directory._candidate_paths", lambda: places)
+    monkeypatch.setattr("wetware.cluster.net.runtime_directory.runtime_candidates", lambda: places)
     assert RuntimeDirectory().path == places[1]
 
 

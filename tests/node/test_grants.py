@@ -383,15 +383,13 @@ async def test_spawn_fails_if_a_granted_directory_has_been_deleted(node, c_progr
     assert node.ps() == []
 
 
-async def test_directory_deleted_during_startup_ends_only_that_process(files, shared, monkeypatch):
+async def test_directory_that_the_engine_cannot_open_ends_only_that_process(files, shared, monkeypatch):
     grant = Dir(shared, "/data")
-    shared.rename(shared.parent / "moved")
-    monkeypatch.setattr("pathlib.Path.is_dir", lambda path: True)
+    monkeypatch.setattr("wetware.wasm.wasi.setup.OpenDirectory.alias", str(shared / "missing"))
     reason, _ = await files("list", "/data", dirs=[grant])
     assert reason.kind == "trapped"
-    assert str(shared) in str(reason)
+    assert "/data cannot be opened" in str(reason)
     monkeypatch.undo()
-    (shared.parent / "moved").rename(shared)
     assert await files("list", "/data", dirs=[grant]) == (0, "file\n")
 
 

@@ -20,6 +20,8 @@ from wetware.base.private_directory import (
     directory_secret,
     private_directory,
 )
+from wetware.cluster.private_paths import check_grantable, keep_private
+from wetware.errors import LocalError
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.compiled_cache import CompiledCache, entry_key
 
@@ -352,7 +354,7 @@ def test_cache_root_is_taken_from_environment_variables(monkeypatch, tmp_path):
     assert cache_root() == tmp_path / "h" / ".cache" / "wetware"
 
 
-def test_cache_reports_whether_a_path_overlaps_its_directory(cache, tmp_path):
+def test_path_that_overlaps_the_cache_cannot_be_granted(cache, tmp_path):
     inside = cache.directory / "inside"
     inside.mkdir()
     link = tmp_path / "link"
@@ -367,12 +369,13 @@ def test_cache_reports_whether_a_path_overlaps_its_directory(cache, tmp_path):
         inside / ".." / "..",
         inside / "no",
     ):
-        assert cache.overlaps_directory(path), path
-        assert cache.overlaps_directory(str(path)), path
+        with keep_private({"cache": cache.directory}), pytest.raises(LocalError, match="move the cache"):
+            check_grantable([path])
     beside = tmp_path / "cache-beside"
     beside.mkdir()
     for path in (beside, beside / "no", Path("/proc"), tmp_path / "no"):
-        assert not cache.overlaps_directory(path), path
+        with keep_private({"cache": cache.directory}):
+            check_grantable([path])
 
 
 def test_cache_does_not_scan_its_directory_every_time_an_entry_is_stored(tmp_path, monkeypatch):

@@ -2,6 +2,7 @@
 
 import os
 import platform
+import shutil
 import socket
 import sys
 from pathlib import Path
@@ -9,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from wetware.wasm.wasi import abi
+from wetware.wasm.wasi.setup import Directory, WasiSetup
 from wetware.wasm.wasi2.kernel_stat import KernelStatLookup
 
 pytestmark = pytest.mark.skipif(
@@ -28,9 +30,9 @@ def inside(tmp_path):
     os.mkfifo(granted / "fifo")
     with socket.socket(socket.AF_UNIX) as listener:
         listener.bind(str(granted / "socket"))
-    found = KernelStatLookup([granted])
-    yield found
-    found.close()
+    setup = WasiSetup([], directories=[Directory(granted)])
+    yield KernelStatLookup(setup.directories)
+    setup.close()
 
 
 @pytest.mark.parametrize(
@@ -72,13 +74,16 @@ def test_lookup_records_whether_it_followed_a_symlink(inside):
         assert inside.followed is followed
 
 
-def test_fast_stat_returns_no_result_if_the_granted_directory_was_deleted(tmp_path):
-    assert KernelStatLookup([tmp_path / "gone"]).stat_at(0, "file", follow=True) is None
+def test_fast_stat_returns_no_result_if_the_granted_directory_was_deleted(inside, tmp_path):
+    shutil.rmtree(tmp_path / "granted")
+    assert inside.stat_at(0, "file", follow=True) is None
 
 
 def test_close_releases_all_descriptors(tmp_path):
     before = len(list(Path("/proc/self/fd").iterdir()))
-    found = KernelStatLookup([tmp_path])
+    setup = WasiSetup([], directories=[Directory(tmp_path)])
+    found = KernelStatLookup(setup.directories)
     assert found.stat_at(0, ".", follow=True)
-    found.close()
+    setup.close()
+    assert found.stat_at(0, ".", follow=True) is None
     assert len(list(Path("/proc/self/fd").iterdir())) <= before  # garbage of other tests may be closed

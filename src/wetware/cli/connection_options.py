@@ -50,6 +50,15 @@ class _AddressParamType(TextParamType):
 ADDRESS: Final = _AddressParamType()
 LISTEN_ADDRESS_TYPE: Final = _AddressParamType(default_port=0)
 
+
+def _keep_key_private(ctx: click.Context, _: click.Parameter, path: Path | None) -> Path | None:
+    if path is not None:
+        from wetware.cluster.private_paths import keep_private
+
+        ctx.with_resource(keep_private({"cluster key (--cluster-key)": path}))
+    return path
+
+
 ns_option = click.option(
     "--ns",
     envvar="WW_NS",
@@ -61,6 +70,7 @@ cluster_key_option = click.option(
     "--cluster-key",
     envvar="WW_CLUSTER_KEY",
     type=click.Path(path_type=Path),
+    callback=_keep_key_private,
     help="The cluster key file; by default cluster.key in the data directory, if it exists.",
 )
 _peer_option = click.option(

@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 
 from wetware.admin.command_error import CommandError
+from wetware.wasm.host_paths import open_host_path
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -169,7 +170,7 @@ def _call_logger(name: str, folder: Path) -> Callable[[LeashedCall], None]:
             sys.stderr.write(line)
             sys.stderr.flush()
         else:
-            with path.open("a", encoding="utf-8") as file:
+            with open(path, "a", encoding="utf-8", opener=open_host_path) as file:
                 file.write(line)
 
     try:

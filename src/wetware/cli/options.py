@@ -143,12 +143,15 @@ def read_environment_file(path: str) -> dict[str, str]:
         ValueError: the file cannot be read, or a line is malformed.
     """
     from wetware.base.text import NotTextError, decode_text
+    from wetware.errors import LocalError
+    from wetware.wasm.host_paths import open_host_path
 
     try:
-        text = decode_text(Path(path).read_bytes(), path)
+        with open(path, "rb", opener=open_host_path) as file:
+            text = decode_text(file.read(), path)
     except OSError as problem:
         raise ValueError(f"{path} cannot be read: {problem.strerror}") from None
-    except NotTextError as problem:
+    except (NotTextError, LocalError) as problem:
         raise ValueError(str(problem)) from None
     given: dict[str, str] = {}
     for number, line in enumerate(text.split("\n"), 1):

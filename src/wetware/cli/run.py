@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import sys
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, BinaryIO, Literal, TextIO
+from typing import IO, TYPE_CHECKING, Any, BinaryIO, Literal, TextIO
 
 import click
 
@@ -34,6 +35,28 @@ __all__ = ["run"]
 
 MAX_PIPED_PROGRAM_BYTES = 512 * 1024 * 1024
 """The maximum size of a program read from stdin. The node would reject a larger one."""
+
+
+class _OutputFile(click.File):
+    """A file to write, which an earlier run may have replaced by a link."""
+
+    def convert(
+        self,
+        value: str | os.PathLike[str] | IO[str],
+        param: click.Parameter | None,
+        ctx: click.Context | None,
+    ) -> IO[str]:
+        from wetware.errors import LocalError
+        from wetware.wasm.host_paths import open_host_path
+
+        if not isinstance(value, str) or value == "-" or ctx is None:
+            return super().convert(value, param, ctx)
+        try:
+            return ctx.with_resource(open(value, "w", encoding="utf-8", opener=open_host_path))
+        except OSError as error:
+            self.fail(f"{value!r}: {error.strerror}", param, ctx)
+        except LocalError as error:
+            self.fail(str(error), param, ctx)
 
 
 @click.command(
@@ -80,7 +103,7 @@ MAX_PIPED_PROGRAM_BYTES = 512 * 1024 * 1024
 )
 @click.option(
     "--json-file",
-    type=click.File("w", encoding="utf-8", lazy=False),
+    type=_OutputFile("w", encoding="utf-8", lazy=False),
     help="Write a summary of the run to a file, as JSON.",
 )
 @json_option

@@ -277,6 +277,7 @@ async def _serve(
     from wetware.cli.membership_log import log_membership_events
     from wetware.cli.policy_file import PolicyFile
     from wetware.cluster.keys.key_paths import load_ring
+    from wetware.cluster.private_paths import check_grantable, keep_private
     from wetware.cluster_node import Cluster
     from wetware.wasm.installation import guard_imports
 
@@ -290,7 +291,11 @@ async def _serve(
     ring = None if key_path is None else load_ring(key_path)
     policy_file = None if policy is None else PolicyFile(policy)
     rules = None if policy_file is None else policy_file.load()
-    directories = _parse_volumes(volumes, [kept for kept in (data, key_path, policy, blobs) if kept])
+    directories = _parse_volumes(volumes)
+    with keep_private(
+        {"data directory": data, "cluster key": key_path, "policy file": policy, "blobs": blobs}
+    ):
+        check_grantable(directories.values())  # before the node creates any file
     with _node_key(data) as key:
         stop: asyncio.Future[signal.Signals] = asyncio.get_running_loop().create_future()
         with _handle_signals(stop, grace):
@@ -439,19 +444,14 @@ def _node_key(data: Path | None) -> Any:
         yield key
 
 
-def _parse_volumes(pairs: Sequence[str], kept: Sequence[Path]) -> dict[str, Path]:
-    """Parse `NAME=DIR` pairs. Raises `CommandError` if a volume would expose the node's own files."""
-    from wetware.base.private_directory import paths_overlap
-
+def _parse_volumes(pairs: Sequence[str]) -> dict[str, Path]:
+    """Parse `NAME=DIR` pairs. Raises `CommandError`."""
     volumes: dict[str, Path] = {}
     for pair in pairs:
         name, equals, path = pair.partition("=")
         if not (name and equals and path) or name in volumes:
             raise CommandError(f"invalid --volume {pair!r}: use NAME=DIR, with a unique name")
-        volumes[name] = at = Path(path)
-        for own in kept:
-            if paths_overlap(own, at):
-                raise CommandError(f"--volume {pair}: would expose the node's own files in {own} to programs")
+        volumes[name] = Path(path)
     return volumes
 
 

@@ -23,6 +23,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self
 
 from wetware.client.blob_distributor import BlobDistributor
+from wetware.cluster.private_paths import check_grantable
 from wetware.errors import LocalError, RemoteError
 from wetware.services.blobs.client import ProgressReceiver, blobs_of
 from wetware.services.blobs.local_files import scan_in_thread
@@ -53,7 +54,8 @@ class SentDirectory:
 
     @classmethod
     async def from_path(cls, path: str | os.PathLike[str]) -> Self:
-        """Hash a directory. Raises the same errors as `scan`, and `LocalError` if the path is a file."""
+        """Hash a directory. Raises the errors of `scan`, and `LocalError` for a file or a private path."""
+        check_grantable([Path(path)])
         blob = await scan_in_thread(path)
         if not blob.manifest.directory:
             raise LocalError(f"{path} is not a directory: only directories can be given to programs")
@@ -109,6 +111,11 @@ async def hashed_directories(dirs: Any) -> dict[str, Any]:
             )
         if isinstance(given, Directory | Path):
             found[path] = await SentDirectory.from_path(given.host if isinstance(given, Directory) else given)
+        if isinstance(given, Directory) and found[path].blob.root != given.host:
+            raise LocalError(
+                f"{given.host} or one of its parents was replaced by a symbolic link after the grant; "
+                "restore the directory, or grant another one"
+            )
     return found
 
 

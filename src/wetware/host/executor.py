@@ -172,6 +172,7 @@ class Executor:
         stdin = self._streams.input(plan.get("stdin", "closed"))
         outputs: list[Output] = []
         process: Process | None = None
+        wasi: WasiSetup | None = None
         begun = False
         try:
             writer = object()  # identifies both streams' lines, so that they do not mix with other processes'
@@ -179,7 +180,12 @@ class Executor:
             outputs.append(self._streams.output(plan.get("stderr", "inherit"), 2, writer))
             process = Process(self, plan, stdin, outputs[0], outputs[1], channel)
             process.above = self._ancestor_usages(plan)
-            fiber = self._create_fiber(process, plan, limits, (stdin, outputs[0], outputs[1]))
+            dirs = normalize_granted_directories(plan.get("dirs"))
+            if program.uses_native_wasi or dirs:
+                cid = str(process.cid)
+                words = ("", "", cid, *process.args) if process.numbered else (process.name, *process.args)
+                wasi = WasiSetup(words, plan.get("env"), dirs)
+            fiber = self._create_fiber(process, plan, limits, (stdin, outputs[0], outputs[1]), wasi)
             fiber.committed, fiber.counted = committed, counted
             capabilities = plan.get("capabilities")
             if capabilities:  # each process has its own names and sockets
@@ -216,6 +222,8 @@ class Executor:
                 process.kill()  # a signal handler raised, so the caller will never get this process
             else:
                 self._ahead.discard(process)
+                if wasi is not None:
+                    wasi.close()
                 stdin.close()
                 for output in outputs:
                     output.close()
@@ -247,15 +255,15 @@ class Executor:
         return tuple(found)
 
     def _create_fiber(
-        self, process: Process, plan: SpawnPlan, limits: Limits, streams: tuple[Input, Output, Output]
+        self,
+        process: Process,
+        plan: SpawnPlan,
+        limits: Limits,
+        streams: tuple[Input, Output, Output],
+        wasi: WasiSetup | None,
     ) -> Fiber | IsolatedGuest:
         """Create the engine's execution context (fiber) for a new process."""
-        program, isolated, wasi = plan["program"], plan.get("isolated"), None
-        dirs = normalize_granted_directories(plan.get("dirs"))
-        if program.uses_native_wasi or dirs:
-            cid = str(process.cid)
-            words = ("", "", cid, *process.args) if process.numbered else (process.name, *process.args)
-            wasi = WasiSetup(words, plan.get("env"), dirs)
+        program, isolated = plan["program"], plan.get("isolated")
         fiber: Fiber | IsolatedGuest
         if isolated is None:
             fiber = self._ahead.take_or_create_fiber(program, limits, streams, wasi, process)
@@ -413,6 +421,8 @@ class Executor:
         entry.output_bytes = fiber.output_used
         _process_of_entry(entry).ended()
         fiber.program.process_ended()
+        if fiber.wasi is not None:
+            fiber.wasi.close()
         self._release_reservation(fiber)
         self._heap.schedule_trim()
         self._stimuli.append(Stopped(entry, reason))

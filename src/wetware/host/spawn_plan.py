@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, Literal, Required, cast
 
+from wetware.cluster.private_paths import check_grantable
 from wetware.errors import LocalError
 from wetware.host.process import Process
 from wetware.services.outbound.grants import NETWORK_GRANT_NAMES, with_network_capabilities
@@ -25,7 +26,6 @@ if TYPE_CHECKING:
     from wetware.services.outbound.grants import HttpGrant, TcpGrant
     from wetware.spawn.usage import Usage
     from wetware.wasm.isolation.code import WorkerCode
-    from wetware.wasm.loading.compiled_cache import CompiledCache
     from wetware.wasm.program import Program
     from wetware.wasm.streams.channel import Channel
 
@@ -117,7 +117,6 @@ class SpawnPlan(ProcessSpec, total=False):
 def build_spawn_plan(
     program: Program,
     spec: NodeSpawnSpec,
-    cache: CompiledCache | None,
     connect: Callable[[Process, SpawnPlan, Callable[[str], None] | None], None],
 ) -> SpawnPlan:
     """Build the `SpawnPlan` for a call of `Node.spawn`. Raises `LocalError` if a grant is unsafe or unusable.
@@ -125,18 +124,12 @@ def build_spawn_plan(
     Args:
         program: the program.
         spec: the arguments.
-        cache: the node's cache of compiled programs, which no process may access.
         connect: gives a process its session. It is called with the process, the plan and `trace`.
     """
     plan: SpawnPlan = {**cast("SpawnPlan", spec), "program": program}
     if dirs := normalize_granted_directories(spec.get("dirs")):
         plan["dirs"] = dirs
-        for directory in dirs:
-            if cache is not None and cache.overlaps_directory(directory.host):
-                raise LocalError(
-                    f"{directory.host} contains the compilation cache ({cache.directory}); "
-                    "grant another directory, or move the cache with WW_CACHE"
-                )
+        check_grantable(directory.host for directory in dirs)
     capabilities = plan["capabilities"] = with_network_capabilities(
         spec.get("capabilities"), spec.get("http"), spec.get("tcp")
     )

@@ -24,11 +24,12 @@ import re
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Protocol
 
-from wetware.base.private_directory import cache_root, paths_overlap
 from wetware.capnp.rpc.exceptions import FailedError
 from wetware.capnp.rpc.vat import local
+from wetware.cluster.private_paths import check_grantable
 from wetware.errors import LimitError, LocalError
 from wetware.schema.core_capnp import Volume_Server
+from wetware.wasm.host_paths import open_without_links, resolve_host_path
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -89,22 +90,35 @@ class VolumeServer(Volume_Server):
         Raises:
             LocalError: the directory does not exist.
         """
-        from wetware.wasm.wasi.setup import Directory  # imports the engine, which clients do not need
+        from wetware.wasm.wasi.setup import resolved_directory  # clients do not need it
 
         at = self._root
-        for name in self._subpath:
+        for name in (".", *self._subpath):
+            try:
+                _require_subdirectory(at, name, create=self._writable)
+            except OSError as error:  # its text has the host path, which the holder must not learn
+                raise LocalError(
+                    f"{name!r} is not a directory in the volume ({error.strerror}); use another directory"
+                ) from None
             at /= name
-            if self._writable:
-                with contextlib.suppress(FileExistsError):
-                    at.mkdir(mode=0o700)
-            if at.is_symlink() or not at.is_dir():
-                raise LocalError(f"{name!r} is not a directory in the volume")
-        return Directory(at, path, writable=self._writable)
+        return resolved_directory(at, path, writable=self._writable)
 
     @property
     def host_location(self) -> tuple[Path, bool]:
         """The path of the directory on this machine, and whether programs may write to it."""
         return self._root.joinpath(*self._subpath), self._writable
+
+
+def _require_subdirectory(parent: Path, name: str, *, create: bool) -> None:
+    """Raise `OSError` unless a directory can be reached without following a link."""
+    if create:
+        descriptor = open_without_links(parent)
+        try:
+            with contextlib.suppress(FileExistsError):
+                os.mkdir(name, 0o700, dir_fd=descriptor)
+        finally:
+            os.close(descriptor)
+    os.close(open_without_links(parent / name))
 
 
 class MountingProcess(Protocol):
@@ -175,24 +189,13 @@ async def local_volume_of(capability: Any) -> VolumeServer:
     return server
 
 
-def _user_private_directories() -> Iterator[Path]:
-    """Yield the user's key and cache directories. A user without a home directory may have none."""
-    # imported here, since nodes without volumes need none of it
-    from wetware.cluster.keys.key_paths import cluster_key_path, data_path
-
-    for place in (cache_root, data_path, cluster_key_path):
-        with contextlib.suppress(LocalError):
-            yield place()
-
-
 @contextlib.contextmanager
-def reserve_volume(name: str, path: Path | str, away_from: Iterable[Path] = ()) -> Iterator[VolumeServer]:
+def reserve_volume(name: str, path: Path | str) -> Iterator[VolumeServer]:
     """Yield a volume for a local directory, and lock the directory so that no other node can use it.
 
     Args:
         name: the name of the volume.
         path: the directory.
-        away_from: further directories that programs must not access, besides the key and cache directories.
 
     Raises:
         LocalError: the directory does not exist, or cannot be a volume.
@@ -201,15 +204,10 @@ def reserve_volume(name: str, path: Path | str, away_from: Iterable[Path] = ()) 
 
     if not _VOLUME_NAME_PATTERN.fullmatch(name):
         raise LocalError(f"invalid volume name {name[:60]!r}: use 1 to 64 letters, digits, '_', '-' or '.'")
-    root = Path(os.path.realpath(path))
+    root = resolve_host_path(path)
     if not root.is_dir():
         raise LocalError(f"cannot use {path} for the volume {name}: it is not a directory")
-    for kept in (*_user_private_directories(), *away_from):
-        if paths_overlap(root, kept):
-            raise LocalError(
-                f"cannot use {path} as a volume: programs could access {kept}, "
-                "which holds files that only nodes may use"
-            )
+    check_grantable([root])
     if not CAN_LOCK:  # pragma: no cover - not on this system
         yield VolumeServer(root)
         return

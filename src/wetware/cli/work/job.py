@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 from dataclasses import asdict, dataclass
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Literal, TypeVar
 
@@ -255,13 +256,16 @@ def show(*, queue: str, key: str, save: Path | None, **options: Any) -> JobDetai
 
 
 def _save_files(files: Mapping[str, bytes], directory: Path) -> None:
+    from wetware.wasm.host_paths import open_without_links, resolve_host_path
+
+    root = resolve_host_path(directory)
     for name, content in files.items():
-        path = directory / name
-        if not path.resolve().is_relative_to(directory.resolve()):  # the name comes from untrusted code
+        path = resolve_host_path(root / name)
+        if not path.is_relative_to(root):  # the name comes from untrusted code
             raise LocalError(f"the file {name!r} would be saved outside of {directory}")
         try:
-            path.parent.mkdir(parents=True, exist_ok=True)
-            path.write_bytes(content)
+            with open(path, "wb", opener=partial(open_without_links, create_parents=True)) as file:
+                file.write(content)
         except OSError as error:
             raise LocalError(f"cannot write {path}: {error.strerror}") from None
 

@@ -99,8 +99,13 @@ def source_options(command: F) -> F:
 
 def read_input(name: str) -> bytes:
     """Return the content of a file, or of stdin for `-`."""
+    from wetware.wasm.host_paths import open_host_path
+
     try:
-        return sys.stdin.buffer.read() if name == "-" else Path(name).read_bytes()
+        if name == "-":
+            return sys.stdin.buffer.read()
+        with open(name, "rb", opener=open_host_path) as file:
+            return file.read()
     except OSError as error:
         raise CommandError(f"cannot read {name}: {error.strerror}", exit_code=ExitCode.NOT_FOUND) from None
 
@@ -118,6 +123,7 @@ async def pop_resource_options(client: ClusterClient, given: dict[str, Any]) -> 
 
     The options are removed from `given`.
     """
+    from wetware.cluster.private_paths import check_grantable
     from wetware.services.blobs.client import Blobs
     from wetware.work.access import ClientAccess
 
@@ -133,6 +139,7 @@ async def pop_resource_options(client: ClusterClient, given: dict[str, Any]) -> 
             raise click.UsageError(
                 "an uploaded directory is read-only, so :rw is not allowed: use --dir HOST[:GUEST]"
             )
+        check_grantable([grant.host])
         dirs[grant.guest] = await access.blobs(partial(Blobs.put, content=grant.host, pin=False))
     spec = {
         **await parse_capability_options(client, given.pop("capability")),

@@ -7,20 +7,18 @@ $WW_DATA, or $XDG_DATA_HOME/wetware, or ~/.local/share/wetware
 
 from __future__ import annotations
 
-import os
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.private_directory import private_directory, xdg_directory
+from wetware.base.private_directory import private_directory
 from wetware.base.secret_files import read_private, write_private
 from wetware.base.text import decode_text, numbered_lines
 from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
 from wetware.cluster.keys.key_file import load_or_create_key
+from wetware.cluster.private_paths import cluster_key_path, data_path
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
-
     from wetware.cluster.keys.identity import NodeKey
 
 __all__ = ["account_key", "cluster_key_path", "data_path", "load_ring", "save_ring"]
@@ -28,30 +26,6 @@ __all__ = ["account_key", "cluster_key_path", "data_path", "load_ring", "save_ri
 _KEY_FILE_HEADER: Final = (
     b"# wetware cluster key: anyone who reads it can join the cluster. The first key is active.\n"
 )
-
-
-def data_path(environment: Mapping[str, str] | None = None) -> Path:
-    """Return the data directory, which may not exist yet.
-
-    Raises:
-        LocalError: the user has no home directory, and `WW_DATA` is not set.
-    """
-    environment = os.environ if environment is None else environment
-    if environment.get("WW_DATA"):
-        return Path(environment["WW_DATA"])
-    try:
-        return (xdg_directory(environment, "XDG_DATA_HOME") or Path.home() / ".local" / "share") / "wetware"
-    except RuntimeError:
-        raise LocalError(
-            "the current user has no home directory: set WW_DATA to a directory for keys"
-        ) from None
-
-
-def cluster_key_path(environment: Mapping[str, str] | None = None) -> Path:
-    """Return the path of the cluster key: `WW_CLUSTER_KEY`, or `cluster.key` in the data directory."""
-    environment = os.environ if environment is None else environment
-    named = environment.get("WW_CLUSTER_KEY")
-    return Path(named) if named else data_path(environment) / "cluster.key"
 
 
 def account_key() -> NodeKey:

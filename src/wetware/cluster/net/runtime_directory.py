@@ -26,17 +26,17 @@ import json
 import math
 import os
 import secrets
-import tempfile
 from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any, Final
 
 from wetware.base.locks import is_locked, lock
-from wetware.base.private_directory import private_directory, xdg_directory
+from wetware.base.private_directory import private_directory
 from wetware.base.secret_files import load_or_create_secret, write_private
 from wetware.cluster.keys.cluster_key import ClusterKey
 from wetware.cluster.keys.identity import PeerId
 from wetware.cluster.net.addresses import Address, parse_address
+from wetware.cluster.private_paths import runtime_candidates
 from wetware.errors import LocalError, WetwareError
 
 if TYPE_CHECKING:
@@ -50,23 +50,7 @@ _MAX_ENTRIES: Final = 1024
 
 def runtime_path(environment: Mapping[str, str] | None = None) -> Path:
     """Return the default path of the runtime directory."""
-    return _candidate_paths(environment)[0]
-
-
-def _candidate_paths(environment: Mapping[str, str] | None = None) -> list[Path]:
-    """Return the candidate paths of the runtime directory, in order of preference."""
-    environment = os.environ if environment is None else environment
-    if environment.get("WW_RUNTIME"):
-        return [Path(environment["WW_RUNTIME"])]
-    user = getattr(os, "getuid", lambda: "user")()
-    named = xdg_directory(environment, "XDG_RUNTIME_DIR")
-    found = [] if named is None else [named]
-    if (own := Path(f"/run/user/{user}")).is_dir():
-        found.append(own)
-    shared = Path("/tmp")  # noqa: S108 - all shells of this user are to find it; it is checked before it is used
-    if not shared.is_dir():
-        shared = Path(tempfile.gettempdir())
-    return [*(place / "wetware" for place in found), shared / f"wetware-{user}"]
+    return runtime_candidates(environment)[0]
 
 
 @dataclass(frozen=True, slots=True)
@@ -155,7 +139,7 @@ class RuntimeDirectory:
     """
 
     def __init__(self, path: Path | None = None) -> None:
-        *others, last = _candidate_paths() if path is None else [path]
+        *others, last = runtime_candidates() if path is None else [path]
         self._secret: bytes | None = None
         for place in others:
             with contextlib.suppress(LocalError):

@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING
 from wetware.errors import LocalError
 from wetware.services.blobs.core.blob_cid import digest_of
 from wetware.services.blobs.incoming import checked_pieces
+from wetware.wasm.host_paths import open_host_path, resolve_host_path
 
 if TYPE_CHECKING:
     from wetware.services.blobs.core.blob_cid import BlobCid
@@ -54,11 +55,12 @@ class LocalDownload:
         if not target.parent.is_dir():
             raise LocalError(f"{target.parent} is not a directory: create it, or choose another path")
         self._staging_dir = target.with_name(f".{target.name}.{cid.hex[:16]}")
-        self._staging_dir.mkdir(mode=0o700, exist_ok=True)
+        # The name is predictable, so a program that could write here may have left links under it.
+        resolve_host_path(self._staging_dir).mkdir(mode=0o700, exist_ok=True)
         for number, entry in enumerate(manifest.entries):
             if os.altsep and os.sep in entry.path:  # an ordinary character in the blob, but a separator here
                 raise LocalError(f"this system does not allow the file name {entry.path[:60]!r}")
-            path = self._path(number)
+            path = resolve_host_path(self._path(number))
             (path if entry.directory else path.parent).mkdir(parents=True, exist_ok=True)
             if not entry.directory:
                 self._create_or_verify_file(path, number)
@@ -70,7 +72,7 @@ class LocalDownload:
         """Create a file at its full size, or verify the pieces left by an interrupted download."""
         entry, numbers = self.manifest.entries[number], self.manifest.pieces_of(number)
         try:
-            with path.open("xb") as file:
+            with open(path, "xb", opener=open_host_path) as file:
                 file.truncate(entry.size)
         except FileExistsError:
             if path.stat().st_size != entry.size:
@@ -85,7 +87,7 @@ class LocalDownload:
     def write(self, first: int, count: int, content: bytes | memoryview) -> None:
         """Verify and write consecutive pieces. Raises `WrongPieceError` if one is corrupt."""
         for number, piece, part in checked_pieces(self.manifest, first, count, content):
-            with self._path(piece.entry).open("r+b", buffering=0) as file:
+            with open(self._path(piece.entry), "r+b", buffering=0, opener=open_host_path) as file:
                 file.seek(piece.offset)
                 rest = part
                 while rest:

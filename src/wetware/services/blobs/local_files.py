@@ -8,6 +8,7 @@ Invariants:
 3. Only regular files and directories are accepted, and the error names anything else. Names that are not
    valid Unicode are rejected too, because a program could not open them.
 4. A file that has changed since it was hashed is rejected.
+5. Files are opened by their real paths without following links, because a running program may add one.
 
 Tested in `tests/services/test_blob_files.py`.
 """
@@ -15,6 +16,7 @@ Tested in `tests/services/test_blob_files.py`.
 from __future__ import annotations
 
 import asyncio
+import io
 import os
 import stat
 import threading
@@ -33,6 +35,7 @@ from wetware.services.blobs.core.manifest import (
     Entry,
     Manifest,
 )
+from wetware.wasm.host_paths import open_without_links, resolve_host_path
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping
@@ -49,9 +52,17 @@ class LocalBlob:
         manifest: the blob's manifest.
         name: the name of the file or directory.
         cid: the blob's CID.
+        root: the real path that was hashed, if there is a single one.
     """
 
-    def __init__(self, name: str, manifest: Manifest, files: dict[str, tuple[Path, tuple[int, int]]]) -> None:
+    def __init__(
+        self,
+        name: str,
+        manifest: Manifest,
+        files: dict[str, tuple[Path, tuple[int, int]]],
+        root: Path | None = None,
+    ) -> None:
+        self.root = root
         self.name = name
         self.manifest = manifest
         self.cid = manifest.cid
@@ -85,7 +96,7 @@ class LocalBlob:
     def _read_range(self, name: str, offset: int, size: int) -> bytes:
         path, version = self._files[name]
         try:
-            with path.open("rb", buffering=0) as file:
+            with _open_file(path) as file:
                 content = os.pread(file.fileno(), size, offset)
                 changed = _size_and_mtime(os.fstat(file.fileno())) != version
         except OSError as error:
@@ -106,13 +117,11 @@ def scan(path: str | os.PathLike[str], on_progress: Callable[[int], object] | No
         LocalError: the path does not exist, cannot be read, or contains files that blobs cannot store.
         LimitError: the content is too large for a blob.
     """
-    root = Path(path)
+    root = resolve_host_path(path)
     directory = root.is_dir()
     entries, files = [], {}
     try:
-        for name, found in (
-            _walk_files(root, (Path(os.path.realpath(root)),)) if directory else ((("", root)),)
-        ):
+        for name, found in _walk_files(root, (root,)) if directory else ((("", root)),):
             if found is None:
                 entries.append(Entry(name, directory=True))
                 continue
@@ -124,7 +133,7 @@ def scan(path: str | os.PathLike[str], on_progress: Callable[[int], object] | No
             files[name] = found, _size_and_mtime(state)
     except OSError as error:
         raise LocalError(f"{error.filename or path} cannot be read: {error.strerror}") from None
-    return LocalBlob(Path(os.path.realpath(root)).name, Manifest(entries, directory=directory), files)
+    return LocalBlob(root.name, Manifest(entries, directory=directory), files, root)
 
 
 async def scan_in_thread(
@@ -152,33 +161,43 @@ def _walk_files(folder: Path, above: tuple[Path, ...]) -> Iterator[tuple[str, Pa
     """
     if len(above) > MAX_DEPTH:
         raise LimitError(f"{folder} is too deeply nested", limit="path")
-    with os.scandir(folder) as listing:
-        found = sorted(listing, key=lambda entry: entry.name)
-    for entry in found:
-        path = folder / entry.name
-        target = Path(os.path.realpath(path)) if entry.is_symlink() else above[-1] / entry.name
-        if entry.is_symlink():
+    descriptor = open_without_links(above[-1], os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        with os.scandir(descriptor) as listing:
+            found = sorted(
+                (each.name, each.is_symlink(), each.is_dir(follow_symlinks=False)) for each in listing
+            )
+    finally:
+        os.close(descriptor)
+    for child, is_link, is_folder in found:
+        path = folder / child
+        target = Path(os.path.realpath(path)) if is_link else above[-1] / child
+        if is_link:
             where = "nowhere" if not target.exists() else "in a circle" if target in above else ""
             if where or not target.is_relative_to(above[0]):
                 raise LocalError(
                     f"{path} is a link that leads {where or 'out of the directory'}: remove it, or "
                     "replace it with a copy of its target"
                 )
-        if not entry.is_dir():
-            yield entry.name, path
+        if not (target.is_dir() if is_link else is_folder):
+            yield child, target
             continue
         empty = True
         for name, below in _walk_files(path, (*above, target)):
             empty = False
-            yield f"{entry.name}/{name}", below
+            yield f"{child}/{name}", below
         if empty:
-            yield entry.name, None
+            yield child, None
+
+
+def _open_file(real: Path) -> io.FileIO:
+    # Without O_NONBLOCK, opening a named pipe would wait for a writer.
+    return io.FileIO(real, opener=lambda path, flags: open_without_links(path, flags | os.O_NONBLOCK))
 
 
 def _hash(path: Path, on_progress: Callable[[int], object] | None) -> tuple[os.stat_result, bytes]:
     """Return a file's `stat` result and the hashes of its pieces."""
-    # Without O_NONBLOCK, opening a named pipe would wait for a writer.
-    with os.fdopen(os.open(path, os.O_RDONLY | os.O_CLOEXEC | os.O_NONBLOCK), "rb", buffering=0) as file:
+    with _open_file(path) as file:
         state = os.fstat(file.fileno())
         if not stat.S_ISREG(state.st_mode):
             raise LocalError(f"{path} is neither a file nor a directory, so it cannot be part of a blob")

@@ -163,7 +163,7 @@ class Stream:
 
 @dataclass(frozen=True, slots=True)
 class Directory:
-    """A granted directory: its path on the host, and its path for the guest."""
+    """A granted directory: its paths in the worker (set when its descriptor arrives) and for the guest."""
 
     host: str
     guest: str

@@ -14,6 +14,7 @@ Invariants:
 from __future__ import annotations
 
 import contextlib
+import dataclasses
 import json
 import os
 import pickle
@@ -37,7 +38,7 @@ from wetware.wasm.program import CoreModuleProgram
 from wetware.wasm.streams.channel import Channel
 from wetware.wasm.streams.inputs import CLOSED_INPUT, BytesInput
 from wetware.wasm.streams.outputs import NULL_OUTPUT
-from wetware.wasm.wasi.setup import Directory, WasiSetup
+from wetware.wasm.wasi.setup import OpenDirectory, WasiSetup
 
 if TYPE_CHECKING:
     import asyncio
@@ -285,7 +286,7 @@ def _open_stream(link: Link, descriptor: int, stream: Stream, files: list[int]) 
 def _create_fiber(
     engines: Engines, scheduler: SingleFiberScheduler, link: Link, task: Task, files: list[int]
 ) -> Fiber:
-    """Create the fiber that a task describes. Raises `LocalError` if a granted directory is gone."""
+    """Create the fiber that a task describes."""
     native = [files.pop(0) for _ in range(task.recipe.files)]
     program = task.recipe.build_program(
         engines, Cid(task.cid), task.size, *(f"/proc/self/fd/{fd}" for fd in native)
@@ -303,8 +304,10 @@ def _create_fiber(
     streams = [_open_stream(link, number, stream, files) for number, stream in enumerate(task.streams)]
     wasi = None
     if task.arguments is not None:
-        dirs = [Directory(d.host, d.guest, writable=d.writable) for d in task.directories]
-        wasi = WasiSetup(task.arguments, task.environment, dirs)
+        wasi = WasiSetup(task.arguments, task.environment)
+        wasi.directories = [
+            OpenDirectory(files.pop(0), each.guest, writable=each.writable) for each in task.directories
+        ]
     stdin, stdout, stderr = streams
     fiber = Fiber(scheduler, program, task.limits, stdin, stdout, stderr, wasi, None)
     if task.network:
@@ -345,6 +348,9 @@ def run(engines: Engines, connection: socket.socket, task: Task, files: list[int
         fiber = _create_fiber(engines, scheduler, link, task, files)
         link.on_snapshot_file = partial(_snapshot_when_idle, fiber, link)
         fiber.program.precompile_helpers(fiber)  # after confinement, new code cannot become executable
+        if fiber.wasi is not None and (opened := fiber.wasi.directories):
+            granted = [messages.Directory(each.alias, each.guest, each.writable) for each in opened]
+            task = dataclasses.replace(task, directories=granted)
         confine(task, lambda: _set_up_watchdog(fiber, scheduler, link))
     except (LocalError, OSError) as error:
         reason: ExitReason = Trapped(str(error))

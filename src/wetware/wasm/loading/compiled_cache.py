@@ -6,7 +6,7 @@ Invariants:
    it.
 2. Entries are native code, so one is used only if its keyed BLAKE3 MAC matches. The key is a per-user secret
    in this directory, which is checked at startup (`private_directory.py`). Files have mode 0600. Only this
-   class writes there: code that grants directories to programs checks `overlaps_directory` first.
+   class writes there: the directory cannot be granted to programs (`cluster/private_paths.py`).
 3. Entries are written by rename and removed by unlink, never truncated, because a running process may have
    them mapped. Any number of processes may share the directory; the last writer of an entry wins.
 4. A corrupt entry is removed with a warning, and counts as a miss. The cache never causes a failure: a
@@ -40,7 +40,6 @@ from wetware.base.private_directory import (
     cache_root,
     directory_secret,
     in_private_volume,
-    paths_overlap,
     private_directory,
     secret_path,
 )
@@ -203,10 +202,6 @@ class CompiledCache:
             _log.warning("cannot cache a compiled program: %s", error.strerror or error)
             return None
         return path
-
-    def overlaps_directory(self, path: Path | str) -> bool:
-        """Return whether granting this directory would give a program access to any part of the cache."""
-        return paths_overlap(Path(path), self.directory)
 
     @property
     def total_bytes(self) -> int:

@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 from wetware.base.lines import lines
 from wetware.errors import LocalError
 from wetware.wasm.buffers import copy_range
+from wetware.wasm.host_paths import open_host_path
 from wetware.wasm.limits import CAPTURE_BUFFER_BYTES, LINE_BUFFER_BYTES
 from wetware.wasm.wasi.abi import FILETYPE_REGULAR, FILETYPE_UNKNOWN
 
@@ -311,10 +312,10 @@ class FileOutput:
         flags = os.O_WRONLY | os.O_APPEND | os.O_CLOEXEC | os.O_NONBLOCK
         try:
             try:
-                self._descriptor = os.open(self._path, flags | os.O_CREAT | os.O_EXCL, 0o666)
+                self._descriptor = open_host_path(self._path, flags | os.O_CREAT | os.O_EXCL)
                 self._created = True
             except FileExistsError:  # also raised for a dangling symbolic link
-                self._descriptor = os.open(self._path, flags | os.O_CREAT, 0o666)
+                self._descriptor = open_host_path(self._path, flags | os.O_CREAT)
         except OSError as error:
             raise self._unwritable_error(error) from error
         if not stat.S_ISREG(os.fstat(self._descriptor).st_mode):

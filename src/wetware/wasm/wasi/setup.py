@@ -2,22 +2,32 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from wetware.base.records import record
 from wetware.errors import LocalError
+from wetware.wasm.host_paths import check_links, mark_writable, open_without_links, trace_links
 
 if TYPE_CHECKING:
     from wetware.wasm.unsafe.store import Store
 
-__all__ = ["Directory", "WasiSetup", "normalize_granted_directories"]
+__all__ = ["Directory", "OpenDirectory", "WasiSetup", "normalize_granted_directories", "resolved_directory"]
+
+
+class _Resolved:
+    """Holds the links that led to a grant. As a field, they would affect comparisons and `replace`."""
+
+    __slots__ = ("_links",)
 
 
 @record(frozen=True, slots=True)
-class Directory:
+class Directory(_Resolved):
     """A host directory that a process may use. Its parents and siblings remain inaccessible.
+
+    Symbolic links in the path are resolved once, when this object is created.
 
     Attributes:
         host: The directory's path on the host.
@@ -33,13 +43,73 @@ class Directory:
         path = Path(host)
         if not path.is_dir():
             raise LocalError(f"{path} is not a directory, and only directories can be granted")
-        seen = guest if guest is not None else str(host)
-        resolved = path.resolve()
-        _check_wasi_text(str(resolved), "path of a granted directory")
-        _check_wasi_text(seen, "path of a granted directory")
-        object.__setattr__(self, "host", resolved)
-        object.__setattr__(self, "guest", seen)
-        object.__setattr__(self, "writable", writable)
+        real, links = trace_links(path)
+        check_links(real, links)
+        _set_fields(self, Path(real), guest if guest is not None else str(host), writable, links)
+
+
+def _set_fields(grant: Directory, host: Path, guest: str, writable: bool, links: Sequence[str]) -> None:
+    _check_wasi_text(str(host), "path of a granted directory")
+    _check_wasi_text(guest, "path of a granted directory")
+    for name, value in (("host", host), ("guest", guest), ("writable", writable), ("_links", links)):
+        object.__setattr__(grant, name, value)
+
+
+def _links_of(grant: Directory) -> Sequence[str]:
+    return getattr(grant, "_links", ())  # a pickled copy has only the fields
+
+
+def resolved_directory(host: Path, guest: str, *, writable: bool, links: Sequence[str] = ()) -> Directory:
+    """Return a grant of a path that was resolved earlier. Resolving it again would follow new links."""
+    grant = object.__new__(Directory)
+    _set_fields(grant, host, guest, writable, links)
+    return grant
+
+
+class OpenDirectory:
+    """A granted directory during one run. It has no host path, since a guest may change where that leads.
+
+    Attributes:
+        descriptor: An `O_PATH` descriptor, or -1 once the process has ended.
+        guest, writable: As in `Directory`.
+    """
+
+    __slots__ = ("descriptor", "guest", "writable")
+
+    def __init__(self, descriptor: int, guest: str, *, writable: bool) -> None:
+        self.descriptor = descriptor
+        self.guest = guest
+        self.writable = writable
+
+    @property
+    def alias(self) -> str:
+        """A path that refers to the descriptor, for functions that take only paths."""
+        return f"/proc/self/fd/{self.descriptor}"
+
+    def close(self) -> None:
+        """Close the descriptor, if it is still open."""
+        descriptor, self.descriptor = self.descriptor, -1  # the number may soon refer to another grant
+        if descriptor >= 0:
+            os.close(descriptor)
+
+
+def _open_directory(grant: Directory) -> OpenDirectory:
+    try:
+        opened = OpenDirectory(open_without_links(grant.host), grant.guest, writable=grant.writable)
+    except FileNotFoundError:
+        raise LocalError(f"{grant.host} no longer exists; grant another directory") from None
+    except NotADirectoryError:
+        raise LocalError(
+            f"{grant.host} or one of its parents was replaced by a symbolic link or a file after the grant; "
+            "restore the directory, or grant another one"
+        ) from None
+    except OSError as error:
+        raise LocalError(
+            f"{grant.host} cannot be opened: {error.strerror}; check its permissions and `ulimit -n`"
+        ) from None
+    if grant.writable:
+        mark_writable(opened.alias)
+    return opened
 
 
 def normalize_granted_directories(
@@ -57,7 +127,9 @@ def normalize_granted_directories(
     found = []
     for path, given in dirs.items():
         if isinstance(given, Directory):
-            found.append(Directory(given.host, path, writable=given.writable))
+            found.append(
+                resolved_directory(given.host, path, writable=given.writable, links=_links_of(given))
+            )
         elif isinstance(given, Path):
             found.append(Directory(given, path))
         else:
@@ -69,7 +141,10 @@ def normalize_granted_directories(
 
 
 class WasiSetup:
-    """The validated arguments, environment and directories of a process, ready to apply to its store."""
+    """The validated arguments, environment and directories of a process, ready to apply to its store.
+
+    The directories are opened here, and stay open until `close`.
+    """
 
     __slots__ = ("_argv", "_env", "directories")
 
@@ -84,10 +159,20 @@ class WasiSetup:
         for name in env or ():
             if not name or "=" in name:
                 raise LocalError(f"invalid environment variable name {name!r}: it is empty or contains '='")
-        self.directories = tuple(directories)
+        self.directories: list[OpenDirectory] = []
+        try:
+            for grant in directories:
+                if links := _links_of(grant):  # not every file system can mark a directory as writable
+                    check_links(grant.host, links, [each.host for each in directories if each.writable])
+                self.directories.append(_open_directory(grant))
+        except BaseException:
+            self.close()
+            raise
+
+    def close(self) -> None:
+        """Close the directories, because the process has ended or will not start."""
         for directory in self.directories:
-            if not directory.host.is_dir():
-                raise LocalError(f"{directory.host} no longer exists; grant another directory")
+            directory.close()
 
     def set_pid_arguments(self, pid: int, ppid: int) -> None:
         """Replace the first two arguments by the process's pid and its parent's pid."""
@@ -118,10 +203,11 @@ class WasiSetup:
                 directory that the guest was granted anyway.
         """
         opened = (*self.directories[:1] * reserved, *self.directories)
-        paths = [(str(each.host).encode(), each.guest.encode(), each.writable) for each in opened]
+        paths = [(each.alias.encode(), each.guest.encode(), each.writable) for each in opened]
         if (failed := store.set_wasi(self._argv, self._env, paths)) is not None:
             raise LocalError(
-                f"{opened[failed].host} cannot be opened; it was moved or became inaccessible after the grant"
+                f"the directory granted as {opened[failed].guest} cannot be opened; check its permissions, "
+                "`ulimit -n`, and that /proc is mounted"
             )
 
 

@@ -53,7 +53,7 @@ if TYPE_CHECKING:
 
     from wetware.wasm.caller import Caller
     from wetware.wasm.unsafe.store import Instance
-    from wetware.wasm.wasi.setup import Directory, WasiSetup
+    from wetware.wasm.wasi.setup import OpenDirectory, WasiSetup
 
 __all__ = ["FileStore", "FileStores"]
 
@@ -120,14 +120,12 @@ class FileStore:
         "umask",
     )
 
-    def __init__(self, instance: Instance, limit: int, directories: Sequence[Directory]) -> None:
+    def __init__(self, instance: Instance, limit: int, directories: Sequence[OpenDirectory]) -> None:
         self._instance = instance
         self._memory = instance.memory(b"memory")
         self._functions: dict[str, HelperFunction] = {}
         self._free = limit - _FIRST_DIRECTORY_FD - len(directories)
-        self._kernel_stat: KernelStatLookup | None = KernelStatLookup(
-            [directory.host for directory in directories]
-        )
+        self._kernel_stat: KernelStatLookup | None = KernelStatLookup(directories)
         self._inodes_verified = False
         self._paths: dict[int, tuple[int, str]] = {}  # of open files: directory and path
         self._locks: dict[tuple[int, str], int] = {}  # SQLite's lock directories, and their databases
@@ -479,6 +477,4 @@ class FileStore:
             with contextlib.suppress(FileError):
                 self.create_or_remove("path_remove_directory", *self._locks.popitem()[0])
         self._host.release()
-        if self._kernel_stat is not None:
-            self._kernel_stat.close()
         self._instance.store.close()

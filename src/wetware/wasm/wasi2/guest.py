@@ -284,7 +284,7 @@ def _prepare_snapshot(caller: Caller) -> str:
 def _disk_space(caller: Caller, path: str) -> str:
     inside = f"{path.rstrip('/')}/"
     granted = {
-        place: each.host
+        place: each.alias
         for each in (caller.wasi.directories if caller.wasi is not None else ())
         if inside.startswith(place := f"{posixpath.normpath('/' + each.guest.lstrip('/')).rstrip('/')}/")
     }

@@ -30,7 +30,7 @@ from wetware.wasm.wasi2.kernel_stat import VISIBLE_MODE_BITS, open_beneath, wasm
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
-    from wetware.wasm.wasi.setup import Directory
+    from wetware.wasm.wasi.setup import OpenDirectory
 
 __all__ = ["HostFiles"]
 
@@ -68,7 +68,7 @@ class _HostFileDescriptor:
 
     descriptor: int
     number: int
-    grant: Directory
+    grant: OpenDirectory
     writes: bool = False
     flocked: bool = False
     ranges: dict[tuple[int, int], int] = field(default_factory=dict)
@@ -103,7 +103,7 @@ class HostFiles:
 
     __slots__ = ("_files", "_range_holders", "_roots", "_verified")
 
-    def __init__(self, roots: Mapping[int, Directory]) -> None:
+    def __init__(self, roots: Mapping[int, OpenDirectory]) -> None:
         self._roots = roots
         self._files: dict[int, _HostFileDescriptor] = {}
         self._verified: set[int] = set()
@@ -115,7 +115,7 @@ class HostFiles:
         if descriptor in self._roots and descriptor not in self._files:
             grant = self._roots[descriptor]
             with contextlib.suppress(OSError):
-                opened = os.open(grant.host, os.O_RDONLY | os.O_DIRECTORY)
+                opened = os.open(".", os.O_RDONLY | os.O_DIRECTORY, dir_fd=grant.descriptor)
                 self._files[descriptor] = _HostFileDescriptor(
                     opened, _file_number_of(os.fstat(opened)), grant
                 )
@@ -188,7 +188,11 @@ class HostFiles:
         if base is None:
             return None
         try:
-            found = os.stat(path.encode(errors="replace"), dir_fd=base.descriptor, follow_symlinks=follow)
+            opened = open_beneath(base.descriptor, path, os.O_PATH | (0 if follow else os.O_NOFOLLOW))
+            try:
+                found = os.fstat(opened)
+            finally:
+                os.close(opened)
         except (OSError, ValueError):
             return None
         return found.st_mode & VISIBLE_MODE_BITS if _file_number_of(found) == number else None

@@ -9,7 +9,6 @@ Invariants:
    (`file_store.py`).
 2. A file's number is the one that the engine would give it, a hash of its device and inode. `FileStore`
    verifies that before using the first result.
-3. The directories are opened on first use.
 """
 
 from __future__ import annotations
@@ -27,7 +26,8 @@ from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
-    from pathlib import Path
+
+    from wetware.wasm.wasi.setup import OpenDirectory
 
 __all__ = ["VISIBLE_MODE_BITS", "KernelStatLookup", "open_beneath", "wasmtime_inode_number"]
 
@@ -55,31 +55,22 @@ class KernelStatLookup:
     """Looks up file metadata in the granted directories of one process.
 
     Args:
-        directories: The host paths of the directories.
+        directories: The directories.
 
     Attributes:
         followed: Whether the last lookup followed a symbolic link.
     """
 
-    __slots__ = ("_descriptors", "_directories", "_follow", "_link", "followed")
+    __slots__ = ("_directories", "_follow", "_link", "followed")
 
-    def __init__(self, directories: Sequence[Path]) -> None:
+    def __init__(self, directories: Sequence[OpenDirectory]) -> None:
         self._directories = directories if _O_PATH and platform.machine() in _SUPPORTED_ARCHITECTURES else ()
         flags = _O_PATH | os.O_CLOEXEC
         # Without RESOLVE_BENEATH, `..` and symbolic links would lead out of the granted directory.
         resolve = _RESOLVE_BENEATH | _RESOLVE_NO_MAGICLINKS
         self._follow = _OPEN_HOW_LAYOUT.pack(flags, 0, resolve)
         self._link = _OPEN_HOW_LAYOUT.pack(flags | os.O_NOFOLLOW, 0, resolve)
-        self._descriptors: list[int] = []
         self.followed = False
-
-    def _open_directories(self) -> None:
-        directories, self._directories = self._directories, ()
-        try:
-            for directory in directories:
-                self._descriptors.append(os.open(directory, _O_PATH | os.O_DIRECTORY | os.O_CLOEXEC))
-        except OSError:  # the engine reports the error
-            self.close()
 
     def stat_at(self, directory: int, path: str, *, follow: bool) -> tuple[Any, ...] | None:
         """Return a file's metadata in the field order of `Stat`, or None if the engine must be asked.
@@ -89,9 +80,7 @@ class KernelStatLookup:
             path: The file's path below the directory.
             follow: Whether to follow a symbolic link at the end of the path.
         """
-        if self._directories:
-            self._open_directories()
-        if directory >= len(self._descriptors) or "\0" in path:
+        if directory >= len(self._directories) or "\0" in path:
             return None
         encoded = path.encode(errors="replace")
         found = self._stat_beneath(directory, encoded, self._link)
@@ -109,19 +98,13 @@ class KernelStatLookup:
         )
 
     def _stat_beneath(self, directory: int, path: bytes, how: bytes) -> os.stat_result | None:
-        opened = _syscall(_OPENAT2, self._descriptors[directory], path, how, len(how))
+        opened = _syscall(_OPENAT2, self._directories[directory].descriptor, path, how, len(how))
         if opened < 0:
             return None
         try:
             return os.fstat(opened)
         finally:
             os.close(opened)
-
-    def close(self) -> None:
-        """Close the directories, because the process has ended."""
-        descriptors, self._descriptors = self._descriptors, []
-        for descriptor in descriptors:
-            os.close(descriptor)
 
 
 def open_beneath(directory: int, path: str, flags: int) -> int:
