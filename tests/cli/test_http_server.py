@@ -76,6 +76,32 @@ async def test_silent_client_is_disconnected(port, monkeypatch):
     assert await ask(port, "GET / HT") == ""
 
 
+@pytest.mark.parametrize(
+    "sent", ["", "GET / HT", get("/slow"), get("/large")], ids=["idle", "partial", "waiting", "unread"]
+)
+async def test_stalled_connections_displace_only_each_other(monkeypatch, sent):
+    monkeypatch.setattr(http_server, "MAX_CONNECTIONS", 4)
+    monkeypatch.setattr(http_server, "TIMEOUT_SECONDS", 600)
+
+    async def answer(request):
+        if request.path == "/slow":
+            await asyncio.Event().wait()
+        return Response(body=bytes(6 << 20) if request.path == "/large" else b"ok")
+
+    async with HttpServer(LOOPBACK, answer) as server:
+        reader, other = await asyncio.open_connection("127.0.0.1", server.port, local_addr=("127.0.0.2", 0))
+        stalled = []
+        for _ in range(6):
+            stalled.append(await asyncio.open_connection("127.0.0.1", server.port))
+            stalled[-1][1].write(sent.encode())
+            assert (await ask(server.port, get("/"))).endswith("ok")
+        await stalled[0][0].read()  # the oldest was closed
+        other.write(get("/").encode())
+        assert (await reader.read()).endswith(b"ok")
+        for writer in (other, *(writer for _, writer in stalled)):
+            writer.close()
+
+
 async def test_address_in_use_is_reported(port):
     with pytest.raises(LocalError, match="cannot listen"):
         async with HttpServer(Address("127.0.0.1", port), echo):

@@ -19,7 +19,7 @@ BROWSER = shutil.which("chromium")
 NEEDS_BROWSER = pytest.mark.skipif(BROWSER is None, reason="needs Debian's chromium: apt install chromium")
 OFFLINE_FLAGS = (
     *("--disable-background-networking", "--disable-component-update", "--disable-sync", "--disable-quic"),
-    *("--no-first-run", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"),
+    *("--no-first-run", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE *.localhost"),
 )
 
 

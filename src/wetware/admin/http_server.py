@@ -5,6 +5,7 @@ Invariants:
 1. Headers, bodies, the number of connections and the time for each request are limited.
 2. The requests of one connection are handled in order, one at a time.
 3. After an internal error, the client gets a plain 500. Only the log has the details.
+4. A new connection is always served. At the limit, an older one is closed to make space.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
+from collections import Counter
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, Self
 from urllib.parse import unquote
@@ -27,7 +29,8 @@ if TYPE_CHECKING:
 
 __all__ = ["HttpServer", "Request", "Response"]
 
-MAX_CONNECTIONS: Final = 64
+MAX_CONNECTIONS: Final = 256
+"""asyncio accepts 100 connections at a time. A lower limit would close some before their request is read."""
 MAX_HEADER_BYTES: Final = 16 * 1024
 MAX_BODY_BYTES: Final = 64 * 1024
 TIMEOUT_SECONDS: Final = 10.0
@@ -82,18 +85,24 @@ class HttpServer:
 
     Attributes:
         port: the port that it listens on.
+        bound: the IP address and the port of each listening socket.
     """
 
     def __init__(self, address: Address, answer: Callable[[Request], Awaitable[Response]]) -> None:
         self._address = address
-        self._answer = answer
+        self.answer = answer
         self._connection_tasks: set[asyncio.Task[None]] = set()
+        # The client's address and the task of each connection, in the order of their latest requests.
+        self._clients: dict[asyncio.StreamWriter, tuple[str, asyncio.Task[None]]] = {}
+        self._answering: set[asyncio.StreamWriter] = set()
+        self.bound: list[tuple[str, int]] = []
         self._server: asyncio.Server | None = None
         self.port = address.port
 
     async def __aenter__(self) -> Self:
         self._server = await start_server(self._address, self._serve)
-        self.port = self._server.sockets[0].getsockname()[1]
+        self.bound = [each.getsockname()[:2] for each in self._server.sockets]
+        self.port = self.bound[0][1]
         return self
 
     async def __aexit__(self, *_: object) -> None:
@@ -108,15 +117,29 @@ class HttpServer:
         task = asyncio.current_task()
         assert task is not None
         self._connection_tasks.add(task)
+        if len(self._clients) >= MAX_CONNECTIONS:
+            self._evict_one()
+        self._clients[writer] = (writer.get_extra_info("peername") or ("",))[0], task
+        writer.transport.set_write_buffer_limits(0)  # `drain` must leave nothing that `abort` would discard
         try:
-            if len(self._connection_tasks) <= MAX_CONNECTIONS:
-                with contextlib.suppress(OSError, TimeoutError, h11.LocalProtocolError):
-                    await self._handle_requests(reader, writer)
-        except asyncio.CancelledError:  # from `__aexit__`; if it propagated, asyncio would log it
+            with contextlib.suppress(OSError, TimeoutError, h11.LocalProtocolError):
+                await self._handle_requests(reader, writer)
+        except asyncio.CancelledError:  # from this class; if it propagated, asyncio would log it
             pass
         finally:
             self._connection_tasks.discard(task)
-            writer.close()
+            self._clients.pop(writer, None)
+            writer.transport.abort()  # `close` would wait forever for a client that does not read
+
+    def _evict_one(self) -> None:
+        """Close the oldest connection of the largest group, so that a flood displaces only its own kind.
+
+        Connections are grouped by the client's address, and by whether they wait for it or for this server.
+        """
+        groups = {each: (host, each in self._answering) for each, (host, _) in self._clients.items()}
+        sizes = Counter(groups.values())
+        _, task = self._clients.pop(max(groups, key=lambda each: sizes[groups[each]]))
+        task.cancel()
 
     async def _handle_requests(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         """Handle the requests of one connection until it closes."""
@@ -131,15 +154,20 @@ class HttpServer:
                 return
             if request is None:
                 return
+            self._clients[writer] = self._clients.pop(writer)
+            self._answering.add(writer)
             try:
-                response = await self._answer(request)
+                response = await self.answer(request)
             except Exception:  # noqa: BLE001 - invariant 3
                 _log.exception("a request for %s failed", request.path)
                 response = Response(500, b"internal error; see the log\n")
+            finally:
+                self._answering.discard(writer)
             await _send_response(http, writer, response, with_body=request.method != "HEAD")
             if (http.our_state, http.their_state) != (h11.DONE, h11.DONE):
                 return
             http.start_next_cycle()
+            await asyncio.sleep(0)  # pipelined requests never wait, so they would hold up the event loop
 
 
 async def _read_request(http: h11.Connection, reader: asyncio.StreamReader) -> Request | None:

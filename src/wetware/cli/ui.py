@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import secrets
+import sys
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal
 
@@ -59,7 +60,7 @@ def ui(*, listen: str, opens: bool, approvals_only: bool, **options: Any) -> UiR
     the page shows the calls and approval requests of your leashed programs (`ww mcp --leash`).
 
     Anyone who has the printed address can act as you. To use it from another machine, tunnel through SSH:
-    ssh -L 8080:127.0.0.1:8080 HOST ww ui --listen 127.0.0.1:8080
+    ssh -t -L 8080:127.0.0.1:8080 HOST ww ui --listen 127.0.0.1:8080
     """
     asyncio.run(_serve(listen, opens, approvals_only, options))
     return UiResult()
@@ -73,6 +74,7 @@ async def _serve(listen: str, opens: bool, approvals_only: bool, options: dict[s
     from wetware.cluster.environment import default_peers
     from wetware.cluster.net.addresses import parse_address
     from wetware.cluster.net.dialer import UnreachableError
+    from wetware.dashboard.origin import private_origin, redirect_file
     from wetware.dashboard.programs import ProgramViews
     from wetware.dashboard.server import WebUi
     from wetware.leashes.approvals.control_sockets import ControlConnections
@@ -101,14 +103,20 @@ async def _serve(listen: str, opens: bool, approvals_only: bool, options: dict[s
                     client, [NodeRow.of(each) for each in await client.nodes()], options["timeout"]
                 )
         page = WebUi(cluster, token, hosts, ProgramViews(sockets, requests), approvals_only=approvals_only)
-        async with HttpServer(address, page.handle_request) as server:
+        async with HttpServer(address, page.handle_request) as server, private_origin(server) as origin:
             host = f"[{address.host}]" if ":" in address.host else address.host
             hosts += [f"{name}:{server.port}" for name in (host, "localhost")]
-            url = f"http://{hosts[0]}/#{token}"
+            hosts.append(origin)
+            url = f"http://{origin}/#{token}"
             subject = "your programs are" if cluster is None else "the cluster is"
-            note(f"{'approval requests are' if approvals_only else subject} shown at {url} until Ctrl-C")
+            subject = "approval requests are" if approvals_only else subject
+            if sys.stderr.isatty():
+                note(f"{subject} shown at {url} until Ctrl-C")
+            else:  # scripts take the first address, and most resolvers know no names under `localhost`
+                note(f"for scripts, {subject} shown at http://{hosts[0]}/#{token} until Ctrl-C")
+                note(f"in a browser, open only {url}")
             if opens:
                 import webbrowser
 
-                await asyncio.to_thread(webbrowser.open, url)
+                await asyncio.to_thread(webbrowser.open, stack.enter_context(redirect_file(url)))
             await asyncio.get_running_loop().create_future()
