@@ -334,12 +334,14 @@ class IsolatedGuest:
             arguments=None if wasi is None else wasi.arguments,
             environment={} if wasi is None else dict(wasi.environment),
             directories=[
-                Directory(str(given.host), given.guest, given.writable)
+                Directory("", given.guest, given.writable)
                 for given in (() if wasi is None else wasi.directories)
             ],
             network=self.network is not None,
             application=application,
         )
+        if wasi is not None:
+            files += [each.descriptor for each in wasi.directories]
         return task, files
 
     def _call_later(self, what: str, seconds: float, call: Callable[[], None]) -> None:
