@@ -37,8 +37,6 @@ __all__ = [
     "cache_root",
     "directory_secret",
     "in_private_volume",
-    "is_same_or_inside",
-    "paths_overlap",
     "private_directory",
     "secret_path",
     "xdg_directory",
@@ -214,27 +212,3 @@ def _make_secret(path: Path, *, replace: bool) -> None:
         write_private(path, secrets.token_bytes(_SECRET_BYTES), replace=replace)
     except LocalError as error:
         raise UnsafeDirectoryError(f"{error}; set WW_CACHE to another directory") from None
-
-
-def paths_overlap(one: Path, other: Path) -> bool:
-    """Return whether two paths are the same, or one is inside the other."""
-    return is_same_or_inside(one, other) or is_same_or_inside(other, one)
-
-
-def is_same_or_inside(path: Path, directory: Path) -> bool:
-    """Return whether `path` is `directory` or is inside it, even through a symlink or bind mount."""
-    real, target = Path(os.path.realpath(path)), Path(os.path.realpath(directory))
-    if real == target or target in real.parents:
-        return True
-    try:
-        wanted = target.stat()
-    except OSError:
-        return False
-    for place in (real, *real.parents):
-        try:
-            found = place.stat()
-        except OSError:
-            continue
-        if (found.st_dev, found.st_ino) == (wanted.st_dev, wanted.st_ino):
-            return True
-    return False

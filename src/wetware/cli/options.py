@@ -142,9 +142,9 @@ def read_environment_file(path: str) -> dict[str, str]:
     Raises:
         ValueError: the file cannot be read, or a line is malformed.
     """
+    from wetware.base.host_paths import open_host_path
     from wetware.base.text import NotTextError, decode_text
     from wetware.errors import LocalError
-    from wetware.wasm.host_paths import open_host_path
 
     try:
         with open(path, "rb", opener=open_host_path) as file:

@@ -46,8 +46,8 @@ class _OutputFile(click.File):
         param: click.Parameter | None,
         ctx: click.Context | None,
     ) -> IO[str]:
+        from wetware.base.host_paths import open_host_path
         from wetware.errors import LocalError
-        from wetware.wasm.host_paths import open_host_path
 
         if not isinstance(value, str) or value == "-" or ctx is None:
             return super().convert(value, param, ctx)

@@ -11,9 +11,9 @@ import os
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.host_paths import trace_links
 from wetware.base.private_directory import cache_root, xdg_directory
 from wetware.errors import LocalError
-from wetware.wasm.host_paths import trace_links
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping

@@ -256,7 +256,7 @@ def show(*, queue: str, key: str, save: Path | None, **options: Any) -> JobDetai
 
 
 def _save_files(files: Mapping[str, bytes], directory: Path) -> None:
-    from wetware.wasm.host_paths import open_without_links, resolve_host_path
+    from wetware.base.host_paths import open_without_links, resolve_host_path
 
     root = resolve_host_path(directory)
     for name, content in files.items():

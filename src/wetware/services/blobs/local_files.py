@@ -24,6 +24,7 @@ from itertools import groupby
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.host_paths import open_without_links, resolve_host_path
 from wetware.errors import ClosedError, LimitError, LocalError
 from wetware.services.blobs.core.blob_cid import digest_of
 from wetware.services.blobs.core.manifest import (
@@ -35,7 +36,6 @@ from wetware.services.blobs.core.manifest import (
     Entry,
     Manifest,
 )
-from wetware.wasm.host_paths import open_without_links, resolve_host_path
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping

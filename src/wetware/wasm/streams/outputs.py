@@ -21,10 +21,10 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, Protocol
 
+from wetware.base.host_paths import open_host_path
 from wetware.base.lines import lines
 from wetware.errors import LocalError
 from wetware.wasm.buffers import copy_range
-from wetware.wasm.host_paths import open_host_path
 from wetware.wasm.limits import CAPTURE_BUFFER_BYTES, LINE_BUFFER_BYTES
 from wetware.wasm.wasi.abi import FILETYPE_REGULAR, FILETYPE_UNKNOWN
 

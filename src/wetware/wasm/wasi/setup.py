@@ -7,9 +7,9 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from wetware.base.host_paths import check_links, mark_writable, open_without_links, trace_links
 from wetware.base.records import record
 from wetware.errors import LocalError
-from wetware.wasm.host_paths import check_links, mark_writable, open_without_links, trace_links
 
 if TYPE_CHECKING:
     from wetware.wasm.unsafe.store import Store
