@@ -102,7 +102,7 @@ def test_library_with_too_many_imports_is_refused():
 
 @pytest.mark.parametrize("size", ["memory 128", "table 2"])
 def test_libraries_that_together_need_too_much_space_are_refused(size):
-    with pytest.raises(UnlinkableError, match="but the limit is 1073741824"):
+    with pytest.raises(UnlinkableError, match="but the limit is 268435456"):
         link(binary(seeds.library("").replace(size, f"{size.split()[0]} {1 << 30}")))
 
 

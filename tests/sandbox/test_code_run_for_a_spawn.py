@@ -18,7 +18,7 @@ pytestmark = PYTHON_GUESTS
 
 
 def program(module, main="import sys; print('own' in sys.modules)"):
-    padding = uuid.uuid4().hex * 1000  # a process compiles small modules itself
+    padding = uuid.uuid4().hex * 3000  # a process compiles small modules itself
     files = {"__main__.py": main, "own.py": f"{module}\n# {padding}", ".imports": "own"}
     return create_archive({name: text.encode() for name, text in files.items()})
 
@@ -47,7 +47,7 @@ async def test_all_code_of_an_isolated_spawn_is_isolated_also_after_a_reload(nod
     source = program("pass", "import sys\nif sys.argv[1:]: import own")
     for args in ([], ["import"]):
         assert await (await node.spawn(source, args=args, isolation="process")).wait() == 0
-    assert [plan.get("isolated") is not None for plan in plans] == [True] * 3
+    assert [plan.get("isolated") is not None for plan in plans] == [True] * 4  # each has a compiler
 
 
 @pytest.mark.slow

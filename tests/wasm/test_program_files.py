@@ -36,7 +36,7 @@ async def test_program_file_is_not_read_again_while_its_modification_time_is_old
     async with Node(runners=1, cache=False) as node:
         program = await node.load(path)
 
-        async def read(_source):
+        async def read(_source, _compiler):
             raise AssertionError("it was read again")
 
         monkeypatch.setattr(loader, "program_bytes", read)

@@ -39,9 +39,9 @@ from wetware.spawn.process_info import exit_reason_fields, info_fields
 from wetware.spawn.wire import decode_spawn_arguments, session_arguments
 from wetware.wasm.limits import DEFAULT_LIMITS
 from wetware.wasm.loading.cid import Cid
-from wetware.wasm.loading.compiler import from_elsewhere
 from wetware.wasm.loading.loader import NotRunnableError
 from wetware.wasm.loading.spawner import Spawner
+from wetware.wasm.loading.turns import on_behalf_of
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -83,7 +83,7 @@ class ExecutorFacade(Executor_Server):
     """
 
     __slots__ = (
-        *("_fetch_slots", "_guests", "_load_slots", "_start_lock"),
+        *("_fetch_slots", "_guests", "_start_lock"),
         *("account", "client_session", "root", "tenant", "whole"),
     )
 
@@ -99,7 +99,6 @@ class ExecutorFacade(Executor_Server):
     ) -> None:
         self.tenant = tenant
         self._guests = guests
-        self._load_slots = asyncio.Semaphore(1)
         self._start_lock = asyncio.Lock()
         self._fetch_slots = asyncio.Semaphore(MAX_CONCURRENT_FETCHES)
         self.root = root
@@ -117,8 +116,7 @@ class ExecutorFacade(Executor_Server):
     async def _load_program(self, source: bytes | Cid, elsewhere: BytecodeCache | None = None) -> Program:
         """Load a program that the caller has uploaded or identified by CID.
 
-        Compilations run one at a time and can be cancelled. A program that is already loaded is returned
-        without waiting for other compilations.
+        The load can be cancelled. A program that is cached does not wait for any compilation.
         """
         self.check()
         if isinstance(source, Cid) and (ready := self._guests.loader.get_if_loaded(source)) is not None:
@@ -126,12 +124,9 @@ class ExecutorFacade(Executor_Server):
         if isinstance(source, Cid) and not self._guests.loader.has(source):
             async with self._fetch_slots:
                 source = await self._guests.remote_nodes.fetch(source, elsewhere)
-        async with self._load_slots:
-            if self.root is not None or self.client_session is not None:
-                from_elsewhere.set(True)
-            if isinstance(source, Cid):
-                return await self._guests.loader.load_cached(source)
-            return await self._guests.loader.load(source)
+        loader, spawner = self._guests.loader, self._spawner
+        loading = loader.load_cached(source) if isinstance(source, Cid) else loader.load(source)
+        return await (loading if spawner is None else on_behalf_of(spawner.account, loading))
 
     async def load_local(self, source: bytes | Path) -> Program:
         """Load a locally available program for the holder of this capability.
@@ -139,11 +134,7 @@ class ExecutorFacade(Executor_Server):
         The same limits apply as if the holder had uploaded the program.
         """
         self.check()
-        before = from_elsewhere.set(True)
-        try:
-            return await self._guests.loader.load(source)
-        finally:
-            from_elsewhere.reset(before)
+        return await on_behalf_of(self.account or "", self._guests.loader.load(source))
 
     @property
     def guests(self) -> Guests:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import tarfile
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LimitError, LocalError
@@ -25,12 +26,14 @@ __all__ = ["SessionFiles", "read_archive"]
 
 _REQUIRED_FILES: Final = {
     layout.DESCRIPTION_PATH: layout.MAX_DESCRIPTION_BYTES,
-    layout.PROGRAM_PATH: 1 << 30,
-    layout.COMPONENT_PATH: 1 << 30,
-    layout.IMAGE_PATH: layout.MAX_MEMORY_BYTES,
+    layout.PROGRAM_PATH: 256 << 20,
+    layout.COMPONENT_PATH: 320 << 20,
+    layout.IMAGE_PATH: 1 << 30,
     layout.FILE_CONTENTS_PATH: layout.MAX_CONTENT_BYTES,
 }
 """The files that every session must have, with the maximum size of each in bytes."""
+_MAX_FILES: Final = 256
+"""Each file of a session stays open. A real session has fewer than 50."""
 _READ_CHUNK_BYTES: Final = 1 << 20
 
 
@@ -53,6 +56,8 @@ class SessionFiles:
         manifest = store.manifest(cid)
         if manifest is None:
             raise NoBlobError(f"the session {cid} is not on this node")
+        if len(manifest.entries) > _MAX_FILES:
+            raise InvalidSessionError(f"the blob {cid} is not a saved session: it has too many files")
         self.entries: dict[str, tuple[Entry, OwnedFile]] = {}
         for number, entry in enumerate(manifest.entries):
             try:
@@ -74,10 +79,18 @@ class SessionFiles:
 
     def describe(self) -> SessionDescription:
         """Return the validated description of the session. See `session_format.decode` for errors."""
+        return self.description_decoder()()
+
+    def description_decoder(self) -> partial[SessionDescription]:
+        """Read the description, and return the call that decodes it, which can run in another process."""
         sizes = {path: entry.size for path, (entry, _) in self.entries.items()}
         base = sizes[layout.IMAGE_PATH]
-        return layout.decode(
-            self.content(layout.DESCRIPTION_PATH), self.content(layout.FILE_CONTENTS_PATH), base, sizes
+        return partial(
+            layout.decode,
+            self.content(layout.DESCRIPTION_PATH),
+            self.content(layout.FILE_CONTENTS_PATH),
+            base,
+            sizes,
         )
 
     def write_archive(self, target: Path) -> None:

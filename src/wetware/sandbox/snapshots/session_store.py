@@ -36,6 +36,7 @@ from wetware.services.blobs.local_source import LocalSource
 from wetware.services.blobs.store import NoBlobError
 from wetware.wasm.dirty_pages import PAGE_BYTES, OwnedFile
 from wetware.wasm.fiber import Fiber
+from wetware.wasm.loading.turns import on_behalf_of
 from wetware.wasm.memory_image import MemoryImage, MemoryRange, PageRun, differing_ranges, visible_page_runs
 from wetware.wasm.python import session_format as layout
 from wetware.wasm.python.resumed import ProcessSnapshot, ResumedProgram, capture_when_idle
@@ -58,6 +59,8 @@ if TYPE_CHECKING:
 __all__ = ["LoadedSession", "SessionBlob", "SessionStore"]
 
 _BLOB_NAME: Final = "session"
+MAX_INLINE_DESCRIPTION_BYTES: Final = 256 << 10
+"""The size above which a session's description is parsed in the compiler process."""
 MAX_VERIFIED_FILES: Final = 10_000
 """The maximum number of files whose verification result is cached."""
 MAX_GROWTH_OVER_LIMIT_BYTES: Final = 4 << 20
@@ -331,12 +334,20 @@ class SessionStore:
         fetcher = await self._blobs.ensure_open()
         await fetcher.fetch(cid, private=True)
         files = await asyncio.to_thread(SessionFiles, fetcher.store, cid)
+        await asyncio.to_thread(self._verify_file_hashes, files.entries.values())
+        loading = self._loader.compiler.turns.run(lambda: self._load(cid, files), is_session=True)
+        return await (on_behalf_of(self._account, loading) if self._account else loading)
+
+    async def _load(self, cid: BlobCid, files: SessionFiles) -> LoadedSession:
+        found = None
+        if files.entries[layout.DESCRIPTION_PATH][0].size > MAX_INLINE_DESCRIPTION_BYTES:
+            decode = await asyncio.to_thread(files.description_decoder)
+            found = await self._loader.compiler.call(decode)
         interpreter = [files.entries[path] for path in (layout.COMPONENT_PATH, layout.IMAGE_PATH)]
         name = " ".join(entry.content.key for entry, _ in interpreter)
-        await asyncio.to_thread(self._verify_file_hashes, files.entries.values())
         runner = await self._loader.interpreters.from_snapshot(name, *(file for _, file in interpreter))
         program: Any = await self._loader.load_for_runner(runner, files.content(layout.PROGRAM_PATH))
-        state, limits = await asyncio.to_thread(_load_state_and_limits, files, program)
+        state, limits = await asyncio.to_thread(_load_state_and_limits, files, program, found)
         return LoadedSession(state, limits, cid=cid)
 
     def _verify_file_hashes(self, files: Iterable[tuple[Entry, OwnedFile]]) -> None:
@@ -357,8 +368,10 @@ class SessionStore:
                 self._verified.pop(next(iter(self._verified)), None)
 
 
-def _load_state_and_limits(files: SessionFiles, program: PythonProgram) -> tuple[ProcessSnapshot, Limits]:
-    found = files.describe()
+def _load_state_and_limits(
+    files: SessionFiles, program: PythonProgram, found: layout.SessionDescription | None
+) -> tuple[ProcessSnapshot, Limits]:
+    found = found or files.describe()
     runs = [
         PageRun(
             begin * PAGE_BYTES,

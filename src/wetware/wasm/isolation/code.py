@@ -210,7 +210,7 @@ class WorkerCodeCache:
 
         async def compile_() -> None:
             try:
-                async with cached_compilation_units(runner.cid) as units:
+                async with cached_compilation_units(runner.cid, self._compiler) as units:
                     if units is not None:
                         await self._compiler.cache_worker_code(cid, units.component)
                         for name, module in units.modules.items():

@@ -46,7 +46,7 @@ _CONSTANT_I32_TYPE: Final = bytes((I32, 0))
 _MEMORY_TYPE: Final = b"\0\1"
 """At least one page. If the memory could be empty, each bounds check would need a second branch."""
 _MAX_LISTED_SYMBOLS: Final = 8
-_MAX_END: Final = 1 << 30
+_MAX_END: Final = 256 << 20
 """The maximum size of the memory in bytes, and of the table in slots, with all libraries."""
 
 

@@ -11,28 +11,36 @@ Invariants:
    a deadline.
 3. Without a usable cache directory everything still works, but is compiled every time.
 4. A cancelled call returns only once its thread has stopped using the engine, which may be closed next.
+5. Unpacking, parsing, linking and rewriting use the same child process (`call`). Accounts take turns there
+   (`turns.py`), and all requests of one load together have limits too.
+6. Workers get native code from the cache or in a sealed file, so none can change the code of another.
 """
 
 from __future__ import annotations
 
 import asyncio
+import fcntl
 import logging
-from contextvars import ContextVar
+import os
+from functools import partial
 from pathlib import Path
-from typing import IO, TYPE_CHECKING, Final, TypeVar
+from typing import IO, TYPE_CHECKING, Final, TypeVar, cast
 
 from wetware.base.private_directory import UnsafeDirectoryError
 from wetware.base.uninterrupted import uninterrupted
+from wetware.errors import LimitError
 from wetware.wasm.engine import WASMTIME_VERSION, Component, Engine, InvalidModuleError, Module, configuration
 from wetware.wasm.loading.compiled_cache import CompiledCache, entry_key
 from wetware.wasm.loading.output_buffering import OUTPUT_BUFFERING_VERSION
 from wetware.wasm.loading.preparation import REWRITE_VERSION, UNROLLING_VERSION, prepare
+from wetware.wasm.loading.turns import Turn, Turns, current_turn, from_elsewhere
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.wasm.loading.cid import Cid
     from wetware.wasm.loading.compiling import CompileLimits, CompilerProcessPool
+    from wetware.wasm.loading.inspection import CoreModuleSummary
     from wetware.wasm.loading.module import ModuleInfo
 
 __all__ = ["Compiler", "open_cache"]
@@ -47,8 +55,14 @@ VERIFY_IN_THREAD_MIN_BYTES: Final = 4 * 1024 * 1024
 INTERPRETER_TIMEOUT_SECONDS: Final = 3600.0
 """The timeout for compiling the Python interpreter, which takes 10 s, or minutes on a busy machine."""
 
-from_elsewhere: ContextVar[bool] = ContextVar("from_elsewhere", default=False)
-"""Whether the program being compiled came from a guest or a peer, and so gets lower limits."""
+SESSION_TIMEOUT_SECONDS: Final = 600.0
+"""The least timeout for compiling the interpreter of an account's saved session."""
+MAX_TIMEOUTS_PER_LOAD: Final = 10
+"""The total time for loading a program from elsewhere, as a multiple of the timeout for one module."""
+MAX_OUTPUT_BYTES_PER_LOAD: Final = 1 << 30
+"""The maximum total size of the native code and the other results for such a program."""
+
+_F_ADD_SEALS, _ALL_SEALS = 1033, 0b1111
 
 _Code = TypeVar("_Code", Module, Component, IO[bytes])
 _T = TypeVar("_T")
@@ -95,6 +109,8 @@ class Compiler:
         self.cache = cache
         self._untrusted_limits = seconds, memory_bytes
         self._processes: CompilerProcessPool | None = None
+        self._parent: Compiler | None = None
+        self.turns = Turns()
 
     def create_interpreter_compiler(self, engine: Engine, *, background: bool = False) -> Compiler:
         """Return a compiler for Python interpreters.
@@ -103,7 +119,7 @@ class Compiler:
         """
         seconds, memory_bytes = self._untrusted_limits
         longest = max(INTERPRETER_TIMEOUT_SECONDS, seconds or 0.0, self._own_seconds or 0.0)
-        return Compiler(
+        other = Compiler(
             engine,
             self.cache,
             seconds=seconds,
@@ -111,9 +127,42 @@ class Compiler:
             own_seconds=longest,
             background=background,
         )
+        other._parent, other.turns = self, self.turns
+        return other
 
-    async def compile(self, cid: Cid, source: bytes, info: ModuleInfo) -> Module:
-        """Return the native code of a module that has already been parsed.
+    async def call(self, call: partial[_T], *, cache_as: Cid | None = None) -> _T:
+        """Call a module-level function on untrusted input in the child process, and return its result.
+
+        If `cache_as` is given, it must identify the arguments, and the result is cached on disk.
+
+        Raises the function's `WetwareError` or `OSError`, and the errors of `compile`.
+        """
+        # An interpreter's long timeout is not meant for a user's input.
+        if self._parent is not None:
+            return await self._parent.call(call, cache_as=cache_as)
+        from wetware.wasm.loading.child_calls import CALL_FUNCTION, code_version, encode_call, read_result
+
+        cache, key = self.cache, ""
+        if cache is not None and cache_as is not None:
+            key = entry_key(
+                cache_as.digest, engine=code_version(), configuration=call.func.__name__, target=""
+            )
+            if (kept := await asyncio.to_thread(cache.load, key, read_result)) is not None:
+                return cast("_T", kept)
+        from wetware.base.scratch import scratch_path
+
+        current_turn()  # before the arguments are copied
+        with scratch_path() as scratch:
+            await self._run_in_child(await asyncio.to_thread(encode_call, call), scratch, CALL_FUNCTION)
+            result = await _to_thread_uninterrupted(read_result, scratch)
+            if cache is not None and key:
+                await _to_thread_uninterrupted(cache.store, key, scratch)
+        return cast("_T", result)
+
+    async def compile(
+        self, cid: Cid, source: bytes, info: ModuleInfo | CoreModuleSummary | None = None
+    ) -> Module:
+        """Return the native code of a module. Without `info`, even a tiny one goes to the child process.
 
         Raises:
             InvalidModuleError: The engine rejects it.
@@ -121,11 +170,14 @@ class Compiler:
         """
 
         def compile_in_process() -> Module:
-            return self._engine.compile(prepare(source, info))
+            return self._engine.compile(prepare(source))
 
-        code = info.section(10)
-        size = 0 if code is None else code.end - code.start
-        tiny = size <= MAX_INLINE_CODE_BYTES and len(source) - size <= MAX_INLINE_MODULE_BYTES
+        size = len(source) if info is None else info.code_bytes
+        tiny = (
+            info is not None
+            and size <= MAX_INLINE_CODE_BYTES
+            and len(source) - size <= MAX_INLINE_MODULE_BYTES
+        )
         return await self._load_or_compile(
             cid, source, self._engine.load, compile_in_process if tiny else None, core=True, code_bytes=size
         )
@@ -166,7 +218,10 @@ class Compiler:
 
     async def compile_for_workers(self, cid: Cid, source: bytes) -> IO[bytes]:
         """Compile a valid core module for the worker engine, and return the open file of native code."""
-        return await self._load_or_compile(cid, source, _open_binary, None, core=True, worker=True)
+        return await self.turns.run(
+            lambda: self._load_or_compile(cid, source, _open_binary, None, core=True, worker=True),
+            len(source),
+        )
 
     async def open_cached_worker_code(self, cid: Cid, *, core: bool = False) -> IO[bytes] | None:
         """Open the cached native code for the worker engine, or return None.
@@ -194,12 +249,7 @@ class Compiler:
             kept: IO[bytes] | None = await _to_thread_uninterrupted(self.cache.load, key, _open_binary)
             if kept is not None:
                 return kept
-        from wetware.base.scratch import scratch_file
-
-        file = scratch_file()
-        file.write(code.serialize())
-        file.flush()
-        return file
+        return _sealed_file(code.serialize())
 
     async def close(self) -> None:
         """Stop the child processes. Every compilation must already have finished or been cancelled."""
@@ -276,18 +326,9 @@ class Compiler:
     ) -> _Code:
         from wetware.base.scratch import scratch_path
         from wetware.wasm.loading import compiling
-        from wetware.wasm.loading.compiling import CompilerProcessPool, trusted_limits, untrusted_limits
 
-        if self._processes is None:
-            self._processes = CompilerProcessPool()
         # Not in the cache directory, so that a full or read-only cache only slows the next start.
         with scratch_path() as scratch:
-            if allowance is None:
-                allowance = (
-                    untrusted_limits(*self._untrusted_limits)
-                    if from_elsewhere.get()
-                    else trusted_limits(self._own_seconds)
-                )
             if worker:
                 native, interpreted = (
                     compiling.WORKER_COMPILE_FUNCTION,
@@ -301,13 +342,78 @@ class Compiler:
                 )
                 interpreted = compiling.PULLEY_COMPILE_FUNCTION
             compiler = interpreted if self._engine.interpreted else native
-            await self._processes.compile(
-                source, scratch, allowance, compiler=compiler, code_bytes=code_bytes
-            )
+            await self._run_in_child(source, scratch, compiler, allowance, code_bytes)
             kept = (
                 None if self.cache is None else await _to_thread_uninterrupted(self.cache.store, key, scratch)
             )
+            if worker and kept is None:
+                return cast(
+                    "_Code", await _to_thread_uninterrupted(lambda: _sealed_file(scratch.read_bytes()))
+                )
             return await _to_thread_uninterrupted(load, kept or scratch)
+
+    async def _run_in_child(
+        self,
+        source: bytes,
+        output: Path,
+        function: str,
+        allowance: CompileLimits | None = None,
+        code_bytes: int = 0,
+    ) -> None:
+        """Make one request to the child process, by default with the limits of the current load."""
+        from wetware.wasm.loading.compiling import CompilerProcessPool
+
+        turn = current_turn() if allowance is None else None
+        allowance = allowance or self._limits(turn)
+        if self._processes is None:
+            self._processes = CompilerProcessPool()
+        seconds = await self._processes.compile(
+            source, output, allowance, compiler=function, code_bytes=code_bytes
+        )
+        if turn is not None:
+            _charge(turn, seconds, output, allowance)
+
+    def _limits(self, turn: Turn | None) -> CompileLimits:
+        from dataclasses import replace
+
+        from wetware.wasm.loading.compiling import UNTRUSTED_PROGRAM_LIMITS, trusted_limits, untrusted_limits
+
+        if not from_elsewhere.get():
+            return trusted_limits(self._own_seconds)
+        limits = untrusted_limits(*self._untrusted_limits)
+        if turn is None or not turn.is_session:
+            return limits
+        cpu_seconds = max(limits.cpu_seconds, UNTRUSTED_PROGRAM_LIMITS.cpu_seconds)
+        return replace(limits, seconds=max(limits.seconds, SESSION_TIMEOUT_SECONDS), cpu_seconds=cpu_seconds)
+
+
+def _charge(turn: Turn, seconds: float, output: Path, allowance: CompileLimits) -> None:
+    """Add a finished request to the totals of its load. Raises `LimitError` if they are too high."""
+    turn.seconds += seconds
+    turn.output_bytes += output.stat().st_size
+    for limit, unit, used, allowed in (
+        ("compile-seconds", "seconds", turn.seconds, MAX_TIMEOUTS_PER_LOAD * allowance.seconds),
+        ("compile-output", "bytes", turn.output_bytes, MAX_OUTPUT_BYTES_PER_LOAD),
+    ):
+        if used > allowed:
+            raise LimitError(
+                f"compiling all parts of the program takes more than {allowed:.0f} {unit}; leave out what it "
+                "does not need",
+                limit=limit,
+                used=used,
+                allowed=allowed,
+            )
+
+
+def _sealed_file(content: bytes) -> IO[bytes]:
+    """Return an in-memory file that cannot be changed, not even by reopening it through `/proc/self/fd`."""
+    from wetware.base.linux import memfd_create
+
+    with os.fdopen(memfd_create("ww-code", sealable=True), "wb") as file:
+        file.write(content)
+        file.flush()
+        fcntl.fcntl(file, _F_ADD_SEALS, _ALL_SEALS)
+        return os.fdopen(os.dup(file.fileno()), "rb")
 
 
 async def _to_thread_uninterrupted(function: Callable[..., _T], *arguments: object) -> _T:

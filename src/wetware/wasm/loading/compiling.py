@@ -23,6 +23,7 @@ import math
 import os
 import signal
 import sys
+import time
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import IO, Final
@@ -164,7 +165,7 @@ class CompilerProcessPool:
         *,
         compiler: str = DEFAULT_COMPILE_FUNCTION,
         code_bytes: int = 0,
-    ) -> None:
+    ) -> float:
         """Compile a module into an existing file, such as one from `CompiledCache.create_scratch_file`.
 
         Args:
@@ -173,6 +174,9 @@ class CompilerProcessPool:
             allowance: The limits of the compilation.
             compiler: The name (`package.module:function`) of a function from bytecode to native code.
             code_bytes: The module's code size, for `progress`; 0 if unknown.
+
+        Returns:
+            The seconds that it took, without the wait for other compilations.
 
         Raises:
             InvalidModuleError: The compiler rejected the module; the error has the compiler's message.
@@ -184,7 +188,9 @@ class CompilerProcessPool:
             if code_bytes:
                 self._estimated_seconds[child] = code_bytes * _COMPILE_SECONDS_PER_BYTE
             try:
+                started = time.monotonic()
                 await child.compile(bytecode, output, allowance, compiler)
+                return time.monotonic() - started
             finally:
                 self._estimated_seconds.pop(child, None)
                 if (

@@ -3,9 +3,9 @@
 Invariants:
 
 1. A program that cannot run is rejected before any compilation, with all its problems at once.
-2. Compilation never blocks the event loop: it runs in a thread or, for all but tiny modules, in a child
-   process with its own limits. Concurrent requests for a program share one compilation, which is cancelled
-   when no caller is waiting any more.
+2. All but tiny programs are unpacked, parsed, linked, rewritten and compiled in a child process with its own
+   limits. An account's concurrent requests for a program share one load, which is cancelled when no caller is
+   waiting any more.
 3. Programs in use stay loaded, as do the `MAX_IDLE_PROGRAMS` most recently used others.
 4. A file is identified by its timestamps and size only if it had been unchanged for
    `MTIME_GRANULARITY_SECONDS` when it was read. Before that, it could change again without changing either.
@@ -22,32 +22,33 @@ from collections import OrderedDict
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, cast
+from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
 
-from wetware.base.text import NotTextError, decode_text, strip_bom
+from wetware.base.text import NotTextError, strip_bom
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import LimitError, LocalError
-from wetware.wasm.engine import Engine, InvalidModuleError, Module, wat_to_wasm
+from wetware.wasm.engine import Engine, InvalidModuleError, Module
 from wetware.wasm.linkage import Linkage
 from wetware.wasm.loading.bytecode import BytecodeCache
 from wetware.wasm.loading.cid import Cid
-from wetware.wasm.loading.compiler import Compiler
+from wetware.wasm.loading.compiler import MAX_INLINE_CODE_BYTES, MAX_INLINE_MODULE_BYTES, Compiler
+from wetware.wasm.loading.inspection import (
+    CoreModuleSummary,
+    assemble_text,
+    inspect_component,
+    inspect_core_module,
+)
 from wetware.wasm.loading.module import (
     DEFAULT_MAX_MODULE_BYTES,
-    ModuleInfo,
     ModuleKind,
     ModuleTooLargeError,
     kind_of,
-    read_module,
 )
-from wetware.wasm.loading.output_buffering import can_buffer_output
-from wetware.wasm.loading.preparation import is_start_function_deferred
-from wetware.wasm.loading.refused_tables import report_refused_table_growth
-from wetware.wasm.loading.runnable import PROVIDED_IMPORTS, check_runnable, module_requirements
+from wetware.wasm.loading.turns import current_account, on_behalf_of
 from wetware.wasm.memory_budget import memory_budget
 from wetware.wasm.memory_maps import memory_map_count
-from wetware.wasm.program import CoreModuleProgram, CoreModuleProperties, Program
-from wetware.wasm.python.bundle import MAIN_FILE_NAME, BundleError, bundle, is_bundle, unbundle
+from wetware.wasm.program import CoreModuleProgram, Program
+from wetware.wasm.python.bundle import MAIN_FILE_NAME, BundleError, bundle, is_bundle
 
 if TYPE_CHECKING:
     from wetware.wasm.component.linkage import ComponentLinkage
@@ -66,6 +67,8 @@ MAX_IDLE_PROGRAM_BYTES: Final = 256 * 1024 * 1024
 """The maximum number and total size of unused programs that stay compiled and cached."""
 SMALL_PROGRAM_BYTES: Final = 4096
 """The size up to which a loaded program is looked up by its content, without hashing."""
+MAX_INLINE_SOURCE_BYTES: Final = MAX_INLINE_CODE_BYTES + MAX_INLINE_MODULE_BYTES
+"""The size up to which a core module or a text is parsed in this process."""
 PROGRESS_NOTICE_DELAY_SECONDS: Final = 0.5
 """How long compilation may take before the user is told that it is in progress."""
 
@@ -73,6 +76,9 @@ MTIME_GRANULARITY_SECONDS: Final = 2.0
 """The coarsest resolution of file system timestamps."""
 
 Source = str | os.PathLike[str] | bytes
+_LoadKey = tuple[Cid, str | None]
+"""A program and an account. If accounts shared a load, one could make it wait at the end of a long queue."""
+_T = TypeVar("_T")
 
 
 class NotFoundError(LocalError):
@@ -121,7 +127,8 @@ class Loader:
         self._by_file: OrderedDict[tuple[str, int, int, int, int, int], Cid] = OrderedDict()
         self._by_content: OrderedDict[Source, Cid] = OrderedDict()  # of short programs
         self._loaded_bytes = 0
-        self._pending_loads: dict[Cid, _PendingLoad] = {}
+        self._charged_bytes: dict[Cid, int] = {}
+        self._pending_loads: dict[_LoadKey, _PendingLoad] = {}
         self._cancelled_loads: set[asyncio.Task[Program]] = set()
         self._component_linkage: ComponentLinkage | None = None
         self._worker_codes: WorkerCodeCache | None = None
@@ -172,8 +179,8 @@ class Loader:
                     self._programs.move_to_end(known)
                     return program
                 settled = max(found.st_mtime, found.st_ctime) + MTIME_GRANULARITY_SECONDS < time.time()
-        given, source = source, await program_bytes(source)
-        cid = await asyncio.to_thread(Cid.of, source) if len(source) > 1 << 20 else Cid.of(source)
+        given, source = source, await program_bytes(source, self.compiler)
+        cid = await _cid_of(source)
         program = await self._load_by_cid(cid, source, on_slow)
         if short:
             self._by_content[given] = cid
@@ -213,12 +220,12 @@ class Loader:
         if program is not None:
             self._programs.move_to_end(cid)
             return program
-        making = self._pending_loads.get(cid)
+        key = cid, current_account()
+        making = self._pending_loads.get(key)
         if making is None:
-            making = self._pending_loads[cid] = _PendingLoad(
-                asyncio.ensure_future(self._make_program(cid, source))
-            )
-            making.task.add_done_callback(partial(self._on_load_done, cid))
+            loading = self.compiler.turns.run(partial(self._make_program, cid, source), len(source))
+            making = self._pending_loads[key] = _PendingLoad(asyncio.ensure_future(loading))
+            making.task.add_done_callback(partial(self._on_load_done, key))
         making.waiting += 1
         try:
             if on_slow is not None:
@@ -228,75 +235,84 @@ class Loader:
             return await asyncio.shield(making.task)
         finally:
             making.waiting -= 1
-            if not making.waiting and self._pending_loads.get(cid) is making and not making.task.done():
-                self._cancel_load(cid, making)
+            if not making.waiting and self._pending_loads.get(key) is making and not making.task.done():
+                self._cancel_load(key, making)
 
-    def _cancel_load(self, cid: Cid, making: _PendingLoad) -> None:
+    def _cancel_load(self, key: _LoadKey, making: _PendingLoad) -> None:
         """Cancel a load that no caller is waiting for. The next caller starts over."""
-        del self._pending_loads[cid]
+        del self._pending_loads[key]
         self._cancelled_loads.add(making.task)
         making.task.cancel()
 
-    def _on_load_done(self, cid: Cid, task: asyncio.Task[Program]) -> None:
+    def _on_load_done(self, key: _LoadKey, task: asyncio.Task[Program]) -> None:
         self._cancelled_loads.discard(task)
-        making = self._pending_loads.get(cid)
+        making = self._pending_loads.get(key)
         if making is not None and making.task is task:
-            del self._pending_loads[cid]
+            del self._pending_loads[key]
         if not task.cancelled():
             task.exception()  # marks the error as seen: all callers may be gone, and asyncio would log it
 
     async def _make_program(self, cid: Cid, source: bytes) -> Program:
+        if cid in self._programs:  # another account's turn came first
+            return self._programs[cid]
+        size = len(source)
         try:
             if is_bundle(source):
-                program = await self._load_python_program(cid, source)
+                program, size = await self._load_python_program(cid, source)
             elif kind_of(source) is ModuleKind.COMPONENT:
                 program = await self._load_component(cid, source)
             else:
                 program = await self._load_core_module(cid, source)
         except InvalidModuleError as error:
             raise NotRunnableError([error]) from None
-        self._programs[cid] = program
+        if self._programs.setdefault(cid, program) is not program:
+            return self._programs[cid]
         try:
             self._bytecode.put(source, expected=cid, pin=True)
         except LimitError:  # the cache is full of running programs, so this one cannot be shared by CID
             program.mark_cached(pinned=False)
         else:
             program.mark_cached(pinned=True)
-        self._loaded_bytes += program.size
+        self._charged_bytes[cid] = size
+        self._loaded_bytes += size
         self._evict_idle_programs()
         return program
 
     async def _load_core_module(self, cid: Cid, source: bytes) -> Program:
+        # For anything but a module, only the first bytes are read.
+        inline = len(source) <= MAX_INLINE_SOURCE_BYTES or kind_of(source) is not ModuleKind.CORE
+        info = await self._inspect(inspect_core_module, cid, source, inline=inline)
+        module = await self.compiler.compile(cid, source, info)
+        return self._create_core_program(cid, len(source), info, module)
+
+    async def _inspect(
+        self,
+        inspect: Callable[[bytes], _T | list[LocalError]],
+        cid: Cid,
+        source: bytes,
+        *,
+        inline: bool = False,
+    ) -> _T:
+        """Call a function of `inspection.py`, and raise its problems as `NotRunnableError`."""
+        call = partial(inspect, source)
         try:
-            info = await asyncio.to_thread(read_module, source)
+            found = await (asyncio.to_thread(call) if inline else self.compiler.call(call, cache_as=cid))
         except LocalError as error:
-            raise NotRunnableError([error]) from None
-        problems: list[Exception] = list(check_runnable(info, PROVIDED_IMPORTS))
-        if problems:
-            raise NotRunnableError(problems)
-        return self._create_core_program(cid, info, await self.compiler.compile(cid, source, info))
+            found = [error]
+        if isinstance(found, list):
+            raise NotRunnableError([*found])
+        return found
 
     async def _load_component(self, cid: Cid, source: bytes) -> Program:
-        from wetware.wasm.component.fast_calls import rewrite_with_fast_calls
-        from wetware.wasm.component.linkage import check_component, check_import_types
+        from wetware.wasm.component.linkage import check_import_types
         from wetware.wasm.component.program import ComponentProgram
-        from wetware.wasm.component.reader import read_component
 
-        try:
-            info = await asyncio.to_thread(read_component, source)
-        except LocalError as error:
-            raise NotRunnableError([error]) from None
-        problems: list[Exception] = list(check_component(info))
-        if problems:
-            raise NotRunnableError(problems)
-        ready = await asyncio.to_thread(lambda: report_refused_table_growth(rewrite_with_fast_calls(source)))
-        if ready is not source:
-            info = await asyncio.to_thread(read_component, ready)
+        info, ready = await self._inspect(inspect_component, cid, source)
         component = await self.compiler.compile_component(cid, ready)
         # If a cancellation did not wait for the thread, the node could close the engine that it is using.
-        problems += await uninterrupted(asyncio.to_thread(check_import_types, self._engine, component))
+        problems = await uninterrupted(asyncio.to_thread(check_import_types, self._engine, component))
         if problems:
-            raise NotRunnableError(problems)
+            raise NotRunnableError([*problems])
         linkage = self._linkage_of_components()
         return ComponentProgram(self._engine, linkage, self._bytecode, component, cid, len(source), info)
 
@@ -323,20 +339,24 @@ class Loader:
 
         Raises `NotRunnableError`.
         """
-        return await self._load_python_program(Cid.of(source), source, runner)
+        return (await self._load_python_program(await _cid_of(source), source, runner))[0]
 
-    async def _load_python_program(self, cid: Cid, source: bytes, runner: Runner | None = None) -> Program:
-        from wetware.wasm.python.linked_interpreter import find_native_modules
+    async def _load_python_program(
+        self, cid: Cid, source: bytes, runner: Runner | None = None
+    ) -> tuple[Program, int]:
+        """Return a Python program, and the bytes that it counts for while it stays loaded."""
+        from wetware.wasm.python.linked_interpreter import find_native_modules, linked_bytes
         from wetware.wasm.python.module_code import COMPILER_MAIN_SOURCE, ModuleBytecodeCache, code_cache_key
         from wetware.wasm.python.preloading import IMPORTS_FILE, read_imports_file
         from wetware.wasm.python.program import PythonProgram
+        from wetware.wasm.python.unpacking import unpack, unpacked_bytes
 
         try:
-            files = await asyncio.to_thread(unbundle, source)
+            files = await unpack(self.compiler, cid, source)
             imports = read_imports_file(files.pop(IMPORTS_FILE, b""))
         except BundleError as error:
             raise NotRunnableError([error]) from None
-        libraries = find_native_modules(files)
+        libraries, size = find_native_modules(files), max(len(source), unpacked_bytes(files))
         files.update(dict.fromkeys(libraries, b""))  # a process only needs to see that they exist
         if runner is None:
             try:
@@ -359,7 +379,7 @@ class Loader:
             )
         program = python(cid, len(source), files, module_code)
         program.pending_imports = imports
-        return program
+        return program, size + (linked_bytes(runner) if libraries else 0)
 
     async def prepare_spawn(
         self, program: Program, spawner: Spawner | None, *, isolated: bool
@@ -376,7 +396,8 @@ class Loader:
         if modules is not None:
             modules.spawner = spawner
         if isolated:  # such a process imports its modules itself
-            return await self.worker_code_cache.get_or_compile(program)
+            compiling = self.worker_code_cache.get_or_compile(program)
+            return await (compiling if spawner is None else on_behalf_of(spawner.account, compiling))
         if getattr(program, "pending_imports", b"") and self.run_alone is not None:
             from wetware.wasm.python.preloading import PreloadedPrograms
 
@@ -403,29 +424,14 @@ class Loader:
         """Evict the programs that use a replaced interpreter, so that they are reloaded from their bytes."""
         for cid, program in list(self._programs.items()):
             if getattr(program, "runner", None) is runner:
-                self._loaded_bytes -= self._programs.pop(cid).size
-                program.mark_evicted()
+                self._evict(cid)
 
-    def _create_core_program(self, cid: Cid, info: ModuleInfo, module: Module) -> Program:
-        needs = module_requirements(info)
-        memories, tables = info.memories, info.tables
-
+    def _create_core_program(self, cid: Cid, size: int, info: CoreModuleSummary, module: Module) -> Program:
+        budget = partial(memory_budget, info.memories, info.tables, instances=info.instance_bytes)
         program = CoreModuleProgram(
-            self._engine,
-            self._linkage,
-            self._bytecode,
-            module,
-            cid,
-            info.size,
-            CoreModuleProperties(
-                frozenset(needs.wasi),
-                needs.exports_memory,
-                defers_start=is_start_function_deferred(info),
-                buffers_output=can_buffer_output(info),
-            ),
-            partial(memory_budget, memories, tables),
+            self._engine, self._linkage, self._bytecode, module, cid, size, info.properties, budget
         )
-        program.maps = memory_map_count(len(memories))
+        program.maps = memory_map_count(len(info.memories))
         return program
 
     @property
@@ -441,9 +447,11 @@ class Loader:
         while len(self._programs) > MAX_IDLE_PROGRAMS or (
             self._loaded_bytes > MAX_IDLE_PROGRAM_BYTES and len(self._programs) > 1
         ):
-            _, oldest = self._programs.popitem(last=False)
-            self._loaded_bytes -= oldest.size
-            oldest.mark_evicted()  # its native code is freed with the last reference
+            self._evict(next(iter(self._programs)))
+
+    def _evict(self, cid: Cid) -> None:
+        self._loaded_bytes -= self._charged_bytes.pop(cid)
+        self._programs.pop(cid).mark_evicted()  # its native code is freed with the last reference
 
     async def close(self) -> None:
         """Drop every program, and cancel the loads in progress."""
@@ -466,8 +474,14 @@ class Loader:
         self._programs.clear()
 
 
-async def program_bytes(source: Source) -> bytes:
+async def _cid_of(source: bytes) -> Cid:
+    return await asyncio.to_thread(Cid.of, source) if len(source) > 1 << 20 else Cid.of(source)
+
+
+async def program_bytes(source: Source, compiler: Compiler | None = None) -> bytes:
     """Return the bytes that a program's CID is computed from, for a binary, Python or text source.
+
+    A node passes its `compiler`, which converts long texts. A client converts its own programs itself.
 
     Raises:
         NotFoundError: The file does not exist.
@@ -482,8 +496,11 @@ async def program_bytes(source: Source) -> bytes:
     source = strip_bom(source)
     if kind_of(source) is ModuleKind.TEXT:
         try:
-            decode_text(source, "it")  # raises, naming the line that is not UTF-8
-            return await asyncio.to_thread(wat_to_wasm, source)
+            call = partial(assemble_text, source)
+            if compiler is None or len(source) <= MAX_INLINE_SOURCE_BYTES:
+                return await asyncio.to_thread(call)
+            cid = await _cid_of(source)
+            return await compiler.turns.run(lambda: compiler.call(call, cache_as=cid), len(source))
         except (InvalidModuleError, NotTextError) as error:
             raise NotRunnableError([error]) from None
     return source

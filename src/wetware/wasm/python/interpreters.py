@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 from wetware.errors import WetwareError
 from wetware.wasm.component.linkage import ComponentLinkage
 from wetware.wasm.image_memory import ImageMemories
-from wetware.wasm.loading.compiler import from_elsewhere
+from wetware.wasm.loading.turns import from_elsewhere
 from wetware.wasm.python import linked_interpreter, runner
 
 if TYPE_CHECKING:

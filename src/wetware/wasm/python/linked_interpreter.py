@@ -7,6 +7,7 @@ Invariants:
 2. The interpreter's name is a hash of the libraries, the base interpreter and the linker with its support
    libraries. The `MAX_CACHED_INTERPRETERS` most recently used ones are kept on disk.
 3. No library code runs on the host, or outside the process that imports it.
+4. Linking happens in the compiler process. If it fails or is cancelled, it leaves nothing in the cache.
 """
 
 from __future__ import annotations
@@ -14,37 +15,46 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+import tempfile
 from functools import partial
+from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from blake3 import blake3
 
 from wetware.errors import LocalError
 from wetware.wasm.linking.linked_component import linker_digest
-from wetware.wasm.linking.units import split_into_compilation_units
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.python import runner
-from wetware.wasm.python.interpreter_files import read_interpreter_files, write_linked_interpreter
+from wetware.wasm.python.interpreter_files import SUFFIXES, read_interpreter_files, write_linked_interpreter
 from wetware.wasm.python.wheels import is_library
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
-    from pathlib import Path
 
     from wetware.wasm.component.linkage import ComponentLinkage
     from wetware.wasm.linking.units import CompilationUnits
     from wetware.wasm.loading.compiler import Compiler
     from wetware.wasm.python.runner import Runner
 
-__all__ = ["find_native_modules", "load_or_link", "prune"]
+__all__ = ["find_native_modules", "linked_bytes", "load_or_link", "prune"]
 
 MAX_CACHED_INTERPRETERS: Final = 8
 """The maximum number of interpreters on disk. Each takes 60 MB."""
+_ORDINARY_IMAGE_BYTES: Final = 64 << 20
+_BYTES_PER_MODULE: Final = 64 << 10
+"""The charge for a loaded native module, which holds a descriptor and memory maps however small it is."""
 
 
 def find_native_modules(files: Mapping[str, bytes]) -> dict[str, bytes]:
     """Return the native modules among a program's files."""
     return {name: content for name, content in files.items() if is_library(name, content)}
+
+
+def linked_bytes(interpreter: Runner) -> int:
+    """Return what an interpreter adds to the size of a loaded program, beyond its native modules' files."""
+    static_data = max(interpreter.parts.image.size - _ORDINARY_IMAGE_BYTES, 0)
+    return static_data + len(interpreter.modules) * _BYTES_PER_MODULE
 
 
 async def load_or_link(
@@ -57,10 +67,20 @@ async def load_or_link(
     base = await runner.component_path(compiler, linkage)
     cid = await asyncio.to_thread(_linked_interpreter_cid, base, libraries)
     kept = runner.cache_path("linked", cid)
-    made = await runner.load_or_create(compiler, linkage, cid, kept, partial(_link, base, libraries))
-    if kept is not None:
-        await asyncio.to_thread(prune, kept.parent, kept, ".json", MAX_CACHED_INTERPRETERS)
-    return made
+    try:
+        return await runner.load_or_create(
+            compiler, linkage, cid, kept, partial(_link, compiler, base, libraries)
+        )
+    finally:  # also after a failure, or programs that link but do not compile would fill the disk
+        if kept is not None:
+            await asyncio.to_thread(_tidy_cache, kept)
+
+
+def _tidy_cache(used: Path) -> None:
+    if not used.exists():
+        with contextlib.suppress(OSError):  # at worst, another process links the same modules too
+            used.with_suffix(".lock").unlink()
+    prune(used.parent, used, ".json", MAX_CACHED_INTERPRETERS)
 
 
 def _linked_interpreter_cid(base: Path, libraries: Mapping[str, bytes]) -> Cid:
@@ -74,13 +94,22 @@ def _linked_interpreter_cid(base: Path, libraries: Mapping[str, bytes]) -> Cid:
     return Cid.of(hasher.digest())
 
 
-async def _link(base: Path, libraries: Mapping[str, bytes], path: Path) -> CompilationUnits:
+async def _link(
+    compiler: Compiler, base: Path, libraries: Mapping[str, bytes], path: Path
+) -> CompilationUnits:
     """Write the files of an interpreter with native modules, and return the parts to compile."""
     if read_interpreter_files(path) is not None:
         with contextlib.suppress(OSError, ValueError, LookupError, LocalError):  # a corrupt file
-            return await asyncio.to_thread(lambda: split_into_compilation_units(path.read_bytes()))
+            return await compiler.call(partial(runner.read_compilation_units, path))
     named = {f"/{name}": libraries[name] for name in sorted(libraries)}
-    return await asyncio.to_thread(write_linked_interpreter, path, base, named)
+    # A killed process cannot remove its unfinished files.
+    with tempfile.TemporaryDirectory(prefix=".new-", dir=path.parent) as scratch:
+        new = Path(scratch, path.name)
+        units = await compiler.call(partial(write_linked_interpreter, new, base, named))
+        for suffix in SUFFIXES:  # the manifest is last
+            with contextlib.suppress(FileNotFoundError):
+                new.with_suffix(suffix).replace(path.with_suffix(suffix))
+    return units
 
 
 def prune(directory: Path, used: Path, suffix: str, max_entries: int) -> None:

@@ -63,6 +63,7 @@ MAX_IMPORTS: Final = 200
 MAX_IMAGES: Final = 16
 """The maximum number of images. Each takes 50 to 200 MB."""
 
+_MAX_IMPORTS_FILE_BYTES: Final = 64 << 10
 _MAX_REMEMBERED_FAILURES: Final = 256
 _MODULE_NAME_PATTERN: Final = re.compile(r"[^\W\d]\w*(\.[^\W\d]\w*)*")
 _log = logging.getLogger(__name__)
@@ -92,6 +93,10 @@ def encode_imports_file(names: Iterable[str]) -> bytes:
 
 def read_imports_file(content: bytes) -> bytes:
     """Validate and return the `IMPORTS_FILE` file of an untrusted bundle. Raises `BundleError`."""
+    if len(content) > _MAX_IMPORTS_FILE_BYTES:
+        raise BundleError(
+            f"the archive's {IMPORTS_FILE} file exceeds {_MAX_IMPORTS_FILE_BYTES} bytes; shorten it"
+        )
     try:
         return encode_imports_file(content.decode().split())
     except (LocalError, UnicodeDecodeError) as error:

@@ -115,6 +115,7 @@ def _is_snippet_runner(main: bytes) -> bool:
     return (
         main.endswith(SNIPPET_RUNNER_SOURCE)
         and not rest
+        and len(declared) <= MAX_LOADED_SOURCE_BYTES  # a list of millions of lines would take gigabytes
         and all(line.startswith(b"#") for line in declared.splitlines() if line)
     )
 
@@ -171,7 +172,7 @@ class PythonProgram(ComponentProgramBase):
     ) -> None:
         super().__init__(
             *(runner.linkage.engine, bytecode, cid, size, runner.parts.memories, runner.parts.tables),
-            *(runner.linkage, runner.linker),
+            *(runner.linkage, runner.linker, runner.parts.instance_bytes),
         )
         self.gathers = True
         self.maps += 1  # the guard before the image, which cannot merge with it
@@ -237,7 +238,8 @@ class PythonProgram(ComponentProgramBase):
         The memory image is shared, so a process is charged only for the part that it modifies.
         """
         own = super().initial_memory_charge(memory)[1] - (self._image.size - ESTIMATED_DIRTY_BYTES)
-        return own, own  # no program makes the interpreter's tables grow
+        # The interpreter of a saved session can declare any tables and instances.
+        return own + self.budget(memory).beyond_table_share, own
 
     def traceback_name(self, fiber: Caller) -> str:
         """Return the program's name in tracebacks: argument 0, unless that is the program's CID."""

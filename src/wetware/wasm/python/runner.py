@@ -35,8 +35,8 @@ from wetware.wasm.component.linkage import check_import_types
 from wetware.wasm.installation import check_installation_unchanged
 from wetware.wasm.linking.units import split_into_compilation_units
 from wetware.wasm.loading.cid import Cid
-from wetware.wasm.loading.module import read_module
 from wetware.wasm.loading.preparation import REWRITE_VERSION
+from wetware.wasm.loading.turns import current_turn
 from wetware.wasm.python import data_package
 from wetware.wasm.python.interpreter_files import read_interpreter_files, write_interpreter_files
 from wetware.wasm.python.loaded_interpreter import Runner
@@ -67,6 +67,7 @@ __all__ = [
     "load_or_build",
     "load_or_compile",
     "load_or_create",
+    "read_compilation_units",
     "sources",
 ]
 
@@ -224,6 +225,7 @@ async def load_or_create(
     """
     if path is not None and (runner := await load_cached(compiler, linkage, cid, path)) is not None:
         return runner
+    current_turn()  # a load that is not in its turn must not wait for the lock
     _building.append(cid)
     try:
         async with _build_lock(path):
@@ -290,16 +292,21 @@ async def load_or_compile(
         code = parts.modules[name]
         module = await _cached_module(compiler, code)
         if module is None:
-            module = await compiler.compile(code, source, await asyncio.to_thread(read_module, source))
+            module = await compiler.compile(code, source)
         modules[name] = module
     return _checked_runner(cid, linkage, component, modules, parts)
+
+
+def read_compilation_units(path: Path) -> CompilationUnits:
+    """Split the interpreter in a file. Raises `OSError` or `LocalError`."""
+    return split_into_compilation_units(path.read_bytes())
 
 
 async def _write_runner_files(files: Mapping[str, bytes], path: Path) -> CompilationUnits:
     """Build the guest interpreter from these sources and write its files, unless the files exist."""
     if read_interpreter_files(path) is not None:
         with contextlib.suppress(OSError, ValueError, LookupError, LocalError):  # a corrupt file
-            return await asyncio.to_thread(lambda: split_into_compilation_units(path.read_bytes()))
+            return await asyncio.to_thread(read_compilation_units, path)
     return await asyncio.to_thread(write_interpreter_files, path, await _build(files))
 
 
@@ -316,19 +323,23 @@ async def _build_lock(kept: Path | None) -> AsyncIterator[None]:
 
 
 @contextlib.asynccontextmanager
-async def cached_compilation_units(cid: Cid) -> AsyncIterator[CompilationUnits | None]:
+async def cached_compilation_units(
+    cid: Cid, compiler: Compiler | None = None
+) -> AsyncIterator[CompilationUnits | None]:
     """Yield a cached interpreter's compilation units, or None if it is not cached.
 
-    The build lock is held until the `with` block ends.
+    The build lock is held until the `with` block ends. Pass a `compiler` if the interpreter may contain a
+    user's native modules, so that they are parsed in its child process.
     """
     folders = PACKAGED_INTERPRETER_DIRECTORY, cache_root() / "runners", cache_root() / "linked"
     async with _build_lock(cache_root() / "runners" / f"{cid}-workers"):
         found = next((path for folder in folders if (path := folder / f"{cid}.wasm").is_file()), None)
-        yield (
-            None
-            if found is None
-            else await asyncio.to_thread(lambda: split_into_compilation_units(found.read_bytes()))
-        )
+        if found is None:
+            yield None
+        elif compiler is None or found.parent != folders[-1]:
+            yield await asyncio.to_thread(read_compilation_units, found)
+        else:
+            yield await compiler.turns.run(lambda: compiler.call(partial(read_compilation_units, found)))
 
 
 # --- the source ---

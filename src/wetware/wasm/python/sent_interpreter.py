@@ -5,8 +5,8 @@ interpreter that they came from, so that interpreter travels with them.
 
 Invariants:
 
-1. Such an interpreter is untrusted like any program: it is validated, and compiled under the requester's
-   limits. Nothing else runs in it.
+1. Such an interpreter is untrusted like any program: it is parsed and compiled in the compiler process, under
+   the requester's limits. Nothing else runs in it.
 2. It is cached under the hashes of its own bytes.
 """
 
@@ -15,11 +15,14 @@ from __future__ import annotations
 import asyncio
 import mmap
 import os
+from dataclasses import fields
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import LocalError
 from wetware.wasm.component.linkage import check_component
 from wetware.wasm.component.reader import read_component
+from wetware.wasm.dirty_pages import OwnedFile
 from wetware.wasm.engine import InvalidModuleError
 from wetware.wasm.linking.units import split_into_compilation_units
 from wetware.wasm.loading.cid import Cid
@@ -31,7 +34,6 @@ from wetware.wasm.python.runner import Runner, load_or_compile
 
 if TYPE_CHECKING:
     from wetware.wasm.component.linkage import ComponentLinkage
-    from wetware.wasm.dirty_pages import OwnedFile
     from wetware.wasm.linking.units import CompilationUnits
     from wetware.wasm.loading.compiler import Compiler
 
@@ -53,17 +55,39 @@ async def make_runner(
         InvalidInterpreterError: A file is invalid, or from an incompatible version.
         LimitError: Compiling it exceeds the caller's limits.
     """
-    name, units, parts = await asyncio.to_thread(_parse_interpreter, component, image)
+    name = await asyncio.to_thread(_name_of, component, image)
+    paths = (f"/proc/{os.getpid()}/fd/{file.descriptor}" for file in (component, image))
     try:
+        units, make_parts = await compiler.call(partial(_parse_interpreter_files, *paths), cache_as=name)
+        parts = make_parts(image=MemoryImage(image), source=component)
         return await load_or_compile(compiler, linkage, name, parts, units)
     except InvalidModuleError as error:
         raise InvalidInterpreterError(f"the session's interpreter cannot be compiled: {error}") from None
 
 
-def _parse_interpreter(
-    component: OwnedFile, image: OwnedFile
-) -> tuple[Cid, CompilationUnits, InterpreterParts]:
-    """Return the interpreter's name, the units to compile, and its parts."""
+def _name_of(*files: OwnedFile) -> Cid:
+    hashes = []
+    for file in files:
+        if not os.fstat(file.descriptor).st_size:  # it cannot be mapped
+            raise InvalidInterpreterError(
+                "a file of the session's interpreter is empty; save the session again"
+            )
+        with mmap.mmap(file.descriptor, 0, access=mmap.ACCESS_READ) as content, memoryview(content) as view:
+            hashes.append(Cid.of(view).binary)
+    return Cid.of(b"".join(hashes))
+
+
+def _parse_interpreter_files(
+    component: str, image: str
+) -> tuple[CompilationUnits, partial[InterpreterParts]]:
+    """Like `_parse_interpreter`, but leave out the open files, which cannot leave the compiler process."""
+    units, parts = _parse_interpreter(OwnedFile(component), OwnedFile(image))
+    names = {each.name for each in fields(parts)} - {"image", "source"}
+    return units, partial(InterpreterParts, **{name: getattr(parts, name) for name in names})
+
+
+def _parse_interpreter(component: OwnedFile, image: OwnedFile) -> tuple[CompilationUnits, InterpreterParts]:
+    """Return the units to compile, and the interpreter's parts."""
     source = os.pread(component.descriptor, os.fstat(component.descriptor).st_size, 0)
     size = os.fstat(image.descriptor).st_size
     if not size or size % WASM_PAGE_BYTES:
@@ -78,7 +102,6 @@ def _parse_interpreter(
         with mmap.mmap(image.descriptor, 0, access=mmap.ACCESS_READ) as content:
             memory: Any = content  # it supports the interface of bytes
             landmarks = find_interpreter_addresses(memory)
-            name = Cid.of(b"".join((Cid.of(source).binary, Cid.of(memory).binary)))
     except LocalError as error:
         raise InvalidInterpreterError(f"the session has no interpreter that can run here: {error}") from None
     if landmarks is None or not info.memories or size < info.memories[0].minimum_bytes:
@@ -88,10 +111,6 @@ def _parse_interpreter(
     memories = [MemoryType(size // WASM_PAGE_BYTES, None), *info.memories[1:]]
     modules = {name: Cid.of(module) for name, module in units.modules.items()}
     code = Cid.of(units.component)
-    return (
-        name,
-        units,
-        InterpreterParts(
-            code, memories, info.tables, made, landmarks, component, modules, info.instance_bytes
-        ),
+    return units, InterpreterParts(
+        code, memories, info.tables, made, landmarks, component, modules, info.instance_bytes
     )

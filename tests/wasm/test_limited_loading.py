@@ -1,0 +1,169 @@
+"""Programs are unpacked, parsed and linked in the compiler process, where accounts take turns."""
+
+import asyncio
+import io
+import os
+import zipfile
+from functools import partial
+
+import pytest
+from guests_fixtures import NEEDS_PYTHON_GUESTS
+
+from wetware import Node
+from wetware.errors import LimitError
+from wetware.wasm.engine import wat_to_wasm
+from wetware.wasm.loading import child_calls, compiler, inspection, loader, turns
+from wetware.wasm.loading.binary import leb, name_bytes
+from wetware.wasm.loading.cid import Cid
+from wetware.wasm.loading.compiling import CompilerProcessPool
+from wetware.wasm.loading.loader import NotRunnableError
+from wetware.wasm.loading.turns import Turns, current_turn, on_behalf_of
+from wetware.wasm.python import runner, unpacking
+from wetware.wasm.python.bundle import BundleError, create_archive
+
+TINY = b'(module (func (export "_start")))'
+LARGE = b'(module (memory 2) (data (i32.const 0) "%s") (func (export "_start")))' % (b"x" * 70_000)
+
+
+@pytest.fixture
+async def node(tmp_path):
+    async with Node(runners=1, cache_dir=tmp_path / "compiled") as running:
+        yield running
+
+
+def forbidden(*_arguments, **_options):
+    raise AssertionError("this must not be called")
+
+
+def with_native_module(static_bytes, text=b"(module)"):
+    sizes = leb(static_bytes) + bytes(3)
+    custom = name_bytes("dylink.0") + b"\1" + leb(len(sizes)) + sizes
+    module = wat_to_wasm(text)
+    library = module[:8] + b"\0" + leb(len(custom)) + custom + module[8:]
+    return create_archive({"__main__.py": b"", "own.abi3.so": library})
+
+
+async def test_text_modules_and_components_are_parsed_outside_the_node(node, monkeypatch):
+    monkeypatch.setattr(inspection, "read_module", forbidden)
+    monkeypatch.setattr(inspection, "wat_to_wasm", forbidden)
+    monkeypatch.setattr("wetware.wasm.component.reader.read_component", forbidden)
+    assert await (await node.spawn(LARGE)).wait() == 0
+    with pytest.raises(NotRunnableError, match="missing export: wasi:cli/run"):
+        await node.load(wat_to_wasm(b"(component)"))
+
+
+async def test_compressed_and_crowded_archives_are_unpacked_outside_the_node(node, monkeypatch):
+    def unpack(source):
+        return unpacking.unpack(node._parts[3].compiler, Cid.of(source), source)
+
+    monkeypatch.setattr(unpacking, "unbundle", forbidden)
+    for method in (zipfile.ZIP_DEFLATED, zipfile.ZIP_BZIP2, zipfile.ZIP_LZMA):
+        with zipfile.ZipFile(out := io.BytesIO(), "w") as archive:
+            archive.writestr("__main__.py", b"stored")
+            archive.writestr("é/data", bytes(1000), method)
+        assert await unpack(out.getvalue()) == {"__main__.py": b"stored", "é/data": bytes(1000)}
+    with pytest.raises(BundleError, match="has no __main__"):
+        await unpack(create_archive({str(n): b"" for n in range(unpacking.MAX_INLINE_FILES + 1)}))
+
+
+async def test_cached_and_tiny_programs_never_wait_for_the_compiler(node, monkeypatch):
+    async def endless(*_arguments, **_options):
+        busy.set()
+        await asyncio.Future()
+
+    busy = asyncio.Event()
+    monkeypatch.setattr(loader, "MAX_IDLE_PROGRAMS", 0)
+    await node.load(LARGE)
+    monkeypatch.setattr(CompilerProcessPool, "compile", endless)
+    blocked = asyncio.create_task(on_behalf_of("ada", node.load(LARGE + b" ")))
+    await busy.wait()
+    for source in (LARGE, TINY):
+        await asyncio.wait_for(on_behalf_of("ada", node.load(source)), 30)
+    assert blocked.cancel()
+    await asyncio.wait([blocked])
+    assert not node._parts[3].compiler.turns._queues
+
+
+async def test_accounts_take_turns():
+    async def load(account):
+        current_turn()
+        async with process:
+            await asyncio.sleep(0)
+            order.append(account)
+
+    queues, process, order = Turns(), asyncio.Lock(), []
+    await asyncio.gather(*(on_behalf_of(name, queues.run(partial(load, name))) for name in "aaaabb"))
+    assert "".join(order) == "ababaa"
+
+
+async def test_waiting_programs_of_an_account_are_limited():
+    queues, load = Turns(), partial(asyncio.sleep, 0)
+    loads = (on_behalf_of(name, queues.run(load, turns.MAX_WAITING_BYTES)) for name in "aab")
+    first, second, other = await asyncio.gather(*loads, return_exceptions=True)
+    assert (first, second.limit, other) == (None, "loading-bytes", None)
+
+
+async def test_all_requests_of_one_load_are_limited_together(node, monkeypatch):
+    async def load():
+        done.append(await own.call(partial(bytes, 600)))
+        done.append(await own.call(partial(bytes, 600)))
+
+    own, done = node._parts[3].compiler, []
+    monkeypatch.setattr(compiler, "MAX_OUTPUT_BYTES_PER_LOAD", 1000)
+    with pytest.raises(LimitError, match="more than 1000 bytes"):
+        await on_behalf_of("ada", own.turns.run(load))
+    assert len(done) == 1
+    monkeypatch.setattr(compiler, "MAX_TIMEOUTS_PER_LOAD", 0)
+    with pytest.raises(LimitError, match="more than 0 seconds"):
+        await on_behalf_of("ada", own.turns.run(load))
+
+
+def test_oversized_result_stays_in_the_compiler_process(tmp_path, monkeypatch):
+    monkeypatch.setattr(child_calls, "MAX_RESULT_BYTES", 1000)
+    (tmp_path / "result").write_bytes(child_calls.run_call(child_calls.encode_call(partial(bytes, 1000))))
+    with pytest.raises(LimitError) as caught:
+        child_calls.read_result(tmp_path / "result")
+    assert (caught.value.limit, caught.value.allowed) == ("compile-output", 1000)
+
+
+async def test_uncached_code_for_workers_is_sealed(node):
+    own, source = node._parts[3].compiler, wat_to_wasm(TINY)
+    own.cache = None
+    program = await node.load(source)
+    for file in (
+        await own.compile_for_workers(program.cid, source),
+        await own.cached_native_code(program.cid, program._module, program.engine),
+    ):
+        reopened = os.open(f"/proc/self/fd/{file.fileno()}", os.O_RDWR)
+        with file, os.fdopen(reopened, "wb", buffering=0) as writer, pytest.raises(PermissionError):
+            writer.write(b"x")
+
+
+@NEEDS_PYTHON_GUESTS
+async def test_folders_count_towards_the_size_of_loaded_programs(monkeypatch):
+    monkeypatch.setattr(loader, "MAX_IDLE_PROGRAM_BYTES", 100_000)
+    async with Node(runners=1) as node:
+        deep = await node.load(create_archive({"__main__.py": b"", "a/" * 400 + "b": b""}))
+        await node.load(TINY)
+        assert node._parts[3].get_if_loaded(deep.cid) is None
+
+
+@pytest.mark.slow
+@NEEDS_PYTHON_GUESTS
+async def test_linking_happens_outside_the_node_and_failures_do_not_fill_the_cache(tmp_path, monkeypatch):
+    real = runner.cache_path
+    monkeypatch.setattr(
+        runner,
+        "cache_path",
+        lambda kind, cid: tmp_path / f"{cid}.wasm" if kind == "linked" else real(kind, cid),
+    )
+    monkeypatch.setattr("wetware.wasm.python.interpreter_files.link", forbidden)
+    monkeypatch.setattr("wetware.wasm.python.linked_interpreter.MAX_CACHED_INTERPRETERS", 1)
+    async with Node(runners=1) as node:
+        with pytest.raises(NotRunnableError, match="the libraries need"):
+            await on_behalf_of("ada", node.load(with_native_module(256 << 20)))
+        assert not list(tmp_path.iterdir())
+        for size in (1, 2):
+            with pytest.raises(NotRunnableError, match="cannot be compiled"):
+                await node.load(with_native_module(size, b"(module (func (result i32)))"))
+        assert len({path.stem for path in tmp_path.iterdir()}) == 1
