@@ -6,6 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from wetware.wasm.engine import Engine
+from wetware.wasm.host_memory import HostMemory
 from wetware.wasm.wasi import listing
 from wetware.wasm.wasi.listing import Listing, Listings, entries
 from wetware.wasm.wasi.setup import Directory, WasiSetup
@@ -28,7 +29,7 @@ def cookies(content):
 @pytest.mark.parametrize("length", [24, 60, 100, 4096, 10**6])
 def test_chunked_reads_return_every_entry(length):
     """Like C libraries, the reader continues from the last complete entry."""
-    whole, listings, cookie, seen = raw(300), Listings(), 0, []
+    whole, listings, cookie, seen = raw(300), Listings(HostMemory()), 0, []
     listings.cache_listing(3, Listing(0, whole, complete=True))
     while True:
         piece = listings.read_chunk(3, cookie, length)
@@ -58,7 +59,7 @@ def test_partial_listing_is_not_treated_as_complete():
 
 def test_oldest_cached_listings_are_evicted_when_their_total_size_exceeds_the_limit(monkeypatch):
     monkeypatch.setattr(listing, "MAX_CACHED_BYTES", 3 * len(raw(100)))
-    listings = Listings()
+    listings = Listings(HostMemory())
     for descriptor in range(10):
         listings.cache_listing(descriptor, Listing(0, raw(100), complete=True))
     kept = [listings.read_chunk(descriptor, 0, 24) is not None for descriptor in range(10)]
@@ -80,7 +81,7 @@ def test_directory_listing_for_a_component_returns_every_file(tmp_path, monkeypa
     fiber = SimpleNamespace(limits=SimpleNamespace(descriptors=64))
     directories = [Directory(tmp_path, "/", writable=True)]
     files = FileStores(engine).open(fiber, WasiSetup(["a"], directories=directories))
-    found = Entries(Descriptor(files, files.roots[0], frozenset()))
+    found = Entries(Descriptor(files, files.roots[0], frozenset()), HostMemory())
     seen = set()
     while (entry := found.next()) is not None:
         seen.add(entry[1])

@@ -1,10 +1,16 @@
 """A process's in-memory file tree: disk semantics, limits, and saving and restoring."""
 
+import io
+import sys
+
 import pytest
 
+from wetware.errors import LocalError
+from wetware.wasm.python.session_format import concatenate_file_contents
 from wetware.wasm.wasi2.file_nodes import DEVICES, PROGRAM_FILES_SPACE, SavedFile, StorageSpace, folder_of
 from wetware.wasm.wasi2.file_tree import FileTree
 from wetware.wasm.wasi2.file_types import FileError
+from wetware.wasm.wasi2.tree_paths import MAX_DEPTH
 
 CREATE, DIRECTORY, EXCLUSIVE, TRUNCATE = 1, 2, 4, 8
 
@@ -59,6 +65,11 @@ def names(tree, path="."):
     raw, complete = tree.entries(opened(tree, path, DIRECTORY), 0)
     assert complete
     return [raw[begin:end].decode() for _, _, begin, end in entries(raw)]
+
+
+def changed(tree):
+    sizes, content = list(tree.changed.take()), io.BytesIO(tree.changed.read(0))
+    return {path: content.read(size) for path, size in sizes}
 
 
 def refused(code, call, *arguments, **options):
@@ -169,14 +180,14 @@ def test_bundled_files_are_read_only(memory):
 def test_changed_files_are_reported_once(tree):
     tree.add_initial_file("given/a", b"1")
     tree.add_initial_file("given/b", b"1")
-    assert tree.take_changed_files() == {}
+    assert changed(tree) == {}
     write(tree, "given/b", b"2")
     write(tree, "c", b"3")
     write(tree, "tmp/d", b"4")
-    assert tree.take_changed_files() == {"given/b": b"2", "c": b"3"}
+    assert changed(tree) == {"given/b": b"2", "c": b"3"}
     tree.rename(3, "given", 3, "taken")
-    assert tree.take_changed_files() == {"taken/a": b"1", "taken/b": b"2"}
-    assert tree.take_changed_files() == {}
+    assert changed(tree) == {"taken/a": b"1", "taken/b": b"2"}
+    assert changed(tree) == {}
 
 
 def test_file_tree_is_saved_and_restored(tree, memory):
@@ -196,7 +207,7 @@ def test_file_tree_is_saved_and_restored(tree, memory):
         b"2",
         ["sub", "link", "empty", "x.db.lock"],
     )
-    assert (other.stat_at(3, 1, "sub/a").modified, other.take_changed_files()) == (7, {})
+    assert (other.stat_at(3, 1, "sub/a").modified, changed(other)) == (7, {})
 
 
 def test_exclusive_creation_does_not_follow_a_dangling_link(tree):
@@ -216,3 +227,85 @@ def test_restore_recreates_hard_links_only_between_files_with_equal_content(tree
 def test_restoring_a_forged_snapshot_cannot_change_the_mode_of_the_shared_dev_null(tree):
     tree.restore([SavedFile("dev/null", 9, 0, None, 0o400)])
     assert DEVICES.content["null"].mode == 0o666
+
+
+def test_every_way_to_add_an_entry_bounds_its_name_target_and_depth(tree, memory):
+    memory.room = 1 << 30
+    write(tree, "a", b"")
+    long, deep = "n" * 256, "d/" * MAX_DEPTH
+    refused("name-too-long", tree.rename, 3, "a", 3, long)
+    refused("name-too-long", tree.link, 3, 0, "a", 3, long)
+    refused("name-too-long", tree.symlink, "a", 3, long)
+    refused("name-too-long", tree.symlink, "t" * 4097, 3, "b")
+    for path in (long, f"{deep}a"):
+        refused("name-too-long", tree.add_initial_file, path, b"")
+        refused("name-too-long", tree.restore, [SavedFile(path, 9, 0, b"")])
+    refused("name-too-long", tree.rename, 3, "a", opened(tree, deep), "a")
+    assert (changed(tree), len(tree.saved_files())) == ({"a": b""}, MAX_DEPTH + 1)
+
+
+def test_names_and_targets_are_charged_until_they_are_removed(tree, memory):
+    tree.symlink("t" * 4000, 3, "a")
+    tree.rename(3, "a", 3, "n" * 255)
+    assert memory.held > 4255
+    memory.room = memory.held
+    tree.rename(3, "n" * 255, 3, "b")
+    tree.create_or_remove("path_unlink_file", 3, "b")
+    assert memory.held == 0
+
+
+def test_long_target_of_an_older_session_is_restored_and_charged_but_not_followed(tree, memory):
+    tree.restore([SavedFile("link", 9, 0, "./" * 30_000)])
+    assert memory.held > len(tree.read_link(3, "link")) == 60_000
+    refused("loop", tree.stat_at, 3, 1, "link")
+
+
+def test_path_made_too_long_by_a_rename_is_reported(tree):
+    deep = "/".join(["n" * 250] * 10)
+    for top in "ab":
+        tree.add_initial_file(f"{top}/{deep}/file", b"")
+    tree.rename(3, "b", 3, f"a/{deep}/b")
+    refused("name-too-long", changed, tree)
+    with pytest.raises(LocalError, match="paths of the session's files are too long"):
+        tree.saved_files()
+
+
+def test_hard_links_share_one_copy_in_a_snapshot_and_are_not_stored_beyond_its_limit(tree):
+    write(tree, "tmp/a", bytes(500_000))
+    for number in range(100):
+        tree.link(3, 0, "tmp/a", 3, f"tmp/{number}")
+    saved = tree.saved_files()
+    assert len({id(each.content) for each in saved}) == 1
+    with pytest.raises(LocalError, match="counting each hard link"):
+        concatenate_file_contents(saved)
+
+
+def test_result_file_is_copied_and_charged_only_if_it_changes_before_it_is_sent(tree, memory):
+    write(tree, "a", b"old")
+    tree.link(3, 0, "a", 3, "b")
+    before = memory.held
+    assert (list(tree.changed.take()), memory.held) == ([("a", 3), ("b", 3)], before)
+    write(tree, "a", b"new")
+    assert (tree.changed.read(1), memory.held) == (b"ldold", before + 3)
+    tree.changed.mark_sent(6)
+    assert memory.held == before
+
+
+def test_emptied_folders_and_truncated_files_keep_no_spare_memory(tree):
+    for number in range(1000):
+        write(tree, f"tmp/{number}", b"")
+    for number in range(1, 1000):
+        tree.create_or_remove("path_unlink_file", 3, f"tmp/{number}")
+    file = opened(tree, "tmp/0", write=True)
+    for size in (100_000, 51_000):
+        tree.set_size(file, size)
+    assert sys.getsizeof(tree.get_open_file(file).node.content) < 52_000
+    assert sys.getsizeof(tree.get_open_file(file).above[-1].content) < 512
+
+
+def test_paths_of_open_files_follow_renames(tree):
+    for path in ("a/b", "tmp/c/d", "tmp/e/f"):
+        tree.add_initial_file(path, b"")
+    files = [opened(tree, path) for path in ("a/b", "tmp/c/d", "dev/null")]
+    tree.rename(3, "tmp/c", 3, "tmp/e/g")
+    assert list(tree.paths_of(*files)) == ["a/b", "tmp/e/g/d", "dev/null"]

@@ -4,6 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
+from wetware.wasm.component.handles import Handles
+from wetware.wasm.host_memory import HostMemory
 from wetware.wasm.wasi2.sockets import NAME_LOOKUP_FUNCTIONS, TCP_CREATE_SOCKET_FUNCTIONS, TCP_FUNCTIONS
 
 V4, V6 = (127, 0, 0, 1), (0,) * 7 + (1,)
@@ -34,7 +36,7 @@ class Socket:
     """A socket whose methods are called by their WIT names."""
 
     def __init__(self, network=None, family="ipv4"):
-        self.caller = SimpleNamespace(network=network or Network())
+        self.caller = SimpleNamespace(network=network or Network(), handles=Handles(HostMemory()))
         made, self.socket = TCP_CREATE_SOCKET_FUNCTIONS["create-tcp-socket"]._attempt(self.caller, family)
         assert made
 
@@ -43,6 +45,17 @@ class Socket:
 
     def connect(self, address=THERE):
         return self("start-connect", None, address)
+
+
+def test_connection_stays_open_and_charged_until_the_socket_and_not_its_pollable_is_dropped():
+    socket, closed = Socket(), []
+    socket.connect()
+    socket.socket.connecting.close = lambda: closed.append(True)
+    handles = socket.caller.handles
+    for resource, is_open in ((socket("subscribe"), True), (socket.socket, False)):
+        handles.drop(handles.add(resource, "any"))
+        handles.close_dropped_resources()
+        assert (not closed, socket.socket in handles.memory._held) == (is_open, is_open)
 
 
 def test_bind_follows_the_wasi_socket_state_machine():

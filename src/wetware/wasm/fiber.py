@@ -295,6 +295,7 @@ class Fiber(FiberStreams):
     def complete_call(self, errno: int) -> None:
         """Complete the pending host call with an errno. The next poll resumes the guest."""
         self.attempt = self.waiting_for = None
+        self.arguments = ()  # or they would stay alive, uncharged, until the next call
         assert self.store is not None
         self.store.complete_host_call(errno)
 

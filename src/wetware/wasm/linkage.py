@@ -18,13 +18,13 @@ from functools import cache
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.engine import Engine, Module, wat_to_wasm
+from wetware.wasm.host_memory import HostMemory
 from wetware.wasm.hostcall import host_function
 from wetware.wasm.unsafe.store import LinkedModule, Linker
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.descriptor_router import (
-    FILE_FUNCTIONS,
     LISTING_ADDRESS,
-    OPENING_FUNCTIONS,
+    PATH_FUNCTIONS,
     ROUTED_FUNCTIONS,
     trampoline_and_router_wat,
 )
@@ -75,8 +75,8 @@ class Linkage:
     def file_linkers(self) -> tuple[Linker, Linker]:
         """Return new linkers for a guest with directories, and for its router.
 
-        The first has wasmtime's WASI functions for paths, and wetware's own otherwise. The second has
-        wasmtime's functions, and wetware's under the import module `ww`.
+        The first has wetware's own functions, apart from the routed ones. The second has wasmtime's
+        functions, and wetware's under the import module `ww`.
         """
         with self._lock:
             if self._file_linkers is None:
@@ -84,9 +84,9 @@ class Linkage:
                     host_functions(inline=self._inline),
                     host_functions(inline=self._inline, routed=True),
                 )
-                for_router = [(name, routed[name]) for name in ROUTED_FUNCTIONS - OPENING_FUNCTIONS]
+                for_router = [(name, routed[name]) for name in ROUTED_FUNCTIONS - PATH_FUNCTIONS]
                 self._file_linkers = (
-                    self._linker(_WASI, [item for item in ours.items() if item[0] not in FILE_FUNCTIONS]),
+                    self._linker(_WASI, [item for item in ours.items() if item[0] not in ROUTED_FUNCTIONS]),
                     self._linker(b"ww", [*for_router, ("listed", _listed_function())]),
                 )
             return Linker(self._file_linkers[0]), Linker(self._file_linkers[1])
@@ -126,7 +126,7 @@ class FileCallRouting:
         self._linkers = linkage.file_linkers()
         self._trampolines: Instance = store.new_instance()
         self.router = store.new_instance()
-        self.listings = Listings()
+        self.listings = Listings(HostMemory(fiber))
 
     def begin_instantiation(self, fiber: Guest, store: Store, phase: int) -> None:
         """Start instantiating the module of the given startup phase."""

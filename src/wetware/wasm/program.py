@@ -24,7 +24,7 @@ from wetware.wasm.loading.output_buffering import BUFFER_MEMORY_EXPORT
 from wetware.wasm.loading.preparation import START_EXPORT
 from wetware.wasm.memory_maps import MAPS_PER_MEMORY, MEMORY_MAP_BUDGET, memory_map_count
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi.descriptor_router import FILE_FUNCTIONS, REFUSED_DESCRIPTOR_COUNT_EXPORT
+from wetware.wasm.wasi.descriptor_router import REFUSED_DESCRIPTOR_COUNT_EXPORT, ROUTED_FUNCTIONS
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller, Guest
@@ -342,7 +342,7 @@ class CoreModuleProgram(Program):
         self._linked = linkage.link(module)
 
     def uses_descriptor_router(self, fiber: Guest) -> bool:
-        return fiber.has_files and self.needs.exports_memory and bool(self.needs.wasi & FILE_FUNCTIONS)
+        return fiber.has_files and self.needs.exports_memory and bool(self.needs.wasi & ROUTED_FUNCTIONS)
 
     def memory_map_count_of(self, fiber: Guest) -> int:
         reads = self.uses_descriptor_router(fiber) and "fd_readdir" in self.needs.wasi

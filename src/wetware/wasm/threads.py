@@ -418,6 +418,7 @@ class Threads:
         """Delete the current thread, and make the main thread current instead."""
         fiber, thread = self._fiber, self.current
         if fiber.store is not None:
+            fiber.handles.memory.hold(fiber.store, 0)  # the arguments of its blocked calls
             fiber.store.close()
         self._others.remove(thread)
         if self.exclusive is thread:

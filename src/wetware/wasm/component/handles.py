@@ -5,7 +5,8 @@ Invariants:
 1. Each number maps to one object and its resource type. `get` checks both, because an interpreter with
    threads passes these numbers directly (`numbered_handles.py`). For other components, the engine checks them
    first.
-2. A process holds at most `MAX_HANDLES` resources. One more ends it with `limit(handles)`.
+2. A process holds at most `MAX_HANDLES` resources. One more ends it with `limit(handles)`. It is charged
+   `HANDLE_BYTES` for the largest number that it has held, because the tables do not shrink.
 3. A component drops a resource while its own code is running. So the number is only recorded, and the object
    is closed at the next host call, or at exit.
 """
@@ -21,12 +22,16 @@ from wetware.wasm.traps import EndOfProcess, trap
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from wetware.wasm.host_memory import HostMemory
     from wetware.wasm.wasi2.file_store import FileStore
     from wetware.wasm.wasi2.file_tree import FileTree
 
 __all__ = ["MAX_HANDLES", "Handles"]
 
 MAX_HANDLES: Final = 10_000
+HANDLE_BYTES: Final = 2048
+"""The memory for a handle and the objects that it can keep alive, apart from buffers."""
+_HANDLES_PER_CHARGE: Final = 100
 MAX_HANDLE_NUMBER: Final = (1 << 28) - 1
 """The largest handle in the component model. Guests use 0 and negative numbers to mean no handle."""
 
@@ -37,15 +42,16 @@ class Handles:
     Attributes:
         files: The file store of the granted directories; None if there are none.
         tree: The process's in-memory files; None until it first accesses a file.
-        changed_content: The content of the tree's changed files, while the process is printing it.
+        memory: The charges for the resources and their buffers.
     """
 
-    __slots__ = ("_dropped", "_next", "_objects", "_types", "changed_content", "files", "tree")
+    __slots__ = ("_capacity", "_dropped", "_next", "_objects", "_types", "files", "memory", "tree")
 
-    def __init__(self, files: FileStore | None = None) -> None:
+    def __init__(self, memory: HostMemory, files: FileStore | None = None) -> None:
+        self.memory = memory
         self.files = files
         self.tree: FileTree | None = None
-        self.changed_content = b""
+        self._capacity = 0
         self._objects: dict[int, Any] = {}
         self._types: dict[int, str] = {}  # of the numbers that the guest may still use
         self._next = 1
@@ -54,12 +60,14 @@ class Handles:
     def add(self, resource: object, kind: str) -> int:
         """Store an object of a resource type, and return its new resource number.
 
-        Raises `EndOfProcess` if the process would exceed its limit on resources.
+        Raises `EndOfProcess` if the process would exceed its limit on resources or memory.
         """
-        if len(self._objects) >= MAX_HANDLES:
+        if len(self._objects) >= self._capacity:
             self.close_dropped_resources()
             if len(self._objects) >= MAX_HANDLES:
                 raise EndOfProcess(Limit("handles", MAX_HANDLES + 1, MAX_HANDLES))
+            self._capacity = min(len(self._objects) + _HANDLES_PER_CHARGE, MAX_HANDLES)
+            self.memory.require(Handles, self._capacity * HANDLE_BYTES, "open handles")
         number = self._next
         self._next = number % MAX_HANDLE_NUMBER + 1
         while self._next in self._objects:
@@ -102,6 +110,7 @@ class Handles:
 
     def close(self) -> None:
         """Close all objects and files, because the process has ended."""
+        self.memory.close()
         self._dropped.clear()
         for resource in self._objects.values():
             _close_resource(resource)

@@ -8,6 +8,7 @@ Invariants:
    suspending the fiber. No attempt is made for a process that has been asked to end.
 4. A `NoArgumentFunction` runs entirely inside the callback. It must only read a number and have no side
    effects, because a process that has been asked to end can still call it.
+5. The host and wasmtime keep copies of the arguments while a call is blocked. Large ones are charged.
 """
 
 from __future__ import annotations
@@ -25,21 +26,30 @@ if TYPE_CHECKING:
     from wetware.wasm.unsafe.store import Store
     from wetware.wasm.value_types import Signature
 
-__all__ = ["BLOCKED", "ComponentFunction", "NoArgumentFunction"]
+__all__ = ["BLOCKED", "Blocked", "ComponentFunction", "NoArgumentFunction"]
 
 
-class _Blocked:
+class Blocked:
     """The type of the sentinel `BLOCKED`.
 
     A host function returns `BLOCKED` if the call cannot complete yet and must be retried.
     """
 
 
-BLOCKED: Final = _Blocked()
+BLOCKED: Final = Blocked()
 
 _CALL_COMPLETED: Final = 0
+_FREE_ARGUMENT_BYTES: Final = 4 << 20
+"""The copies that are not counted for the main thread, so that it can print when its memory is full."""
+_FREE_THREAD_ARGUMENT_BYTES: Final = 64 << 10
+_BYTES_PER_ITEM: Final = {"string": 3, "list": 48}
+"""The size of all copies of one item of an argument."""
 
 Handler = Callable[..., object]
+
+
+def _is_in_main_thread(caller: Caller) -> bool:
+    return caller.threads is None or caller.threads.current is caller.threads.main
 
 
 class ComponentFunction:
@@ -82,6 +92,11 @@ class ComponentFunction:
     def _make_callback(self, signature: Signature, *, numbered: bool) -> ComponentCallback:
         first, again, cut, inline = self._attempt, self._again, self._cut, self._inline
         current, ident, personal = CURRENT_FIBERS, get_ident, not self._impersonal
+        sized = [
+            (at, _BYTES_PER_ITEM[each.kind])
+            for at, each in enumerate(signature.parameters)
+            if each.kind in _BYTES_PER_ITEM
+        ]
 
         def on_call(store: Store, values: list[object] | TooLongError) -> None:
             caller = current[ident()]
@@ -90,7 +105,12 @@ class ComponentFunction:
             if personal:
                 caller.has_own_data = True
             caller.arguments, caller.attempt = (store, values), begin
-            if inline and caller.ending is None and begin(caller, store, values) is not None:
+            # A refusal is immediate, or wasmtime would keep the huge argument while the process is queued.
+            if (
+                (inline or type(values) is not list)
+                and caller.ending is None
+                and begin(caller, store, values) is not None
+            ):
                 caller.complete_call(_CALL_COMPLETED)
 
         def begin(caller: Caller, store: Store, values: list[object] | TooLongError) -> int | None:
@@ -107,10 +127,23 @@ class ComponentFunction:
         def retry(caller: Caller, store: Store, values: list[object]) -> int | None:
             return finish(caller, store, values, again(caller, *values))
 
+        def retry_charged(caller: Caller, store: Store, values: list[object]) -> int | None:
+            status = retry(caller, store, values)
+            # Another thread keeps its charge: wasmtime's copy lasts until it runs, which may be never.
+            if status is not None and _is_in_main_thread(caller):
+                caller.handles.memory.hold(store, 0)
+            return status
+
         def finish(caller: Caller, store: Store, values: list[object], value: object) -> int | None:
             if value is BLOCKED:
                 if cut is None or not caller.interrupt_if_requested():
-                    caller.attempt = retry
+                    caller.attempt, size = retry, 0
+                    for at, item_bytes in sized:
+                        size += item_bytes * len(values[at])  # type: ignore[arg-type]  # a string or a list
+                    if size > _FREE_THREAD_ARGUMENT_BYTES:
+                        free = _FREE_ARGUMENT_BYTES if _is_in_main_thread(caller) else 0
+                        caller.handles.memory.require(store, size - free, "unwritten output")
+                        caller.attempt = retry_charged
                     return None
                 value = cut(*values)
             callback.set_result(store, value)

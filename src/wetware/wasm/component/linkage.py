@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Final
 import wetware.wasm.needs_linux  # noqa: F401 - gives a clear error on other systems
 from wetware.errors import LocalError
 from wetware.wasm.component.handles import Handles
+from wetware.wasm.host_memory import HostMemory
 from wetware.wasm.loading.runnable import ImportTypeError
 from wetware.wasm.unsafe.component import ComponentImports, ComponentLinker
 from wetware.wasm.wasi2.file_store import FileStores
@@ -160,8 +161,8 @@ class ComponentLinkage:
         """
         files = self.precompile_helpers(fiber)
         if files is None or fiber.wasi is None:
-            return Handles()
-        return Handles(files.open(fiber, fiber.wasi))
+            return Handles(HostMemory(fiber))
+        return Handles(HostMemory(fiber), files.open(fiber, fiber.wasi))
 
     def precompile_helpers(self, fiber: Guest) -> FileStores | None:
         """Return the factory for file stores, which is compiled on first use.

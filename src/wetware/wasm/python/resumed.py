@@ -18,11 +18,11 @@ from wetware.errors import LocalError
 from wetware.wasm.image_memory import MemoryCopy, idle_memory_of
 from wetware.wasm.python.program import PythonProgram
 from wetware.wasm.python.session_format import PROTOCOL_VERSION
-from wetware.wasm.traps import trap
+from wetware.wasm.traps import EndOfProcess, trap
 from wetware.wasm.wasi2.file_types import FileError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Iterator, Sequence
 
     from wetware.wasm.caller import Caller, Guest
     from wetware.wasm.dirty_pages import OwnedFile
@@ -141,6 +141,14 @@ class IdleProcessCapture:
         )
 
 
+def _until_ended(caller: Caller, files: Sequence[SavedFile]) -> Iterator[SavedFile]:
+    """Yield the files, but stop at a kill or a deadline: restoring the largest session takes seconds."""
+    for each in files:
+        if caller.ending is not None:
+            raise EndOfProcess(caller.ending)
+        yield each
+
+
 class ResumedProgram(PythonProgram):
     """A program whose processes resume from a snapshot."""
 
@@ -164,7 +172,7 @@ class ResumedProgram(PythonProgram):
     def file_tree(self, caller: Caller) -> FileTree:
         tree = super().file_tree(caller)
         try:
-            tree.restore(self.state.files)
+            tree.restore(_until_ended(caller, self.state.files))
         except FileError as error:  # the host call that needs the tree may have no way to return an error
             raise trap(f"the files of the saved session cannot be restored: {error.code}") from None
         return tree

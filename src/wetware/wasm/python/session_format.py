@@ -134,8 +134,14 @@ def encode(description: SessionDescription) -> bytes:
 
 
 def concatenate_file_contents(files: Iterable[SavedFile]) -> bytes:
-    """Return the concatenated content of the regular files."""
-    return b"".join(each.content for each in files if isinstance(each.content, bytes))
+    """Return the concatenated content of the regular files. Raises `LocalError` if it is too large."""
+    contents = [each.content for each in files if isinstance(each.content, bytes)]
+    if (size := sum(map(len, contents))) > MAX_CONTENT_BYTES:
+        raise LocalError(
+            f"the session's files are too large: {size} bytes, counting each hard link "
+            f"(maximum {MAX_CONTENT_BYTES}); remove some files"
+        )
+    return b"".join(contents)
 
 
 def _encode_file(saved: SavedFile) -> list[object]:

@@ -25,6 +25,7 @@ ELOOP: Final = 32
 EMFILE: Final = 33
 ENAMETOOLONG: Final = 37
 ENOENT: Final = 44
+ENOMEM: Final = 48
 ENOSPC: Final = 51
 ENOSYS: Final = 52
 ENOTCONN: Final = 53
@@ -157,6 +158,5 @@ FUNCTIONS_PROVIDED_BY_WASMTIME: Final = frozenset(
         "environ_sizes_get",
         "clock_res_get",
         "clock_time_get",
-        "random_get",
     }
 )

@@ -22,6 +22,8 @@ Invariants:
    memory.
 5. Only the functions that the guest imports are generated.
 6. A directory is read completely into the trampolines' memory, and `listing.py` serves its entries.
+7. Calls with a path are routed too, although all go to wasmtime. The engine can stop a guest on entry to a
+   trampoline, but not between direct calls, each of which may copy a huge path.
 """
 
 from __future__ import annotations
@@ -32,8 +34,7 @@ from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import MAX_LISTING_BYTES
 
 __all__ = [
-    "FILE_FUNCTIONS",
-    "OPENING_FUNCTIONS",
+    "PATH_FUNCTIONS",
     "REFUSED_DESCRIPTOR_COUNT_EXPORT",
     "ROUTED_FUNCTIONS",
     "trampoline_and_router_wat",
@@ -43,14 +44,11 @@ REFUSED_DESCRIPTOR_COUNT_EXPORT: Final = b"ww:refused-descriptors"
 
 OPENING_FUNCTIONS: Final = frozenset({"path_open", "path_filestat_set_times"})
 """The functions for which wasmtime opens the file at a path."""
-ROUTED_FUNCTIONS: Final = OPENING_FUNCTIONS | {
+PATH_FUNCTIONS: Final = frozenset(name for name in abi.SIGNATURES if name.startswith("path_"))
+ROUTED_FUNCTIONS: Final = PATH_FUNCTIONS | {
     name for name in abi.SIGNATURES if name.startswith(("fd_", "sock_"))
 }
 """The functions that go through the router in a process with directories."""
-FILE_FUNCTIONS: Final = ROUTED_FUNCTIONS | frozenset(
-    name for name in abi.SIGNATURES if name.startswith("path_")
-)
-"""The functions that wasmtime handles for a process with directories, via the router or directly."""
 
 # Directories have no flags, so a guest that sets flags on descriptor 3 is about to accept there, as Go does.
 _CHANNEL_FUNCTIONS: Final = frozenset(
@@ -99,7 +97,7 @@ def trampoline_and_router_wat(
             f" (call_indirect {signature} {arguments} (i32.const {index})))"
         )
         router.append(f'(import "{abi.MODULE_NAME}" "{name}" (func $wasi_{name} {signature}))')
-        if name not in OPENING_FUNCTIONS:
+        if name not in PATH_FUNCTIONS:
             router.append(f'(import "ww" "{name}" (func $ours_{name} {signature}))')
         bodies.append(f"(func ${name} {signature} {_routing_function_body_wat(name, arguments, limit)})")
         if name == "fd_renumber" and "fd_close" not in imported:
@@ -156,6 +154,8 @@ def _routing_function_body_wat(name: str, arguments: str, limit: int) -> str:
             (local.get $errno)"""
     if name in OPENING_FUNCTIONS:
         return f"{_REFUSE_SPECIAL_FILE_WAT} {theirs}"
+    if name in PATH_FUNCTIONS:
+        return theirs
     if name == "fd_close":
         return _CLOSE_WAT
     if name == "fd_readdir":

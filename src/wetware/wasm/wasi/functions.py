@@ -13,6 +13,7 @@ Invariants:
 from __future__ import annotations
 
 import errno as host_errno
+import os
 import struct
 from functools import cache
 from typing import TYPE_CHECKING, Final
@@ -64,6 +65,18 @@ def proc_raise(_caller: Caller, _signal: int) -> int | None:
 def sched_yield(caller: Caller) -> int | None:
     caller.yield_now = True
     return abi.SUCCESS
+
+
+def random_get(caller: Caller, pointer: int, length: int) -> int | None:
+    """Fill a buffer in chunks. wasmtime's own function would not stop for a kill, nor between calls."""
+    caller.memory.check(pointer, length)
+    size = min(length, MAX_TRANSFER_BYTES)
+    caller.memory.write(pointer, os.urandom(size))
+    if size == length:
+        return abi.SUCCESS
+    caller.arguments = pointer + size, length - size
+    caller.wake()
+    return None
 
 
 def _read_io_vectors(caller: Caller, pointer: int, count: int) -> list[tuple[int, int]]:
@@ -371,6 +384,7 @@ _IMPLEMENTATIONS: Final[dict[str, Attempt]] = {
     "poll_oneoff": poll_oneoff,
     "proc_exit": proc_exit,
     "proc_raise": proc_raise,
+    "random_get": random_get,
     "sched_yield": sched_yield,
     "fd_seek": _unsupported_on_streams(abi.ESPIPE),
     "fd_tell": _unsupported_on_streams(abi.ESPIPE),

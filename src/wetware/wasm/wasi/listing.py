@@ -10,6 +10,7 @@ Invariants:
    `MAX_CACHED_BYTES`. A guest that continues a dropped listing gets the directory's current entries from
    there on.
 3. A directory with more than `MAX_LISTING_BYTES` bytes of entries is read in chunks of that size.
+4. Listings are charged to their process.
 
 An entry is a 24-byte header (the next entry's cookie, the inode, the name's length and the type) and the
 name.
@@ -18,14 +19,19 @@ name.
 from __future__ import annotations
 
 import struct
+from collections import deque
 from collections.abc import Iterator
-from typing import Final
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from wetware.wasm.host_memory import HostMemory
 
 __all__ = ["MAX_LISTING_BYTES", "Listing", "Listings", "entries"]
 
 MAX_LISTING_BYTES: Final = 16 * 1024 * 1024
 """The maximum size of the entries that are read at once: about 400,000 files."""
 MAX_CACHED_BYTES: Final = 2 * MAX_LISTING_BYTES
+_LISTING_OBJECT_BYTES: Final = 512
 DIRENT_HEADER: Final = struct.Struct("<QQIBxxx")
 
 
@@ -69,7 +75,10 @@ class Listing:
         """
         at = self._offset_by_cookie.get(cookie)
         if at is None:
-            known = ((following, end) for following, _, _, end in entries(self._raw))
+            starts = min(self._offset_by_cookie.values()), 0  # it is most likely in the previous chunk
+            known = (
+                (following, end) for start in starts for following, _, _, end in entries(self._raw, start)
+            )
             at = 0 if cookie == self._first else next((end for next_, end in known if next_ == cookie), None)
             if at is None:
                 return None
@@ -77,7 +86,7 @@ class Listing:
         if len(chunk) < length and not self._complete:
             return None
         self._offset_by_cookie = {cookie: at}
-        for following, _, _, end in entries(chunk):
+        for following, _, _, end in deque(entries(chunk), 1):  # all offsets would take more than the entries
             self._offset_by_cookie[following] = at + end
         return chunk
 
@@ -85,9 +94,10 @@ class Listing:
 class Listings:
     """The cached directory listings of one process, keyed by descriptor."""
 
-    __slots__ = ("_open",)
+    __slots__ = ("_memory", "_open")
 
-    def __init__(self) -> None:
+    def __init__(self, memory: HostMemory) -> None:
+        self._memory = memory
         self._open: dict[int, Listing] = {}
 
     def read_chunk(self, descriptor: int, cookie: int, length: int) -> bytes | None:
@@ -95,11 +105,23 @@ class Listings:
         listing = self._open.get(descriptor)
         chunk = None if listing is None else listing.read_chunk(cookie, length)
         if chunk is not None and len(chunk) < length:
-            del self._open[descriptor]
+            self._forget(descriptor)
         return chunk
 
     def cache_listing(self, descriptor: int, listing: Listing) -> None:
-        self._open.pop(descriptor, None)
+        """Keep a listing that has just been read. Raises `EndOfProcess` if it exceeds the memory limit."""
+        self._forget(descriptor)
+        size = listing.size + _LISTING_OBJECT_BYTES
+        # The pages into which the router has read it stay in use.
+        self._memory.require(Listings, listing.size, "directory listings")
+        while self._open and (
+            sum(kept.size for kept in self._open.values()) + listing.size > MAX_CACHED_BYTES
+            or not self._memory.hold(descriptor, size)
+        ):
+            self._forget(next(iter(self._open)))
+        self._memory.require(descriptor, size, "directory listings")
         self._open[descriptor] = listing
-        while len(self._open) > 1 and sum(kept.size for kept in self._open.values()) > MAX_CACHED_BYTES:
-            del self._open[next(iter(self._open))]
+
+    def _forget(self, descriptor: int) -> None:
+        self._open.pop(descriptor, None)
+        self._memory.hold(descriptor, 0)

@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.wasm.caller import Caller
+    from wetware.wasm.host_memory import HostMemory
     from wetware.wasm.streams.waker import Waker
     from wetware.wasm.wasi2.file_store import FileStore
 
@@ -223,11 +224,12 @@ class _FileOutput:
 
 
 class Entries:
-    """The entries of a directory, read in chunks."""
+    """The entries of a directory, read in chunks. The current chunk is charged to `memory`."""
 
-    __slots__ = ("_complete", "_cookie", "_descriptor", "_found", "_raw")
+    __slots__ = ("_complete", "_cookie", "_descriptor", "_found", "_memory", "_raw")
 
-    def __init__(self, descriptor: Descriptor) -> None:
+    def __init__(self, descriptor: Descriptor, memory: HostMemory) -> None:
+        self._memory = memory
         self._descriptor = descriptor
         self._raw = b""
         self._found = entries(b"")
@@ -241,11 +243,18 @@ class Entries:
                 name = self._raw[begin:end].decode(errors="replace")
                 if name not in {".", ".."}:
                     return TYPE_NAMES.get(kind, "unknown"), name
+            self._raw = b""
+            self._memory.hold(self, 0)
             if self._complete:
                 return None
             files, number = self._descriptor.files, self._descriptor.number
-            self._raw, self._complete = files.entries(number, self._cookie)
-            self._found = entries(self._raw)
+            raw, complete = files.entries(number, self._cookie)
+            if not isinstance(files, FileTree):  # the pages into which the store has read it stay in use
+                self._memory.require(files, len(raw), "directory listings")
+            if not self._memory.hold(self, len(raw)):
+                raise FileError(abi.ENOMEM)
+            self._raw, self._complete, self._found = raw, complete, entries(raw)
 
     def drop(self) -> None:
+        self._memory.hold(self, 0)
         self._descriptor.drop()

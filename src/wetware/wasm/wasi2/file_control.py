@@ -106,7 +106,7 @@ def _encode_reopen_state(at: Descriptor) -> str:
     if not isinstance(at.files, FileTree) or at.is_root:
         return "null"
     opened = at.files.get_open_file(at.number)
-    state = at.files.path_of(at.number), opened.reads, opened.writes, opened.lock, at.blocking
+    state = *at.files.paths_of(at.number), opened.reads, opened.writes, opened.lock, at.blocking
     return json.dumps(state, ensure_ascii=False)
 
 

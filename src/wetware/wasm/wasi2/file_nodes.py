@@ -8,6 +8,7 @@ from __future__ import annotations
 import contextlib
 import os
 import stat
+import sys
 import time
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
@@ -141,6 +142,15 @@ class Node:
                 self.mode,
             )
         )
+
+    def trim(self) -> None:
+        """Free spare capacity after the content has shrunk. Python would keep it, and it is not charged."""
+        count = len(self.content)
+        if self.is_folder:
+            if sys.getsizeof(self.content) > 256 + 160 * count:
+                self.content = dict(self.content.items())
+        elif sys.getsizeof(self.content) > 128 + count + count // 4:
+            self.content = bytearray(self.content)
 
     def to_saved_file(self, path: str) -> SavedFile:
         """Return the node's entry in a snapshot."""

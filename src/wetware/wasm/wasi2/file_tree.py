@@ -4,8 +4,8 @@ Invariants:
 
 1. Each part of the tree belongs to a `StorageSpace`, which has a write permission and a size limit. Read-only
    parts are shared between processes.
-2. Everything that a process writes counts as its memory: the content, and `ENTRY_BYTES` per name. A write
-   beyond the limit fails as on a full disk.
+2. Everything that a process writes counts as its memory (`tree_storage.py`). A write beyond the limit
+   fails as on a full disk.
 3. Other spaces are mounted, so files cannot be renamed or linked across them. A mount point can be opened but
    is not listed, so a program that lists its folders finds only its own files.
 4. As on Unix, an unlinked file keeps its content while it is open.
@@ -13,12 +13,12 @@ Invariants:
 
 from __future__ import annotations
 
-import contextlib
 import posixpath
 import stat
 import time
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
+from wetware.errors import LocalError
 from wetware.wasm.buffers import copy_range
 from wetware.wasm.component.bytes_as_text import bytes_of, text_of
 from wetware.wasm.wasi import abi
@@ -27,26 +27,28 @@ from wetware.wasm.wasi2.file_nodes import Node, OpenFile, SavedFile, StorageSpac
 from wetware.wasm.wasi2.file_types import (
     DEFAULT_UMASK,
     FILETYPE_FIFO,
+    MAX_PATH_BYTES,
     MAX_TRANSFER_BYTES,
     UNLOCKED,
     WRITE_LOCK,
     FileError,
 )
 from wetware.wasm.wasi2.pipes import Pipes
-from wetware.wasm.wasi2.tree_paths import check_move, current_path, resolve, walk
+from wetware.wasm.wasi2.tree_paths import PathFinder, check_move, resolve, walk
+from wetware.wasm.wasi2.tree_storage import ENTRY_BYTES, TreeStorage, check_writable
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Iterable, Iterator
 
     from wetware.wasm.wasi2.file_types import Stat
 
 __all__ = ["FileTree", "SavedFile"]
 
-ENTRY_BYTES: Final = 512
-"""The memory charged for each directory entry, in addition to the file's content."""
 MAX_OPEN_FILES: Final = 1024
 """The maximum number of descriptors that a process can have open in its tree."""
-MAX_NAME_BYTES: Final = 255
+MAX_SAVED_PATH_CHARACTERS: Final = 32 << 20
+"""The maximum total length of the paths in a snapshot, each of which repeats its folders' names."""
+_FREE_ANCESTORS: Final = 8
 
 _ROOT_FD: Final = 3
 _CREATE, _DIRECTORY, _EXCLUSIVE, _TRUNCATE = 1, 2, 4, 8
@@ -69,31 +71,27 @@ class FileTree:
         places: The path of each root, and whether it is writable.
         umask: The permission bits that are cleared on new files.
         pipes: The state of the process's pipes.
+        changed: The root mount's files that the process has written.
     """
 
-    __slots__ = (
-        *("_changes", "_inodes", "_next", "_open", "_reported_versions", "_reserve", "_top"),
-        *("pipes", "places", "roots", "umask"),
-    )
+    __slots__ = ("_next", "_open", "_storage", "_top", "changed", "pipes", "places", "roots", "umask")
 
     def __init__(self, space: StorageSpace, reserve: Callable[[int], bool]) -> None:
         self.roots = range(_ROOT_FD, _ROOT_FD + 1)
         self.places = [("/", space.writable)]
         self.umask = DEFAULT_UMASK
         self.pipes = Pipes(reserve)
-        self._reserve = reserve
-        self._inodes = 1
+        self._storage = TreeStorage(space, reserve)
+        self._top, self.changed = self._storage.top, self._storage.changed
         self._next = _ROOT_FD + 1
-        self._changes = 0
-        self._reported_versions: dict[str, tuple[int, int]] = {}
-        self._top = Node(space, 1, abi.FILETYPE_DIRECTORY, {}, time.time_ns())
         self._open = {_ROOT_FD: OpenFile(self._top, [])}
 
     # --- the whole tree
     def new_folder(self, space: StorageSpace) -> Node:
         """Create an empty folder that belongs to the given `StorageSpace`, to be passed to `mount`."""
-        self._inodes += 1
-        return Node(space, self._inodes, abi.FILETYPE_DIRECTORY, {}, time.time_ns())
+        folder = self._storage.new_node(space, abi.FILETYPE_DIRECTORY)
+        folder.names = 1
+        return folder
 
     def mount(self, path: str, node: Node) -> None:
         """Mount a node at a path, creating missing parent folders in the node's `StorageSpace`."""
@@ -115,51 +113,60 @@ class FileTree:
 
     def add_initial_file(self, path: str, content: bytes) -> None:
         """Write a file and any missing parents, without marking it as changed. Raises `FileError`."""
-        self._put_entry_at_path(path, time.time_ns(), content)
-
-    def take_changed_files(self) -> dict[str, bytes]:
-        """Return the root mount's files that the process has written since the last call, by path."""
-        if not self._changes:
-            return {}
-        self._changes = 0
-        before, self._reported_versions = self._reported_versions, {}
-        found = {}
-        for path, node in walk("", self._top):
-            if node.kind == abi.FILETYPE_REGULAR:
-                self._reported_versions[path] = state = node.inode, node.version
-                if before.get(path) != state:
-                    found[path] = bytes(node.content)
-        return found
+        above, name = self._make_parents(path)
+        node = self._put_entry(above, name, content)
+        if node.space is self._top.space:
+            self.changed.mark_unchanged(posixpath.normpath(path).lstrip("/"), node)
 
     def saved_files(self) -> list[SavedFile]:
-        """Return the writable files and folders, parents first, in the form that `restore` takes."""
-        found: list[SavedFile] = []
-        for number, (place, writable) in zip(self.roots, self.places, strict=True):
-            top = f"{place.strip('/')}/".lstrip("/")
-            if writable:
-                found += [node.to_saved_file(path) for path, node in walk(top, self._open[number].node)]
-        nameless = {each.node.inode: each.node for each in self._open.values() if not each.node.names}
-        files = [node for node in nameless.values() if not node.is_folder]
-        return found + [node.to_saved_file(f"{_UNLINKED_PREFIX}{node.inode}") for node in files]
+        """Return the writable files and folders, parents first, for `restore`. Raises `LocalError`."""
+        found, length = [], 0
+        copies: dict[Node, SavedFile] = {}  # all names of a file share one copy
+        try:
+            for path, node in self._writable_nodes():
+                if (length := length + len(path)) > MAX_SAVED_PATH_CHARACTERS:
+                    break
+                copies[node] = (
+                    copies[node]._replace(path=path) if node in copies else node.to_saved_file(path)
+                )
+                found.append(copies[node])
+            else:
+                return found
+        except FileError:
+            pass
+        raise LocalError(
+            f"the paths of the session's files are too long (at most {MAX_PATH_BYTES} characters each, and "
+            f"{MAX_SAVED_PATH_CHARACTERS} in total); remove deeply nested files"
+        )
 
-    def restore(self, saved: Sequence[SavedFile]) -> None:
+    def _writable_nodes(self) -> Iterator[tuple[str, Node]]:
+        for number, (place, writable) in zip(self.roots, self.places, strict=True):
+            if writable:
+                yield from walk(f"{place.strip('/')}/".lstrip("/"), self._open[number].node)
+        nameless = {each.node.inode: each.node for each in self._open.values() if not each.node.names}
+        yield from (
+            (f"{_UNLINKED_PREFIX}{inode}", node) for inode, node in nameless.items() if not node.is_folder
+        )
+
+    def restore(self, saved: Iterable[SavedFile]) -> None:
         """Recreate the files from `saved`, without marking them as changed. Raises `FileError`."""
         # Hard links share an inode. Earlier versions restored them as copies, which may differ by now.
-        paths: dict[tuple[int, object], str] = {}
+        nodes: dict[tuple[int, object], Node] = {}
+        restored = []
         for each in saved:
-            first = paths.setdefault((each.inode, each.content), each.path)
-            with contextlib.suppress(FileError):  # a forged snapshot gets a separate file
-                if first != each.path and each.content is not None:
-                    self.link(_ROOT_FD, 0, first, _ROOT_FD, each.path)
-                    continue
-            self._put_entry_at_path(each.path, each.modified, each.content)
-        for each in saved:  # set the times again: adding files changed those of the folders
-            node = self._existing_node(_ROOT_FD, each.path, 0)
-            if not node.space.writable:  # a forged path must not change what all processes share
-                continue
+            above, name = self._make_parents(each.path)
+            node = None if each.content is None else nodes.get((each.inode, each.content))
+            if node is not None and node.space is above[-1].space and name not in above[-1].content:
+                self._storage.link(above, name, node, saved=True)
+            else:
+                node = nodes[each.inode, each.content] = self._put_entry(above, name, each.content)
+            if node.space.writable:  # a forged path must not change what all processes share
+                restored.append((each, node))
+        for each, node in restored:  # only now, because adding files changes the times of the folders
             node.inode, node.modified = each.inode, each.modified
-            self._reported_versions[each.path] = node.inode, node.version
-            self._inodes = max(self._inodes, each.inode)
+            if node.space is self._top.space:
+                self.changed.mark_unchanged(each.path, node)
+            self._storage.inodes = max(self._storage.inodes, each.inode)
             if each.mode is not None:
                 node.mode = stat.S_IMODE(each.mode)
                 if stat.S_ISFIFO(each.mode) and node.kind == abi.FILETYPE_REGULAR:
@@ -169,94 +176,43 @@ class FileTree:
         """Return the `StorageSpace` (mounted part of the tree) that contains a path. Raises `FileError`."""
         return self._existing_node(_ROOT_FD, path, 1).space
 
-    def path_of(self, descriptor: int) -> str:
-        """Return the path of an open file, or "" if the file is not in this tree.
+    def paths_of(self, *descriptors: int) -> Iterator[str]:
+        """Yield the path of each open file as in `saved_files`, or "" if the file is not in this tree."""
+        finder = PathFinder(self._top)
+        for descriptor in descriptors:
+            opened = self._open[descriptor]
+            yield finder.path_of(opened) if opened.node.names else f"{_UNLINKED_PREFIX}{opened.node.inode}"
 
-        The path has the same form as the paths that `saved_files` returns.
-        """
-        opened = self._open[descriptor]
-        path = current_path(opened)
-        if path is None:
-            return "" if opened.node.names else f"{_UNLINKED_PREFIX}{opened.node.inode}"
-        return path
-
-    def _put_entry_at_path(self, path: str, modified: int, content: bytes | str | None) -> None:
+    def _make_parents(self, path: str) -> tuple[list[Node], str]:
+        """Create the missing folders above a path. Return all folders above it, and its last component."""
         *folders, name = [part for part in path.split("/") if part not in ("", ".")] or [".."]
         if ".." in (*folders, name):
             raise FileError(abi.EINVAL)
-        above = self._top
+        above = [self._top]
         for each in folders:
-            above = above.content.get(each) or self._add(above, each, abi.FILETYPE_DIRECTORY, {})
-            if not above.is_folder:
+            above.append(
+                above[-1].content.get(each)
+                or self._storage.create(above, each, abi.FILETYPE_DIRECTORY, self.umask)
+            )
+            if not above[-1].is_folder:
                 raise FileError(abi.ENOTDIR)
-        node = above.content.get(name)
-        if content is None:
-            node = node or self._add(above, name, abi.FILETYPE_DIRECTORY, {})
-        elif isinstance(content, str):
-            node = self._add(above, name, abi.FILETYPE_SYMBOLIC_LINK, content)
-        else:
-            if node is None:
-                node = self._add(above, name, abi.FILETYPE_REGULAR, bytearray())
-            elif node.kind != abi.FILETYPE_REGULAR:
+        return above, name
+
+    def _put_entry(self, above: list[Node], name: str, content: bytes | str | None) -> Node:
+        """Create or overwrite an entry, given its content as in `SavedFile`."""
+        if isinstance(content, str):
+            node = self._storage.new_node(above[-1].space, abi.FILETYPE_SYMBOLIC_LINK, content)
+            self._storage.link(above, name, node, saved=True)
+            return node
+        kind = abi.FILETYPE_DIRECTORY if content is None else abi.FILETYPE_REGULAR
+        node = above[-1].content.get(name) or self._storage.create(above, name, kind, self.umask)
+        if content is not None:
+            if node.kind != kind:
                 raise FileError(abi.EISDIR)
-            _check_writable(node)
-            self._resize(node, len(content))
-            node.content[:] = content
-            self._reported_versions["/".join((*folders, name))] = node.inode, node.version
-        if node.space.writable:  # all processes share the other nodes
-            node.modified = modified
-
-    # --- space
-    def _charge_storage(self, space: StorageSpace, content: int, entries: int = 0) -> None:
-        """Charge bytes of content and a number of entries to the process. Negative values release them.
-
-        Raises `FileError` if the size limit of the `StorageSpace` or the process's memory limit would be
-        exceeded.
-        """
-        if content > 0 and space.size is not None and space.used + content > space.size:
-            raise FileError(abi.ENOSPC)
-        if not self._reserve(content + entries * ENTRY_BYTES):
-            raise FileError(abi.ENOSPC)
-        space.used += content
-
-    def _add(self, above: Node, name: str, kind: int, content: Any) -> Node:
-        _check_writable(above)
-        if len(name.encode(errors="replace")) > MAX_NAME_BYTES:
-            raise FileError(abi.ENAMETOOLONG)
-        self._charge_storage(above.space, 0, 1)
-        self._inodes += 1
-        node = above.content[name] = Node(above.space, self._inodes, kind, content, time.time_ns())
-        if kind != abi.FILETYPE_SYMBOLIC_LINK:
-            node.mode = (0o777 if node.is_folder else 0o666) & ~self.umask
-        above.touch()
-        self._changes += 1
+            check_writable(node)
+            self._storage.prepare_write(node, len(content) - len(node.content))
+            node.content = bytearray(content)
         return node
-
-    def _remove(self, above: Node, name: str) -> None:
-        """Unlink a name. A file without other links is freed once it is closed."""
-        node = above.content.pop(name)
-        node.names -= 1
-        self._charge_storage(above.space, 0, -1)
-        self._free_if_unused(node)
-        above.touch()
-        self._changes += 1
-
-    def _free_if_unused(self, node: Node) -> None:
-        """Free the content of a file that is unlinked and not open."""
-        if not node.names and not node.users and node.kind in (abi.FILETYPE_REGULAR, FILETYPE_FIFO):
-            self._charge_storage(node.space, -len(node.content))
-            node.content = bytearray()
-
-    def _resize(self, node: Node, size: int) -> None:
-        content: bytearray = node.content
-        more = size - len(content)
-        self._charge_storage(node.space, more)
-        if more > 0:
-            content.extend(bytes(more))
-        else:
-            del content[size:]
-        node.touch()
-        self._changes += 1
 
     # --- names
     def _find(self, at: int, path: str, *, follow: bool) -> tuple[list[Node], str, Node | None]:
@@ -286,7 +242,7 @@ class FileTree:
                 raise FileError(abi.ENOENT)
             if flags & _DIRECTORY:
                 raise FileError(abi.EINVAL)
-            node = self._add(above[-1], name, abi.FILETYPE_REGULAR, bytearray())
+            node = self._storage.create(above, name, abi.FILETYPE_REGULAR, self.umask)
         elif exclusive:
             raise FileError(abi.EEXIST)
         if node.kind == abi.FILETYPE_SYMBOLIC_LINK:
@@ -297,9 +253,9 @@ class FileTree:
             if node.is_folder:
                 raise FileError(abi.EISDIR)
             if node.kind == abi.FILETYPE_REGULAR:
-                _check_writable(node)
+                check_writable(node)
                 if flags & _TRUNCATE:
-                    self._resize(node, 0)
+                    self._storage.resize(node, 0)
         return self._allocate_descriptor(OpenFile(node, above, reads=read, writes=write, created=created))
 
     def open_pipe(self, read_end: int | None = None) -> int:
@@ -309,9 +265,7 @@ class FileTree:
             if (node := self._open[read_end].node).kind != FILETYPE_FIFO:
                 raise FileError(abi.EINVAL)
             return self._allocate_descriptor(OpenFile(node, [], reads=False, writes=True))
-        self._inodes += 1
-        node = Node(StorageSpace(), self._inodes, FILETYPE_FIFO, bytearray(), time.time_ns())
-        node.names = 0
+        node = self._storage.new_node(StorageSpace(), FILETYPE_FIFO)
         return self._allocate_descriptor(OpenFile(node, []))
 
     def _check_free_descriptor(self) -> None:
@@ -319,6 +273,7 @@ class FileTree:
             raise FileError(abi.EMFILE)
 
     def _allocate_descriptor(self, opened: OpenFile) -> int:
+        self._storage.charge(_ancestor_bytes(opened))
         number = self._next
         self._next += 1
         self._open[number] = opened
@@ -334,10 +289,11 @@ class FileTree:
     def close(self, descriptor: int) -> None:
         if descriptor not in self.roots:
             opened = self._open.pop(descriptor)
+            self._storage.charge(-_ancestor_bytes(opened))
             self.pipes.count(opened, -1)
             if (node := opened.node).space.writable:
                 node.users -= 1
-                self._free_if_unused(node)
+                self._storage.free_if_unused(node)
 
     def stat(self, descriptor: int) -> Stat:
         return self._open[descriptor].node.stat()
@@ -376,11 +332,9 @@ class FileTree:
             return len(content)
         kept, end = node.content, offset + len(content)
         if offset > len(kept):
-            self._resize(node, offset)
-        self._charge_storage(node.space, max(0, end - len(kept)))
+            self._storage.resize(node, offset)
+        self._storage.prepare_write(node, max(0, end - len(kept)))
         kept[offset:end] = content
-        node.touch()
-        self._changes += 1
         return len(content)
 
     def read_text(self, descriptor: int, length: int, offset: int) -> bytes:
@@ -400,7 +354,7 @@ class FileTree:
     def set_size(self, descriptor: int, size: int) -> None:
         node = self._accessible_file_node(descriptor, writes=True)
         if node.kind == abi.FILETYPE_REGULAR:
-            self._resize(node, size)
+            self._storage.resize(node, size)
 
     def sync(self, descriptor: int, *, data_only: bool) -> None:
         """Do nothing: there is no disk."""
@@ -414,7 +368,7 @@ class FileTree:
         self._set_times(self._existing_node(directory, path, lookup), accessed, modified, flags)
 
     def _set_times(self, node: Node, accessed: int, modified: int, flags: int) -> None:
-        _check_writable(node)
+        check_writable(node)
         node.changed = now = time.time_ns()
         if flags & (_ATIM | _ATIM_NOW):
             node.accessed = now if flags & _ATIM_NOW else accessed
@@ -425,7 +379,7 @@ class FileTree:
     def set_mode(self, descriptor: int, mode: int, path: str | None = None) -> None:
         """Change the permission bits of an open file, or of the file at `path` below an open folder."""
         node = self._open[descriptor].node if path is None else self._existing_node(descriptor, path, 1)
-        _check_writable(node)
+        check_writable(node)
         node.mode, node.changed = mode, time.time_ns()
 
     def set_creation_mode(self, descriptor: int, mode: int, path: str | None = None) -> None:
@@ -468,7 +422,7 @@ class FileTree:
         if name == "path_create_directory":
             if node is not None:
                 raise FileError(abi.EEXIST)
-            self._add(above[-1], last, abi.FILETYPE_DIRECTORY, {})
+            self._storage.create(above, last, abi.FILETYPE_DIRECTORY, self.umask)
             return
         if node is None:
             raise FileError(abi.ENOENT)
@@ -481,8 +435,8 @@ class FileTree:
             raise FileError(abi.ENOTEMPTY)
         if not last or above[-1].space is not node.space:
             raise FileError(abi.EBUSY)
-        _check_writable(node)
-        self._remove(above[-1], last)
+        check_writable(node)
+        self._storage.unlink(above[-1], last)
 
     def rename(self, directory: int, path: str, other: int, new: str) -> None:
         above, name, node = self._find_entry(directory, path)
@@ -497,15 +451,9 @@ class FileTree:
             return
         if node.space is not there[-1].space or node.space is not above[-1].space:
             raise FileError(abi.EXDEV)
-        _check_writable(node)
+        check_writable(node)
         check_move(node, above, replaced, there)
-        if replaced is not None:
-            self._remove(there[-1], last)
-        del above[-1].content[name]
-        there[-1].content[last] = node
-        above[-1].touch()
-        there[-1].touch()
-        self._changes += 1
+        self._storage.link(there, last, node, moved=(above[-1], name))
 
     def read_link(self, directory: int, path: str) -> str:
         node = self._existing_node(directory, path, 0)
@@ -521,16 +469,13 @@ class FileTree:
             raise FileError(abi.EPERM)
         if node.space is not above[-1].space:
             raise FileError(abi.EXDEV)
-        _check_writable(node)
-        self._charge_storage(node.space, 0, 1)
-        above[-1].content[name] = node
-        node.names += 1
-        above[-1].touch()
-        self._changes += 1
+        self._storage.link(above, name, node)
 
     def symlink(self, target: str, directory: int, path: str) -> None:
         above, name = self._resolve_new_link(directory, path)
-        self._add(above[-1], name, abi.FILETYPE_SYMBOLIC_LINK, target)
+        self._storage.link(
+            above, name, self._storage.new_node(above[-1].space, abi.FILETYPE_SYMBOLIC_LINK, target)
+        )
 
     def _resolve_new_link(self, directory: int, path: str) -> tuple[list[Node], str]:
         """Resolve the path of a link that is to be created, and return its parent folders and its name."""
@@ -545,6 +490,6 @@ class FileTree:
         self._top.content = {}
 
 
-def _check_writable(node: Node) -> None:
-    if not node.space.writable:
-        raise FileError(abi.EROFS)
+def _ancestor_bytes(opened: OpenFile) -> int:
+    """Return the charge for the folders that an open file keeps alive, even after they are removed."""
+    return max(0, len(opened.above) - _FREE_ANCESTORS) * ENTRY_BYTES

@@ -189,8 +189,8 @@ def _set_times_at(
     )
 
 
-def _read_directory(_caller: Caller, descriptor: Descriptor) -> Entries:
-    return Entries(descriptor.add_reference())
+def _read_directory(caller: Caller, descriptor: Descriptor) -> Entries:
+    return Entries(descriptor.add_reference(), caller.handles.memory)
 
 
 def _next_entry(_caller: Caller, entries: Entries) -> tuple[str, str] | None:

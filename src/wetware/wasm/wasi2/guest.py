@@ -10,10 +10,10 @@ import json
 import posixpath
 import shutil
 import time
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final, NoReturn
 
 from wetware.process.reasons import Exited
-from wetware.wasm.component.hostcall import BLOCKED, ComponentFunction, NoArgumentFunction
+from wetware.wasm.component.hostcall import BLOCKED, Blocked, ComponentFunction, NoArgumentFunction
 from wetware.wasm.streams.channel import Writer
 from wetware.wasm.streams.inputs import BytesInput, PipeInput
 from wetware.wasm.streams.outputs import Capture
@@ -21,11 +21,13 @@ from wetware.wasm.traps import EndOfProcess, trap
 from wetware.wasm.wasi.abi import CHANNEL_DESCRIPTOR, EBADF
 from wetware.wasm.wasi.functions import errno_of, write_within_output_limit
 from wetware.wasm.wasi2.file_tree import FileTree
-from wetware.wasm.wasi2.file_types import FileError
+from wetware.wasm.wasi2.file_types import MAX_PATH_BYTES, FileError
 from wetware.wasm.wasi2.filesystem import Descriptor, file_identity_hash, tree_of
 from wetware.wasm.wasi2.signatures import MAX_READ_BYTES, WRITE_REFUSED
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+
     from wetware.wasm.caller import Caller
 
 __all__ = [
@@ -44,6 +46,9 @@ CALL_REPLIES_READY: Final = 128
 FILES_ACCESSED_FLAG: Final = 1
 FILES_OPEN_FLAG: Final = 2
 OTHER_RESOURCES_OPEN_FLAG: Final = 4
+
+_COPIES_OF_A_RESULT: Final = 4
+"""How often a string exists in the host on its way to the guest."""
 
 CLOSED: Final = -1
 CHARACTER_BY_FLAG_BITS: Final = [chr(bits) for bits in range(256)]
@@ -125,12 +130,12 @@ def schedule_wake_up_unless_expired(caller: Caller, timeout: int | None) -> bool
     return True
 
 
-def _wait_for_events(caller: Caller, interest: int, timeout: int | None) -> Any:
+def _wait_for_events(caller: Caller, interest: int, timeout: int | None) -> int | Blocked:
     ready = ready_events(caller, interest)
     return BLOCKED if not ready and schedule_wake_up_unless_expired(caller, timeout) else ready
 
 
-def _send_and_receive(caller: Caller, content: bytes, interest: int, timeout: int) -> Any:
+def _send_and_receive(caller: Caller, content: bytes, interest: int, timeout: int) -> str | Blocked:
     if content:
         output = caller.outputs.get(CHANNEL_DESCRIPTOR)
         if not (isinstance(output, Writer) and output.write_all_or_nothing(caller, content)):
@@ -139,7 +144,7 @@ def _send_and_receive(caller: Caller, content: bytes, interest: int, timeout: in
     return _finish_send_and_receive(caller, content, interest, timeout)
 
 
-def _finish_send_and_receive(caller: Caller, _content: bytes, interest: int, timeout: int) -> Any:
+def _finish_send_and_receive(caller: Caller, _content: bytes, interest: int, timeout: int) -> str | Blocked:
     source = caller.inputs.get(CHANNEL_DESCRIPTOR) if interest & READABLE else None
     if source is None:
         ready = ready_events(caller, interest)
@@ -159,7 +164,7 @@ def _finish_send_and_receive(caller: Caller, _content: bytes, interest: int, tim
     )
 
 
-def _write_output(caller: Caller, descriptor: int, data: bytes) -> Any:
+def _write_output(caller: Caller, descriptor: int, data: bytes) -> int | Blocked:
     output = caller.outputs.get(descriptor)
     if output is None or descriptor not in (1, 2):
         return -EBADF
@@ -197,7 +202,7 @@ def _finish_snippet(caller: Caller, reply: bytes, marker: bytes) -> int:
     return 1
 
 
-def _read_stdin(caller: Caller, limit: int) -> Any:
+def _read_stdin(caller: Caller, limit: int) -> str | Blocked:
     source = caller.inputs.get(0)
     try:
         content = b"" if source is None else source.read(caller, limit)
@@ -206,7 +211,7 @@ def _read_stdin(caller: Caller, limit: int) -> Any:
     return BLOCKED if content is None else content.decode("latin-1")
 
 
-def _read_framed_request(caller: Caller) -> Any:
+def _read_framed_request(caller: Caller) -> str | Blocked:
     source = caller.inputs.get(0)
     if source is not None and source.available(caller) is None:
         return BLOCKED
@@ -217,7 +222,7 @@ def _read_framed_request(caller: Caller) -> Any:
     )
 
 
-def _exit_process(_caller: Caller, code: int) -> Any:
+def _exit_process(_caller: Caller, code: int) -> NoReturn:
     raise EndOfProcess(Exited(code))
 
 
@@ -226,7 +231,7 @@ def _enable_interrupts(caller: Caller, signal: int) -> None:
     caller.yield_now = True  # the process is watched from its next slice on (`isolation/guest_watch.py`)
 
 
-def _module_bytecode(caller: Caller, path: str) -> Any:
+def _module_bytecode(caller: Caller, path: str) -> str | Blocked:
     code = caller.program.module_code(caller, path)
     return BLOCKED if code is None else code.decode("latin-1")
 
@@ -252,33 +257,65 @@ def _put_file(caller: Caller, path: str, content: bytes) -> None:
             raise trap(f"{path[:200]!r} cannot be written: {error.code}") from None
 
 
+def _encode_file_list(caller: Caller, rows: Iterable[Sequence[object]]) -> str:
+    """Return a JSON array, which is charged while it is built: a path can be far larger than its entry."""
+    memory, parts, size = caller.handles.memory, [], 0
+    for row in rows:
+        parts.append(json.dumps(row))
+        size += _COPIES_OF_A_RESULT * len(parts[-1])
+        memory.require(_encode_file_list, size, "list of files")
+    memory.hold(_encode_file_list, 0)
+    return f"[{', '.join(parts)}]"
+
+
 def _changed_files(caller: Caller) -> str:
     tree = caller.handles.tree
-    changed = {} if tree is None else tree.take_changed_files()
-    caller.handles.changed_content = b"".join(changed.values())
-    return json.dumps([[path, len(content)] for path, content in changed.items()])
+    try:
+        return _encode_file_list(caller, () if tree is None else tree.changed.take())
+    except FileError:
+        raise trap(
+            f"the files cannot be returned, because a path has more than {MAX_PATH_BYTES} characters; "
+            "keep deeply nested files in /tmp"
+        ) from None
 
 
-def _print_changed_files(caller: Caller, start: int) -> Any:
-    output = caller.outputs.get(1)
-    if output is None:
+def _print_changed_files(caller: Caller, start: int) -> int | Blocked:
+    output, tree = caller.outputs.get(1), caller.handles.tree
+    if output is None or tree is None:
         return -EBADF
     try:
-        taken = write_within_output_limit(caller, output, caller.handles.changed_content[start:])
+        taken = write_within_output_limit(caller, output, tree.changed.read(start))
     except OSError as error:
         return -errno_of(error)
-    return BLOCKED if taken is None else taken
+    if taken is None:
+        return BLOCKED
+    tree.changed.mark_sent(start + taken)
+    return taken
 
 
 def _prepare_snapshot(caller: Caller) -> str:
     if caller.on_rest is not None:
         caller.on_rest.prepared = True
-    found = []
-    for each in caller.handles:
-        if isinstance(each, Descriptor) and isinstance(each.files, FileTree) and not each.is_root:
-            inode, path = file_identity_hash(each.files.stat(each.number))[0], each.files.path_of(each.number)
-            found.append([inode, path, "read" in each.flags, "write" in each.flags])
-    return json.dumps(found)
+    tree: FileTree | None = caller.handles.tree
+    if tree is None:
+        return "[]"
+    files = [
+        each
+        for each in caller.handles
+        if isinstance(each, Descriptor) and each.files is tree and not each.is_root
+    ]
+    numbers = {each.number for each in files}
+    paths = dict(zip(numbers, tree.paths_of(*numbers), strict=True))
+    rows = (
+        (
+            file_identity_hash(tree.stat(each.number))[0],
+            paths[each.number],
+            "read" in each.flags,
+            "write" in each.flags,
+        )
+        for each in files
+    )
+    return _encode_file_list(caller, rows)
 
 
 def _disk_space(caller: Caller, path: str) -> str:

@@ -6,7 +6,7 @@ Invariants:
    or a file that behaves like one. Nothing here blocks a thread.
 2. An output stream accepts all the bytes that it has permitted (`check-write`). Up to `WRITE_PERMIT_BYTES`
    that the underlying output cannot take yet are buffered here, and no more are permitted until they are
-   written.
+   written. They are charged to the process.
 3. A guest waits only in `poll`, `block` or a blocking call, each of which suspends it.
 4. A guest that is interrupted in `poll` or `block` (`cut` in its `ComponentFunction`) stops waiting: the call
    reports a timeout or a failed stream. libc has no notion of interrupted calls, and would otherwise wait
@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.wasm.caller import Caller
+    from wetware.wasm.host_memory import HostMemory
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output
 
@@ -145,7 +146,13 @@ ERROR_FUNCTIONS: Final = {"[method]error.to-debug-string": ComponentFunction(_de
 _CLOSED_RESULT: Final = (False, ("closed", None))
 
 
-def _failure_result(error: OSError) -> tuple[bool, Any]:
+def _forget_frames(error: OSError) -> None:
+    """Detach an error that a handle may keep. Its frames would keep the failed call's bytes alive."""
+    error.__traceback__ = error.__context__ = error.__cause__ = None
+
+
+def _failure_result(error: OSError) -> tuple[bool, tuple[str, OSError | None]]:
+    _forget_frames(error)
     if error.errno == errno.EPIPE:
         return _CLOSED_RESULT
     return False, ("last-operation-failed", error)
@@ -212,16 +219,28 @@ class OutputStream:
         owned: Whether dropping the stream closes the output. Owned outputs are exempt from the output limit.
     """
 
-    __slots__ = ("_failed", "_output", "_owned", "_pending")
+    __slots__ = ("_failed", "_memory", "_output", "_owned", "_pending")
 
     def __init__(self, output: Output | None, *, owned: bool = False) -> None:
         self._output = output
         self._owned = owned
         self._failed = False
         self._pending = b""
+        self._memory: HostMemory | None = None  # set while `_pending` is charged
+
+    def _charge_pending(self, caller: Caller) -> None:
+        self._memory = memory = caller.handles.memory
+        memory.require(self, len(self._pending), "unwritten output")
+
+    def _discard_pending(self) -> None:
+        self._pending = b""
+        if self._memory is not None:
+            self._memory.hold(self, 0)
+            self._memory = None
 
     def drop(self) -> None:
         """Close the output if the stream owns it. Called when the guest drops the stream."""
+        self._discard_pending()
         if self._owned and self._output is not None:
             self._output.close()
 
@@ -239,7 +258,7 @@ class OutputStream:
         self._pending = self._pending + content if self._pending else content
         self.flush(caller)
 
-    def add_text(self, text: bytes) -> bool:
+    def add_text(self, caller: Caller, text: bytes) -> bool:
         """Write bytes that are encoded as text, if the output supports that.
 
         Return True if they were written.
@@ -256,12 +275,13 @@ class OutputStream:
             raise
         if taken < decoded_byte_count(text):
             self._pending = bytes_of(text)[taken:]
+            self._charge_pending(caller)
         return True
 
     def flush(self, caller: Caller) -> bool:
         """Write the buffered bytes. Return False if some remain and the fiber must wait. Raises `OSError`."""
         if self._output is None or self._failed:
-            self._pending = b""
+            self._discard_pending()
             raise BrokenPipeError(errno.EPIPE, "closed")
         try:
             while self._pending:
@@ -270,19 +290,23 @@ class OutputStream:
                 else:
                     taken = write_within_output_limit(caller, self._output, self._pending)
                 if taken is None:
+                    self._charge_pending(caller)
                     return False
                 self._pending = self._pending[taken:]
         except OSError:
             self._failed = True
-            self._pending = b""
+            self._discard_pending()
             raise
+        if self._memory is not None:
+            self._discard_pending()
         return True
 
     def ready(self, caller: Caller) -> bool:
         """Return whether a write can proceed without blocking. If not, the fiber is woken once it can."""
         try:
             return self.writable_byte_count(caller) > 0
-        except OSError:
+        except OSError as error:
+            _forget_frames(error)
             return True  # ready, since the next call will report the error
 
     def writable_byte_count(self, caller: Caller) -> int:
@@ -363,7 +387,7 @@ def _write(caller: Caller, stream: OutputStream, content: bytes) -> Any:
 
 def _write_text(caller: Caller, stream: OutputStream, text: bytes) -> Any:
     try:
-        if stream.add_text(text):
+        if stream.add_text(caller, text):
             return True, None
     except OSError as error:
         return _failure_result(error)

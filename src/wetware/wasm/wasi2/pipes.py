@@ -147,6 +147,7 @@ class PipeInput(InputStream):
             return None
         content = bytes(node.content[:limit])
         del node.content[:limit]
+        node.trim()
         node.space.used -= len(content)
         end.pipes.reserve(-len(content))
         end.pipes.notify()

@@ -7,23 +7,28 @@ Invariants:
 3. A process can only open TCP connections: it can neither listen nor send datagrams.
 4. Each function behaves as the specification requires for the socket's state. The local address is only
    recorded: no port of the host is bound.
+5. A connection is charged its whole receive buffer, which the peer can fill at any time, and as much of its
+   send buffer as the process has written.
 
 Source: `wasi:sockets@0.2.9` (github.com/WebAssembly/WASI, `wasip2/sockets`).
 """
 
 from __future__ import annotations
 
+import errno
 import random
 from enum import Enum, auto
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.wasm.component.hostcall import ComponentFunction
+from wetware.wasm.limits import CHANNEL_BUFFER_BYTES
 from wetware.wasm.wasi2.io import InputStream, OutputStream
 from wetware.wasm.wasi2.network import ConnectionAttempt, Network
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
+    from wetware.wasm.host_memory import HostMemory
     from wetware.wasm.streams.channel import Channel
     from wetware.wasm.streams.waker import Waker
 
@@ -39,6 +44,8 @@ __all__ = [
 
 REPORTED_BUFFER_BYTES: Final = 64 << 10
 """The buffer size that a socket reports."""
+BUFFER_BYTES: Final = CHANNEL_BUFFER_BYTES + (64 << 10)
+"""The maximum bytes buffered in each direction: a channel that is almost full takes one more chunk."""
 NANOSECONDS_PER_SECOND: Final = 1_000_000_000
 EPHEMERAL_PORT_RANGE: Final = (49_152, 65_536)
 """The range of local ports for sockets that are bound to port 0."""
@@ -61,9 +68,20 @@ class _State(Enum):
 class _Socket:
     """A TCP socket of a process."""
 
-    __slots__ = ("address", "connecting", "family", "given_up", "keep_alive", "local", "output", "state")
+    __slots__ = (
+        "address",
+        "connecting",
+        "family",
+        "given_up",
+        "keep_alive",
+        "local",
+        "memory",
+        "output",
+        "state",
+    )
 
-    def __init__(self, family: str) -> None:
+    def __init__(self, family: str, memory: HostMemory) -> None:
+        self.memory = memory
         self.family = family
         self.state = _State.UNBOUND
         self.keep_alive = False
@@ -89,6 +107,20 @@ class _Socket:
     def drop(self) -> None:
         if self.connecting is not None:
             self.connecting.close()
+            if self.connecting.channel is not None:  # a stream or a pollable may outlive the socket
+                self.connecting.channel.reader.close()
+        if self.output is not None:
+            self.output.release()
+        self.memory.hold(self, 0)
+
+
+class _SocketPollable:
+    """The pollable of a socket. Dropping it neither closes the socket nor releases its charge."""
+
+    __slots__ = ("on_interrupted", "ready")
+
+    def __init__(self, _caller: Caller, socket: _Socket) -> None:
+        self.ready, self.on_interrupted = socket.ready, socket.on_interrupted
 
 
 class _Output:
@@ -98,12 +130,22 @@ class _Output:
     """
 
     filetype = 0
-    __slots__ = ("_channel",)
+    __slots__ = ("_channel", "_charged", "_memory")
 
-    def __init__(self, channel: Channel) -> None:
-        self._channel = channel
+    def __init__(self, channel: Channel, memory: HostMemory) -> None:
+        self._channel, self._memory, self._charged = channel, memory, 0
+
+    def release(self) -> None:
+        """Close the stream and release its charge, because the socket has been dropped."""
+        self.close()
+        self._charged = BUFFER_BYTES  # every further write fails
+        self._memory.hold(self, 0)
 
     def write(self, waker: Waker, content: bytes) -> int | None:
+        if self._charged < BUFFER_BYTES:
+            self._charged = min(self._charged + len(content), BUFFER_BYTES)
+            if not self._memory.hold(self, self._charged):
+                raise OSError(errno.ENOBUFS, "the memory limit is reached")
         return self._channel.writer.write_beyond_capacity(waker, content)
 
     def writable(self, waker: Waker) -> bool:
@@ -169,8 +211,10 @@ def _is_plain_unicast(address: IPv4Address | IPv6Address) -> bool:
 
 
 # --- sockets
-def _create_socket(caller: Caller, family: str) -> Any:
-    return (False, "access-denied") if caller.network is None else (True, _Socket(family))
+def _create_socket(caller: Caller, family: str) -> tuple[bool, _Socket | str]:
+    return (
+        (False, "access-denied") if caller.network is None else (True, _Socket(family, caller.handles.memory))
+    )
 
 
 def _deny_access(_caller: Caller, *_arguments: Any) -> tuple[bool, str]:
@@ -199,7 +243,9 @@ def _finish_bind(_caller: Caller, socket: _Socket) -> Any:
     return True, None
 
 
-def _start_connect(caller: Caller, socket: _Socket, _network: Any, address: Any) -> Any:
+def _start_connect(
+    caller: Caller, socket: _Socket, _network: object, address: tuple[str, object]
+) -> tuple[bool, str | None]:
     if socket.state in (_State.BINDING, _State.CONNECTING):
         return False, "concurrency-conflict"
     if socket.state not in (_State.UNBOUND, _State.BOUND) or caller.network is None:
@@ -207,6 +253,8 @@ def _start_connect(caller: Caller, socket: _Socket, _network: Any, address: Any)
     ip, port = _ip_and_port(address)
     if not port or address[0] != socket.family or ip.is_unspecified or not _is_plain_unicast(ip):
         return False, "invalid-argument"
+    if not socket.memory.hold(socket, BUFFER_BYTES):
+        return False, "out-of-memory"
     if socket.local is None:
         socket.bind(_WILDCARD_ADDRESSES[socket.family])
     socket.address = address
@@ -215,7 +263,7 @@ def _start_connect(caller: Caller, socket: _Socket, _network: Any, address: Any)
     return True, None
 
 
-def _finish_connect(caller: Caller, socket: _Socket) -> Any:
+def _finish_connect(caller: Caller, socket: _Socket) -> tuple[bool, str | tuple[InputStream, OutputStream]]:
     connecting = socket.connecting
     if connecting is None or socket.state is not _State.CONNECTING:
         return False, "not-in-progress"
@@ -223,9 +271,10 @@ def _finish_connect(caller: Caller, socket: _Socket) -> Any:
         return False, "timeout" if socket.given_up else "would-block"
     if connecting.channel is None:
         socket.state = _State.CLOSED
+        socket.memory.hold(socket, 0)
         return False, connecting.problem
     socket.state = _State.CONNECTED
-    socket.output = _Output(connecting.channel)
+    socket.output = _Output(connecting.channel, socket.memory)
     return True, (
         InputStream(connecting.channel.reader, owned=True),
         OutputStream(socket.output, owned=True),
@@ -277,8 +326,8 @@ def _set_keep_alive(_caller: Caller, socket: _Socket, on: bool) -> Any:
     return True, None
 
 
-def _subscribe(_caller: Caller, waited_for: Any) -> Any:
-    return waited_for
+def _subscribe(_caller: Caller, addresses: _ResolvedAddressIterator) -> _ResolvedAddressIterator:
+    return addresses
 
 
 def _next_address(_caller: Caller, addresses: _ResolvedAddressIterator) -> Any:
@@ -324,7 +373,7 @@ TCP_FUNCTIONS: Final = {
         "remote-address": ComponentFunction(_remote_address),
         "address-family": ComponentFunction(_family),
         "shutdown": ComponentFunction(_shutdown),
-        "subscribe": ComponentFunction(_subscribe),
+        "subscribe": ComponentFunction(_SocketPollable),
         "keep-alive-enabled": ComponentFunction(_get_keep_alive),
         "set-keep-alive-enabled": ComponentFunction(_set_keep_alive),
         "keep-alive-idle-time": ComponentFunction(_constant_getter(7200 * NANOSECONDS_PER_SECOND)),

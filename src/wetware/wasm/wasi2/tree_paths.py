@@ -12,10 +12,12 @@ if TYPE_CHECKING:
 
     from wetware.wasm.wasi2.file_nodes import Node, OpenFile
 
-__all__ = ["check_move", "current_path", "resolve", "walk"]
+__all__ = ["MAX_DEPTH", "PathFinder", "check_move", "resolve", "walk"]
 
 MAX_LINKS: Final = 40
 """The maximum number of symbolic links followed in one lookup."""
+MAX_DEPTH: Final = MAX_PATH_BYTES // 2
+"""The maximum number of folders above an entry: as many as the longest path can name."""
 
 
 def resolve(start: OpenFile, path: str, *, follow: bool) -> tuple[list[Node], str, Node | None]:
@@ -41,10 +43,10 @@ def resolve(start: OpenFile, path: str, *, follow: bool) -> tuple[list[Node], st
                 above.pop()
             continue
         node = folder.content.get(part)
-        is_last = not any(parts)
+        is_last = not any(reversed(parts))  # from the other end, trailing slashes would be rescanned
         if node is not None and node.kind == abi.FILETYPE_SYMBOLIC_LINK and (follow or parts):
             links += 1
-            if links > MAX_LINKS:
+            if links > MAX_LINKS or len(node.content) > MAX_PATH_BYTES:  # older sessions have longer targets
                 raise FileError(abi.ELOOP)
             if node.content.startswith("/"):
                 del above[1:]
@@ -53,8 +55,8 @@ def resolve(start: OpenFile, path: str, *, follow: bool) -> tuple[list[Node], st
             if parts and node is not None and not node.is_folder:  # a trailing slash after a file name
                 raise FileError(abi.ENOTDIR)
             return above, part, node
-        elif node is None:
-            raise FileError(abi.ENOENT)
+        elif node is None or len(above) > MAX_DEPTH:  # renaming can move a folder's content any deeper
+            raise FileError(abi.ENOENT if node is None else abi.ENAMETOOLONG)
         else:
             above.append(node)
     node = above.pop()
@@ -77,32 +79,58 @@ def check_move(node: Node, above: list[Node], replaced: Node | None, there: list
 
 
 def walk(place: str, folder: Node) -> Iterator[tuple[str, Node]]:
-    """Yield the files and folders below a folder, with their paths, within one `StorageSpace` (mount)."""
-    for name, node in folder.content.items():
-        if node.space is folder.space:
-            yield place + name, node
-            if node.is_folder:
-                yield from walk(f"{place}{name}/", node)
+    """Yield the files and folders below a folder, with their paths, within one `StorageSpace` (mount).
+
+    Raises `FileError` at a path that is too long, which relative paths and renames can produce.
+    """
+    path, pending = place, [(len(place), iter(folder.content.items()))]
+    while pending:
+        length, entries = pending[-1]
+        for name, node in entries:
+            if node.space is folder.space:
+                path = path[:length] + name
+                if len(path) > len(place) + MAX_PATH_BYTES:
+                    raise FileError(abi.ENAMETOOLONG)
+                yield path, node
+                if node.is_folder:
+                    path += "/"
+                    pending.append((len(path), iter(node.content.items())))
+                    break
+        else:
+            pending.pop()
 
 
-def current_path(opened: OpenFile) -> str | None:
-    """Return a path of an open file, without a leading slash. Return None if it has been unlinked."""
-    if not opened.node.names:
-        return None
-    names, below = [], opened.node
-    for folder in reversed(opened.above):
-        name = next((name for name, node in folder.content.items() if node is below), None)
-        if name is None:  # it or one of its parents was moved to another folder
-            return _search_for_path(opened)
-        names.append(name)
-        below = folder
-    return "/".join(reversed(names))
+class PathFinder:
+    """Finds the paths of open files in a tree that does not change meanwhile. It reads each folder once."""
 
+    def __init__(self, top: Node) -> None:
+        self._top = top
+        self._places: dict[Node, tuple[Node, str]] = {}
+        self._indexed: set[Node] = set()
+        self._unsearched = [top]
 
-def _search_for_path(opened: OpenFile) -> str | None:
-    top = opened.above[0]
-    mounts = [(f"{name}/", node) for name, node in top.content.items() if node.space is not top.space]
-    for place, folder in (("", top), *mounts):
-        if folder.space is opened.node.space:
-            return next((path for path, node in walk(place, folder) if node is opened.node), None)
-    return None
+    def path_of(self, opened: OpenFile) -> str:
+        """Return a path of a file that is not unlinked, without a leading slash; "" if there is none."""
+        for folder in reversed(opened.above):
+            self._index(folder)
+        if path := self._climb(opened.node):
+            return path
+        while self._unsearched:  # it or one of its parents was moved to another folder
+            self._index(folder := self._unsearched.pop())
+            self._unsearched += [
+                each for each in folder.content.values() if each.is_folder and each.space.writable
+            ]
+        return self._climb(opened.node)
+
+    def _index(self, folder: Node) -> None:
+        if folder not in self._indexed:
+            self._indexed.add(folder)
+            for name, node in folder.content.items():
+                self._places.setdefault(node, (folder, name))
+
+    def _climb(self, node: Node) -> str:
+        path = ""
+        while node in self._places and len(path) <= MAX_PATH_BYTES:  # detached folders can form a cycle
+            node, name = self._places[node]
+            path = f"{name}/{path}"
+        return path[:-1] if node is self._top else ""

@@ -1,0 +1,63 @@
+"""Charges a process for the objects that it keeps alive in the host: handles, buffers and listings.
+
+The first `FREE_BYTES` are not counted, so that a process that has filled its memory can still open a file or
+print an error. In-memory files are counted from their first byte (`wasi2/file_tree.py`).
+"""
+
+from __future__ import annotations
+
+from typing import Final, Protocol
+
+from wetware.process.reasons import Limit
+from wetware.wasm.limits import Limits
+from wetware.wasm.traps import EndOfProcess
+
+__all__ = ["FREE_BYTES", "HostMemory"]
+
+FREE_BYTES: Final = 1 << 20
+
+
+class _Process(Protocol):
+    limits: Limits
+
+    def charge_memory(self, more: int) -> bool: ...
+
+
+class HostMemory:
+    """The bytes that the host keeps for one process, by holder. Only the thread that runs it may use this."""
+
+    __slots__ = ("_held", "_process", "_total")
+
+    def __init__(self, process: _Process | None = None) -> None:
+        self._process = process
+        self._held: dict[object, int] = {}
+        self._total = 0
+
+    def hold(self, holder: object, size: int) -> bool:
+        """Set the bytes that `holder` keeps; 0 releases them. Return False if a limit refuses them."""
+        total = self._total + size - self._held.get(holder, 0)
+        more = max(total, FREE_BYTES) - max(self._total, FREE_BYTES)
+        if more and self._process is not None and not self._process.charge_memory(more):
+            return False
+        self._total = total
+        if size:
+            self._held[holder] = size
+        else:
+            self._held.pop(holder, None)
+        return True
+
+    def require(self, holder: object, size: int, what: str) -> None:
+        """Raise the charge for `holder` to at least `size`, in a call that has no way to report a refusal.
+
+        Raises `EndOfProcess`, with `what` in its message, if a limit refuses that.
+        """
+        if size > self._held.get(holder, 0) and not self.hold(holder, size):
+            assert self._process is not None
+            raise EndOfProcess(
+                Limit("memory", None, self._process.limits.memory, f"was ended for its {what}")
+            )
+
+    def close(self) -> None:
+        """Stop counting, because the process has ended."""
+        self._process = None
+        self._held.clear()

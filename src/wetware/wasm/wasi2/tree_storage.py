@@ -1,0 +1,178 @@
+"""Adds, removes and resizes the nodes of an in-memory file tree (`file_tree.py`), and charges for them.
+
+Invariants:
+
+1. Every entry that a process or a saved session adds goes through `link`, which bounds its name, its target
+   and its depth.
+2. An entry costs `ENTRY_BYTES`, plus a long name and a link's target. Content is charged once per node.
+"""
+
+from __future__ import annotations
+
+import time
+from typing import TYPE_CHECKING, Final
+
+from wetware.wasm.wasi import abi
+from wetware.wasm.wasi2.changed_files import ChangedFiles
+from wetware.wasm.wasi2.file_nodes import Node, StorageSpace
+from wetware.wasm.wasi2.file_types import DEFAULT_UMASK, FILETYPE_FIFO, MAX_PATH_BYTES, FileError
+from wetware.wasm.wasi2.tree_paths import MAX_DEPTH
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+__all__ = ["ENTRY_BYTES", "TreeStorage", "check_writable"]
+
+ENTRY_BYTES: Final = 512
+"""The memory charged for each directory entry, including `_INCLUDED_TEXT_BYTES` of its name and target."""
+_INCLUDED_TEXT_BYTES: Final = 64
+MAX_NAME_BYTES: Final = 255
+_MAX_SAVED_TARGET_BYTES: Final = 4 << 16
+"""The size of the longest target that earlier releases could save."""
+
+
+def check_writable(node: Node) -> None:
+    """Raise `FileError` if a node is read-only."""
+    if not node.space.writable:
+        raise FileError(abi.EROFS)
+
+
+def _target_of(node: Node) -> str:
+    return node.content if node.kind == abi.FILETYPE_SYMBOLIC_LINK else ""
+
+
+def _entry_bytes(name: str, node: Node) -> int:
+    text = name + _target_of(node)
+    size = len(text) if text.isascii() else 4 * len(text)  # one character can widen all others
+    return ENTRY_BYTES + max(0, size - _INCLUDED_TEXT_BYTES)
+
+
+class TreeStorage:
+    """The nodes of one process's tree. The arguments are those of `FileTree`.
+
+    Attributes:
+        top: The root folder.
+        inodes: The highest inode number in use.
+        changed: The files that the process has written.
+    """
+
+    __slots__ = ("_reserve", "changed", "inodes", "top")
+
+    def __init__(self, space: StorageSpace, reserve: Callable[[int], bool]) -> None:
+        self._reserve = reserve
+        self.inodes = 0
+        self.top = self.new_node(space, abi.FILETYPE_DIRECTORY)
+        self.top.names = 1
+        self.changed = ChangedFiles(self.top, reserve)
+
+    def new_node(self, space: StorageSpace, kind: int, target: str = "") -> Node:
+        """Create an empty node, or a symbolic link to `target`, that has no name yet."""
+        self.inodes += 1
+        content: object = (
+            target
+            if kind == abi.FILETYPE_SYMBOLIC_LINK
+            else {}
+            if kind == abi.FILETYPE_DIRECTORY
+            else bytearray()
+        )
+        node = Node(space, self.inodes, kind, content, time.time_ns())
+        node.names = 0
+        return node
+
+    def charge(self, size: int) -> None:
+        """Charge bytes to the process's memory, or release them if negative. Raises `FileError`."""
+        if size and not self._reserve(size):
+            raise FileError(abi.ENOSPC)
+
+    # --- entries
+    def create(self, above: list[Node], name: str, kind: int, umask: int = DEFAULT_UMASK) -> Node:
+        """Add an empty file or folder, like `link`."""
+        node = self.new_node(above[-1].space, kind)
+        node.mode = (0o777 if node.is_folder else 0o666) & ~umask
+        self.link(above, name, node)
+        return node
+
+    def link(
+        self,
+        above: list[Node],
+        name: str,
+        node: Node,
+        *,
+        moved: tuple[Node, str] | None = None,
+        saved: bool = False,
+    ) -> None:
+        """Add or replace an entry. If this raises `FileError`, nothing has changed.
+
+        Args:
+            above: The folders from the root to the one that gets the entry.
+            name: The entry's name.
+            node: The node that it refers to.
+            moved: For a rename, the folder and the name that the node leaves.
+            saved: Whether the entry comes from a saved session.
+        """
+        check_writable(folder := above[-1])
+        if (
+            len(name.encode(errors="replace")) > MAX_NAME_BYTES
+            or len(_target_of(node).encode(errors="replace"))
+            > (_MAX_SAVED_TARGET_BYTES if saved else MAX_PATH_BYTES)
+            or len(above) > MAX_DEPTH
+        ):
+            raise FileError(abi.ENAMETOOLONG)
+        if name in folder.content and folder.content[name].space is not folder.space:  # a mount point
+            raise FileError(abi.EBUSY)
+        # Charging only the difference lets a process rename files when its memory is full.
+        self.charge(_entry_bytes(name, node) - (_entry_bytes(moved[1], node) if moved else 0))
+        if name in folder.content:
+            self.unlink(folder, name)
+        if moved:
+            self._pop(*moved)
+        folder.content[name] = node
+        node.names += 1
+        self._touch(folder)
+
+    def unlink(self, folder: Node, name: str) -> None:
+        """Remove an entry. A file without other names is freed once it is closed."""
+        node = self._pop(folder, name)
+        self.charge(-_entry_bytes(name, node))
+        self.free_if_unused(node)
+
+    def _pop(self, folder: Node, name: str) -> Node:
+        node: Node = folder.content.pop(name)
+        node.names -= 1
+        folder.trim()
+        self._touch(folder)
+        return node
+
+    def _touch(self, node: Node) -> None:
+        node.touch()
+        self.changed.possible = True
+
+    # --- content
+    def free_if_unused(self, node: Node) -> None:
+        """Free the content of a file that is unlinked and not open."""
+        if not node.names and not node.users and node.kind in (abi.FILETYPE_REGULAR, FILETYPE_FIFO):
+            node.space.used -= len(node.content)
+            self.charge(-len(node.content))
+            if node in self.changed.unsent:  # the copy fits, because as much has just been released
+                self.changed.preserve(node)
+            node.content = bytearray()
+
+    def prepare_write(self, node: Node, more: int) -> None:
+        """Account for a change that makes a file `more` bytes longer. Raises `FileError`."""
+        space = node.space
+        if more > 0 and space.size is not None and space.used + more > space.size:
+            raise FileError(abi.ENOSPC)
+        if node in self.changed.unsent:
+            self.changed.preserve(node)
+        self.charge(more)
+        space.used += more
+        self._touch(node)
+
+    def resize(self, node: Node, size: int) -> None:
+        """Truncate a file, or extend it with zeros. Raises `FileError`."""
+        self.prepare_write(node, more := size - len(node.content))
+        if more > 0:
+            node.content.extend(bytes(more))
+        else:
+            del node.content[size:]
+            node.trim()
