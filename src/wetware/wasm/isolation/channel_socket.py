@@ -44,7 +44,7 @@ class ChannelSocket:
         self._woken = False
         self._closed = False
         self._ended = ended
-        self._loop.add_reader(connection, self._on_readable)
+        self._loop.add_reader(connection.fileno(), self._on_readable)
         self._send()
 
     # --- a stream's `Waker` ---
@@ -65,7 +65,7 @@ class ChannelSocket:
         if self._received:
             self._forward_received()
             if not self._received and self._reads:
-                self._loop.add_reader(self._socket, self._on_readable)
+                self._loop.add_reader(self._socket.fileno(), self._on_readable)
         self._send()
 
     # --- from the guest ---
@@ -85,7 +85,7 @@ class ChannelSocket:
         self._channel.connected = True
         self._forward_received()
         if self._received:  # reading more would overwrite them
-            self._loop.remove_reader(self._socket)
+            self._loop.remove_reader(self._socket.fileno())
 
     @property
     def is_finished(self) -> bool:
@@ -94,7 +94,7 @@ class ChannelSocket:
 
     def _stop_reading(self) -> None:
         self._reads = False
-        self._loop.remove_reader(self._socket)
+        self._loop.remove_reader(self._socket.fileno())
         self._ended()
 
     def _forward_received(self) -> None:
@@ -128,20 +128,20 @@ class ChannelSocket:
             try:
                 self._unsent = self._unsent[self._socket.send(self._unsent) :]
             except BlockingIOError:
-                self._loop.add_writer(self._socket, self._send)
+                self._loop.add_writer(self._socket.fileno(), self._send)
                 return
             except OSError:
                 self._writes = False
                 self._unsent = b""
                 self._reader.close()
-        self._loop.remove_writer(self._socket)
+        self._loop.remove_writer(self._socket.fileno())
 
     def close(self) -> None:
         """Close the socket and the guest's reader and writer, after the guest has ended."""
         if not self._closed:
             self._closed = True
-            self._loop.remove_reader(self._socket)
-            self._loop.remove_writer(self._socket)
+            self._loop.remove_reader(self._socket.fileno())
+            self._loop.remove_writer(self._socket.fileno())
             self._socket.close()
             self._reader.close()
             self._writer.close()

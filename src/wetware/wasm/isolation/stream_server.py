@@ -144,8 +144,8 @@ class StreamServer:
             network, self._network = self._network, None  # it may hold objects that close only when released
             if network is not None:
                 network.close()
-            self._loop.remove_reader(self._socket)
-            self._loop.remove_writer(self._socket)
+            self._loop.remove_reader(self._socket.fileno())
+            self._loop.remove_writer(self._socket.fileno())
             self._drop_unsent()
 
     def _drop_unsent(self) -> None:
@@ -174,9 +174,9 @@ class StreamServer:
         if on is not self._reading:
             self._reading = on
             if on:
-                self._loop.add_reader(self._socket, self._on_readable)
+                self._loop.add_reader(self._socket.fileno(), self._on_readable)
             else:
-                self._loop.remove_reader(self._socket)
+                self._loop.remove_reader(self._socket.fileno())
 
     def _on_readable(self) -> None:
         try:
@@ -222,13 +222,13 @@ class StreamServer:
                 else:
                     self._send_with_file()
         except BlockingIOError:
-            self._loop.add_writer(self._socket, self._on_writable)
+            self._loop.add_writer(self._socket.fileno(), self._on_writable)
             return
         except OSError:
             self._drop_unsent()  # the worker is gone, as `_on_readable` will find, too
         self._unread_responses = 0
         if waiting:
-            self._loop.remove_writer(self._socket)
+            self._loop.remove_writer(self._socket.fileno())
 
     def _on_writable(self) -> None:
         self._flush()
