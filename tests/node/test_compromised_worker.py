@@ -1,0 +1,191 @@
+"""The test takes the place of a worker, and sends the node what no intact worker would."""
+
+import asyncio
+import contextlib
+import json
+import random
+import signal
+import socket
+from types import SimpleNamespace
+
+import pytest
+from node_guests import CAP, until
+
+from wetware import Limits
+from wetware.process.reasons import Exited, Killed, Limit
+from wetware.wasm.isolation import guest as guest_module
+from wetware.wasm.isolation import messages, network_server
+from wetware.wasm.isolation.guest import IsolatedGuest
+from wetware.wasm.isolation.messages import U32, U64, encode_message
+from wetware.wasm.isolation.stream_server import MAX_MESSAGES_PER_TURN
+from wetware.wasm.node_memory import NodeMemory
+from wetware.wasm.streams.channel import Channel
+from wetware.wasm.streams.inputs import BytesInput
+from wetware.wasm.streams.outputs import Capture, FileOutput
+
+LIMITS = Limits(memory=1 << 20, output=1000)
+USED = {"output": 0, "memory": 0, "cpu_ns": 0}
+REPORTS = [
+    {"kind": "exited", "code": 0, **USED},
+    {"kind": "trapped", "message": "m", **USED},
+    {"kind": "limit", "which": "memory", "used": 2, "allowed": 1, "then": "", **USED},
+    {"kind": "limit", "which": "cpu", "used": 2.5, "allowed": None, "then": "t", **USED},
+]
+EXIT = encode_message(messages.GUEST_ENDED, json.dumps(REPORTS[0]).encode())
+CONNECT = U32.pack(1) + U32.pack(80) + b"a.test"
+VALID = [
+    (messages.WRITE_OUTPUT, b"\1" + bytes(600)),
+    (messages.FLUSH_OUTPUT, b"\1"),
+    (messages.CLOSE_STREAM, b"\2"),
+    (messages.READ_INPUT, U32.pack(5)),
+    (messages.POLL_INPUT, b""),
+    (messages.MEMORY_SIZE, U64.pack(1 << 16)),
+    (messages.CODE_REQUEST, b"a.py"),
+    (messages.LOOKUP_REQUEST, b"a.test"),
+    (messages.CONNECT_REQUEST, CONNECT),
+    (messages.CONNECTION_CLOSED, U32.pack(1)),
+]
+STRANGE = [-1, 1 << 64, 10**400, 1e308, float("inf"), float("nan"), "3", "\ud800", None, True, [], {}]
+
+
+class MockWorker:
+    """A worker and its network. Signals are only recorded."""
+
+    number = 1
+
+    def __init__(self):
+        self.connection, self.socket = socket.socketpair()
+        self.signals, self.channels, self.connections = [], [], set()
+        self.signal, self.close = self.signals.append, self.connection.close
+        self.output, self.memory = Capture(), NodeMemory(1 << 40)
+        self.exit = asyncio.get_running_loop().create_future()
+
+    def cpu_ns(self):
+        return 0
+
+    def measure(self):
+        return 0, 1
+
+    def lookup(self, name):
+        if name == "faulty":
+            raise KeyError(name)
+        return ["198.18.0.1"]
+
+    def connect(self, _address, _port):
+        self.connections.add(channel := Channel(connected=True))
+        return SimpleNamespace(
+            ready=lambda _: True, channel=channel, close=lambda: self.connections.remove(channel)
+        )
+
+
+@contextlib.asynccontextmanager
+async def running(said=b"", *, channel=False):
+    worker = MockWorker()
+    program = SimpleNamespace(spent_ns=0, module_code=lambda *_: b"code")
+    streams = BytesInput(b"input"), worker.output, Capture()
+    guest = IsolatedGuest(program, None, LIMITS, *streams, None, None, worker.memory)
+    guest.network, guest._build_worker_task = worker, lambda *_: (None, [])
+    if channel:
+        guest._relay_channel(Channel(connected=True), [], worker.channels)
+    guest.start(worker.exit.set_result)
+    guest.run_in_worker(worker)
+    try:
+        worker.socket.sendall(said)
+        async with asyncio.timeout(CAP):
+            yield guest, worker
+    finally:
+        guest.close()
+        for each in (worker.socket, *worker.channels):
+            each.close()
+
+
+@pytest.mark.parametrize("said", [EXIT, EXIT[:9], b""], ids=["exit", "part", "nothing"])
+@pytest.mark.parametrize("disconnects", [False, True])
+async def test_kill_ends_a_process_whatever_its_worker_has_sent(said, disconnects, monkeypatch):
+    monkeypatch.setattr(guest_module, "KILL_TIMEOUT_SECONDS", 0)
+    async with running(said, channel=True) as (guest, worker):
+        if disconnects:
+            worker.socket.shutdown(socket.SHUT_WR)
+        if disconnects or said == EXIT:
+            await until(lambda: signal.SIGKILL in worker.signals)
+        guest.end(Killed())
+        assert await worker.exit == Killed()
+
+
+async def test_node_enforces_the_output_limit():
+    async with running(encode_message(*VALID[0]) * 3 + EXIT) as (_, worker):
+        assert await worker.exit == Limit("output", 1000, 1000)
+        assert len(worker.output.read_nowait()) == 1000
+
+
+def test_worker_with_an_output_limit_gets_no_output_file(tmp_path):
+    files = []
+    assert guest_module._describe_stream(FileOutput(tmp_path / "out"), files, LIMITS).kind == "node"
+    assert files == []
+
+
+async def test_worker_cannot_claim_more_memory_than_its_limit():
+    async with running(encode_message(messages.MEMORY_SIZE, U64.pack(1 << 39)) + EXIT) as (_, worker):
+        await worker.exit
+        assert worker.memory.committed == LIMITS.memory
+
+
+@pytest.mark.parametrize(("name", "problem"), [(b"a", "responses are unread"), (b"faulty", "faulty")])
+async def test_unread_responses_and_exceptions_are_protocol_errors(name, problem):
+    async with running(encode_message(messages.LOOKUP_REQUEST, name) * 5000) as (_, worker):
+        worker.connection.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4096)
+        reason = str(await worker.exit)
+        assert "violated the protocol" in reason
+        assert problem in reason
+
+
+async def test_flood_of_messages_does_not_hold_the_event_loop():
+    async with running(encode_message(messages.WRITE_OUTPUT, b"\1x") * 1000 + EXIT) as (guest, worker):
+        guest._server._on_readable()
+        assert guest.output_used == MAX_MESSAGES_PER_TURN
+        assert await worker.exit == Exited(0)
+        assert guest.output_used == 1000
+
+
+async def test_connection_that_never_drains_is_closed_after_its_guest(monkeypatch):
+    monkeypatch.setattr(network_server, "LINGER_SECONDS", 0)
+    async with running(encode_message(messages.CONNECT_REQUEST, CONNECT)) as (_, worker):
+        await until(lambda: worker.connections)
+        worker.socket.sendall(EXIT)
+        assert await worker.exit == Exited(0)
+        await until(lambda: not worker.connections)
+
+
+def mutated_messages(rng):
+    report = dict(rng.choice(REPORTS))
+    if rng.random() < 0.8:
+        report[rng.choice(list(report))] = rng.choice(STRANGE)
+    for kind, content in [*rng.choices(VALID, k=6), (messages.GUEST_ENDED, json.dumps(report).encode())]:
+        message = bytearray(encode_message(kind, content))
+        match rng.randrange(25):
+            case 0:
+                message[rng.randrange(len(message))] = rng.randrange(256)
+            case 1:
+                message[0] = rng.randrange(25)
+            case 2:
+                message = encode_message(kind, rng.randbytes(rng.choice([len(content), rng.randrange(30)])))
+        yield message
+
+
+@pytest.mark.seeds(range(100), quick=2)
+async def test_mutated_worker_messages_always_lead_to_a_valid_exit(seed):
+    rng, errors = random.Random(seed), []
+    asyncio.get_running_loop().set_exception_handler(lambda _, context: errors.append(context))
+    for _ in range(100):
+        async with running(b"".join(mutated_messages(rng))) as (guest, worker):
+            worker.socket.shutdown(socket.SHUT_WR)
+            for _ in range(rng.randrange(6)):
+                await asyncio.sleep(0)
+            guest.end(Killed()) if rng.random() < 0.2 else guest.on_worker_exited(0)
+            reason = await worker.exit
+            assert json.dumps([str(reason), reason.to_dict()], allow_nan=False, ensure_ascii=False).encode()
+            assert U64.pack(guest.output_used + guest.memory_bytes + guest.cpu_ns)
+            assert len(worker.output.read_nowait()) <= LIMITS.output
+            assert worker.memory.committed <= LIMITS.memory
+    await until(lambda: not worker.connections)
+    assert errors == []
