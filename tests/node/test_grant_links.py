@@ -128,6 +128,12 @@ def test_upload_follows_no_link_that_appears_while_it_runs(work):
         scan(work, lambda _: (work / "moved").exists() or replace_by_link(work / "input"))
 
 
+def test_file_that_has_only_a_descriptor_can_be_uploaded():
+    with open(os.memfd_create("test"), "wb", buffering=0) as file:
+        file.write(b"content")
+        assert scan(f"/proc/self/fd/{file.fileno()}").read_pieces(0, 1) == b"content"
+
+
 def test_volume_that_became_a_link_is_refused(work, tmp_path):
     with reserve_volume("it", work / "input") as volume:
         replace_by_link(work / "input")

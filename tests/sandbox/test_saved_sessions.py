@@ -122,8 +122,9 @@ async def test_capabilities_are_granted_again_on_resume(node):
 
 
 async def test_unsavable_open_file_is_named_in_the_error(node, tmp_path):
-    (tmp_path / "a.csv").write_text("a,b\n" * 10_000)
-    granted = [Dir(tmp_path, "/data")]
+    (tmp_path / "data").mkdir()
+    (tmp_path / "data/a.csv").write_text("a,b\n" * 10_000)
+    granted = [Dir(tmp_path / "data", "/data")]
     async with node.interpreter(dirs=granted) as python:
         assert (await python.run("file = open('/data/a.csv'); file.readline()")).value == "a,b\n"
         [fork] = await python.fork()

@@ -90,10 +90,13 @@ def _read_source(file: str) -> str:
     """Return the source code in `file`, or `file` itself if it is the name of a registered function."""
     from importlib.util import decode_source
 
+    from wetware.base.host_paths import open_host_path
+
     if file.isidentifier() and not Path(file).is_file():
         return file
     try:
-        return decode_source(Path(file).read_bytes())
+        with open(file, "rb", opener=open_host_path) as source:
+            return decode_source(source.read())
     except (OSError, SyntaxError, ValueError) as error:
         raise CommandError(
             f"cannot read {file}: {getattr(error, 'strerror', None) or error}",

@@ -8,7 +8,7 @@ Invariants:
 3. Only regular files and directories are accepted, and the error names anything else. Names that are not
    valid Unicode are rejected too, because a program could not open them.
 4. A file that has changed since it was hashed is rejected.
-5. Files are opened by their real paths without following links, because a running program may add one.
+5. A directory's files are opened without following links, because a running program may add one.
 
 Tested in `tests/services/test_blob_files.py`.
 """
@@ -24,7 +24,7 @@ from itertools import groupby
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.host_paths import open_without_links, resolve_host_path
+from wetware.base.host_paths import open_host_path, open_without_links, resolve_host_path
 from wetware.errors import ClosedError, LimitError, LocalError
 from wetware.services.blobs.core.blob_cid import digest_of
 from wetware.services.blobs.core.manifest import (
@@ -59,7 +59,7 @@ class LocalBlob:
         self,
         name: str,
         manifest: Manifest,
-        files: dict[str, tuple[Path, tuple[int, int]]],
+        files: dict[str, tuple[Path, bool, tuple[int, int]]],
         root: Path | None = None,
     ) -> None:
         self.root = root
@@ -94,9 +94,9 @@ class LocalBlob:
         return read[0] if len(read) == 1 else b"".join(read)
 
     def _read_range(self, name: str, offset: int, size: int) -> bytes:
-        path, version = self._files[name]
+        path, resolved, version = self._files[name]
         try:
-            with _open_file(path) as file:
+            with _open_file(path, resolved=resolved) as file:
                 content = os.pread(file.fileno(), size, offset)
                 changed = _size_and_mtime(os.fstat(file.fileno())) != version
         except OSError as error:
@@ -121,16 +121,16 @@ def scan(path: str | os.PathLike[str], on_progress: Callable[[int], object] | No
     directory = root.is_dir()
     entries, files = [], {}
     try:
-        for name, found in _walk_files(root, (root,)) if directory else ((("", root)),):
+        for name, found in _walk_files(root, (root,)) if directory else ((("", Path(path))),):
             if found is None:
                 entries.append(Entry(name, directory=True))
                 continue
             if len(entries) >= MAX_FILES:
                 raise LimitError(f"{path} has more than {MAX_FILES} files", limit="files", allowed=MAX_FILES)
-            state, pieces = _hash(found, on_progress)
+            state, pieces = _hash(found, on_progress, resolved=directory)
             executable = directory and bool(state.st_mode & _OWNER_EXECUTE_BIT)
             entries.append(Entry(name, state.st_size, pieces, executable))
-            files[name] = found, _size_and_mtime(state)
+            files[name] = found, directory, _size_and_mtime(state)
     except OSError as error:
         raise LocalError(f"{error.filename or path} cannot be read: {error.strerror}") from None
     return LocalBlob(root.name, Manifest(entries, directory=directory), files, root)
@@ -190,14 +190,18 @@ def _walk_files(folder: Path, above: tuple[Path, ...]) -> Iterator[tuple[str, Pa
             yield child, None
 
 
-def _open_file(real: Path) -> io.FileIO:
+def _open_file(path: Path, *, resolved: bool) -> io.FileIO:
+    # A single file may have no real path, like the in-memory files of a saved session.
+    opener = open_without_links if resolved else open_host_path
     # Without O_NONBLOCK, opening a named pipe would wait for a writer.
-    return io.FileIO(real, opener=lambda path, flags: open_without_links(path, flags | os.O_NONBLOCK))
+    return io.FileIO(path, opener=lambda name, flags: opener(name, flags | os.O_NONBLOCK))
 
 
-def _hash(path: Path, on_progress: Callable[[int], object] | None) -> tuple[os.stat_result, bytes]:
+def _hash(
+    path: Path, on_progress: Callable[[int], object] | None, *, resolved: bool
+) -> tuple[os.stat_result, bytes]:
     """Return a file's `stat` result and the hashes of its pieces."""
-    with _open_file(path) as file:
+    with _open_file(path, resolved=resolved) as file:
         state = os.fstat(file.fileno())
         if not stat.S_ISREG(state.st_mode):
             raise LocalError(f"{path} is neither a file nor a directory, so it cannot be part of a blob")
