@@ -11,6 +11,7 @@ from node_guests import SLEEPING, until
 
 from wetware import Node
 from wetware.base.linux import pidfd_open
+from wetware.wasm.isolation.recipes import Engines
 from wetware.wasm.isolation.workers import SPARE_WORKERS
 from wetware.wasm.loading.cid import Cid
 
@@ -86,6 +87,16 @@ async def test_worker_shares_no_open_file_with_the_fork_server(node):
         worker, server = python._process.fiber.worker.pid, server_pid(node)
         assert interpreter_files(worker) == interpreter_files(server)
         assert not shared_files(worker, server)
+
+
+async def test_interpreter_from_a_recipe_is_charged_for_its_instances_like_the_nodes(node):
+    async with node.interpreter(isolation="process") as python:
+        await python.run("")
+        program, code = python._process.fiber.program, python._process.fiber._code
+    files = [f"/proc/self/fd/{file}" for file in code.files]
+    engines = Engines(interpreted=program.engine.interpreted)
+    rebuilt = code.recipe(0).build_program(engines, program.cid, program.size, *files)
+    assert rebuilt.instance_bytes == program.instance_bytes > 0
 
 
 async def test_interpreter_is_not_preloaded_unless_it_is_the_standard_one(node):

@@ -176,7 +176,9 @@ class WorkerCodeCache:
             file, *modules = files
             image = runner.parts.image
             parts = runner.cid.binary, runner.parts.memories, runner.parts.tables, runner.parts.landmarks
-            interpreter = InterpreterRecipe(*parts, worker, tuple(runner.modules), command)
+            interpreter = InterpreterRecipe(
+                *parts, worker, tuple(runner.modules), command, runner.parts.instance_bytes
+            )
             python = PythonRecipe(interpreter, program.encoded)
             made = WorkerCode(file, lambda _memory: python, image, modules)
             if runner.cid == self._standard_cid:  # a hash, which an interpreter from a user cannot match

@@ -182,6 +182,7 @@ class InterpreterRecipe:
         worker: Whether the native code was compiled for workers.
         modules: The names of the core modules that the interpreter imports.
         command: Whether the node compiled the code with the `COMMAND` engine configuration.
+        instance_bytes: See `ComponentInfo`.
     """
 
     cid: bytes
@@ -191,6 +192,7 @@ class InterpreterRecipe:
     worker: bool
     modules: tuple[str, ...]
     command: bool
+    instance_bytes: int
 
     def load(self, engines: Engines, code: str, image: str, *modules: str) -> Runner:
         """Map the interpreter's files, and resolve its imports."""
@@ -199,7 +201,14 @@ class InterpreterRecipe:
 
         linkage, name = engines.interpreters(worker=self.worker, command=self.command), Cid(self.cid)
         component = linkage.engine.load_component(code)
-        parts = InterpreterParts(name, self.memories, self.tables, MemoryImage(image), self.landmarks)
+        parts = InterpreterParts(
+            name,
+            self.memories,
+            self.tables,
+            MemoryImage(image),
+            self.landmarks,
+            instance_bytes=self.instance_bytes,
+        )
         imported = {name: linkage.engine.load(path) for name, path in zip(self.modules, modules, strict=True)}
         return Runner(name, linkage, component, imported, parts)
 

@@ -155,7 +155,8 @@ class SingleFiberScheduler:
                 outcome, fiber.reason = ENDED, Trapped(f"internal error: {error!r}")
             if outcome == ENDED:
                 assert fiber.reason is not None
-                return fiber.close(fiber.reason)
+                # The worker's exit frees an interpreter's store faster than deleting it would.
+                return fiber.close(fiber.reason, later=fiber.image_memory is not None)
 
     def _wait_for_events(self) -> None:
         """Block until there are messages, data or buffer space, or until the guest's timer is due."""
