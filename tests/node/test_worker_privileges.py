@@ -13,6 +13,7 @@ from wetware import Dir
 from wetware.process.reasons import Limit
 from wetware.wasm.isolation import guest
 from wetware.wasm.isolation.confinement import missing_isolation_layers
+from wetware.wasm.isolation.workers import SPARE_WORKERS
 
 pytestmark = pytest.mark.skipif(bool(missing_isolation_layers()), reason="this kernel lacks a layer")
 DAC_OVERRIDE, DAC_READ_SEARCH, FOWNER = 2, 4, 8
@@ -109,3 +110,10 @@ async def test_worker_gets_the_same_emptied_file_for_each_snapshot(node):
             assert (await copy.run("kept")).value == number
             await copy.close()
         assert [os.fstat(file.descriptor).st_blocks for file in files] == [0]
+
+
+@pytest.mark.slow
+async def test_worker_of_a_module_inherits_no_file_of_the_preloaded_interpreter(node):
+    assert (await node.run("1", isolation="process")).ok
+    for _ in range(SPARE_WORKERS + 1):
+        assert files_of(await confined(await node.spawn(SLEEPING))) == {}
