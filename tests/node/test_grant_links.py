@@ -129,7 +129,7 @@ def test_upload_follows_no_link_that_appears_while_it_runs(work):
 
 
 def test_file_that_has_only_a_descriptor_can_be_uploaded():
-    with open(os.memfd_create("test"), "wb", buffering=0) as file:
+    with os.fdopen(os.memfd_create("test"), "wb", buffering=0) as file:
         file.write(b"content")
         assert scan(f"/proc/self/fd/{file.fileno()}").read_pieces(0, 1) == b"content"
 
