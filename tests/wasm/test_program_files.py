@@ -74,14 +74,13 @@ async def test_unreadable_file_raises_unreadable_error(tmp_path, monkeypatch):
     loop.symlink_to(loop)
     denied = tmp_path / "denied"
     denied.write_bytes(exiting(0))
-    read_bytes = Path.read_bytes
 
-    def refuse(path):
-        if path == denied:  # file permissions do not apply to root
+    def refuse(path, flags):
+        if Path(path) == denied:  # file permissions do not apply to root
             raise PermissionError(errno.EACCES, os.strerror(errno.EACCES))
-        return read_bytes(path)
+        return os.open(path, flags)
 
-    monkeypatch.setattr(Path, "read_bytes", refuse)
+    monkeypatch.setattr(loader, "open_host_path", refuse)
     async with Node(runners=1, cache=False) as node:
         for path, why in ((loop, "symbolic links"), (denied, "Permission denied")):
             with pytest.raises(UnreadableError, match=f"cannot be read: .*{why}") as caught:

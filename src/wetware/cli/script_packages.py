@@ -60,12 +60,15 @@ def _print_pip_line(line: str) -> None:
 
 def _script_source(program: Path | bytes) -> bytes:
     """Return the source of a program that is a single Python file, or empty bytes for any other program."""
+    from wetware.base.host_paths import open_host_path
     from wetware.base.text import strip_bom
+    from wetware.errors import LocalError
 
     if isinstance(program, Path):
         try:
-            return strip_bom(program.read_bytes())
-        except OSError:  # loading the file reports the error
+            with open(program, "rb", opener=open_host_path) as file:
+                return strip_bom(file.read())
+        except (OSError, LocalError):  # loading the file reports the error
             return b""
     from wetware.wasm.python.bundle import MAIN_FILE_NAME, is_bundle, unbundle
 

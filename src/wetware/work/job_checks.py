@@ -11,6 +11,7 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any, Final
 
+from wetware.base.host_paths import open_host_path
 from wetware.base.snippet_request import MAX_FILE_BYTES
 from wetware.base.units import parse_duration
 from wetware.errors import LimitError, LocalError
@@ -181,6 +182,7 @@ def _is_program_path(program: object) -> bool:
 
 def _read_file(path: Path) -> bytes:
     try:
-        return path.read_bytes()
+        with open(path, "rb", opener=open_host_path) as file:
+            return file.read()
     except OSError as error:
         raise LocalError(f"cannot read {path}: {error.strerror or error}") from None

@@ -24,6 +24,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
 
+from wetware.base.host_paths import open_host_path
 from wetware.base.text import NotTextError, strip_bom
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import LimitError, LocalError
@@ -533,7 +534,7 @@ def _bundle_python_program(path: str) -> bytes:
 def _read_program_file(path: str) -> bytes:
     try:
         if not Path(path).is_file():
-            raise NotRunnableError([LocalError(f"{path} is not a regular file")])
+            raise LocalError(f"{path} is not a regular file")
         size = Path(path).stat().st_size
         if size > DEFAULT_MAX_MODULE_BYTES:
             raise ModuleTooLargeError(
@@ -542,7 +543,10 @@ def _read_program_file(path: str) -> bytes:
                 used=size,
                 allowed=DEFAULT_MAX_MODULE_BYTES,
             )
-        return Path(path).read_bytes()
+        with open(path, "rb", opener=open_host_path) as file:
+            return file.read()
+    except LocalError as error:
+        raise NotRunnableError([error]) from None
     except (FileNotFoundError, NotADirectoryError):  # removed since `_stat`
         raise NotFoundError(f"there is no file {path}") from None
     except OSError as error:

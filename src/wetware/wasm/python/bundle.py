@@ -6,6 +6,7 @@ Invariants:
    archive's CID identifies the program.
 2. Archives are untrusted: the number, sizes and names of their files are checked before anything is unpacked.
 3. The entry point is `__main__.py`. A single-file program gets that name.
+4. Reading a folder never follows a link out of it that a guest could have made.
 """
 
 from __future__ import annotations
@@ -14,15 +15,23 @@ import codecs
 import io
 import os
 import stat
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.host_paths import (
+    check_links,
+    open_host_path,
+    open_without_links,
+    resolve_host_path,
+    trace_links,
+)
 from wetware.base.text import strip_bom
 from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.wasm.python.path_conflicts import check_paths_form_tree
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Callable, Mapping, Sequence
     from zipfile import ZipInfo
 
 __all__ = [
@@ -79,23 +88,49 @@ def read_program_files(path: str | os.PathLike[str]) -> dict[str, bytes]:
     `dist` and `tests`.
 
     Raises:
-        BundleError: The folder has no `__main__.py`, or a file cannot be read.
+        BundleError: The folder has no `__main__.py`, or a file cannot be read or is an unsafe link.
         LimitError: There are more than `MAX_FILES` files or `MAX_BUNDLE_BYTES` bytes.
     """
     root = Path(path)
     try:
         if root.is_dir() and not (root / MAIN_FILE_NAME).is_file():
             raise BundleError(_missing_main_message(root))
-        found = _files_in_folder(root) if root.is_dir() else {MAIN_FILE_NAME: root}
+        opener: Callable[[str, int], int] = open_host_path
+        found = {MAIN_FILE_NAME: root}
+        if root.is_dir():
+            root = resolve_host_path(root)
+            found, opener = _files_in_folder(root), partial(_open_in_folder, root)
         files: dict[str, bytes] = {}
         total = 0
-        for name, file in found.items():
-            files[name] = _normalized_content(name, file.read_bytes())
+        for name, each in found.items():
+            with open(each, "rb", opener=opener) as file:
+                _check_size_limits(len(found), total + os.fstat(file.fileno()).st_size)
+                files[name] = _normalized_content(name, file.read() or b"")
             total += len(files[name])
             _check_size_limits(len(found), total)
+    except LocalError as error:
+        raise BundleError(str(error)) from None
     except OSError as error:
         raise BundleError(f"{error.filename or path} cannot be read: {error.strerror}") from None
     return files
+
+
+def _open_in_folder(root: Path, path: str, flags: int) -> int:
+    """Open a file of the folder whose real path is `root`. Raises `LocalError` for an unsafe link."""
+    real, links = trace_links(path)
+    check_links(real, links)
+    # That check needs a mark, which a copy of a granted folder lacks. But no guest can make an absolute link.
+    for link in map(Path, links):
+        if (
+            link.is_relative_to(root)
+            and not Path(real).is_relative_to(root)
+            and not link.readlink().is_absolute()
+        ):
+            raise BundleError(
+                f"{str(link)!r} is a relative link that leads out of the program's folder, and a sandboxed "
+                f"program could have made it; if it is yours, copy the file, or link to {real!r}"
+            )
+    return open_without_links(real, flags | os.O_NONBLOCK)  # the file may have become a link or a pipe
 
 
 def _normalized_content(name: str, content: bytes) -> bytes:
