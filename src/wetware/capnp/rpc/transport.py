@@ -21,6 +21,7 @@ from __future__ import annotations
 
 import asyncio
 import socket
+import time
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, cast
@@ -73,6 +74,7 @@ class Options:
         linger: the seconds that a graceful close waits for the peer.
         tail_calls: whether calls that lead back to the peer are sent as tail calls. Disable this for peers
             that do not support tail calls, such as go-capnp.
+        seconds_per_turn: the time after which other connections get a turn; 0 for no limit.
     """
 
     limits: Limits = field(default_factory=Limits)
@@ -82,6 +84,7 @@ class Options:
     message_deadline: float = 120.0
     linger: float = 2.0
     tail_calls: bool = True
+    seconds_per_turn: float = 0.0
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
@@ -109,6 +112,8 @@ class Link:
             wake=self._wake,
             spill=self.flush,
         )
+        if seconds := options.seconds_per_turn:
+            self.peer.turn_clock = lambda: time.perf_counter() / seconds
         self.closed: asyncio.Future[None] = runner.loop.create_future()
         self._flush_scheduled = False
         self._handling = False

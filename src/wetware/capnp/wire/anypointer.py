@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from wetware.capnp.client import hook_of
 from wetware.capnp.wire.arena import Arena
-from wetware.capnp.wire.copying import copy_list, copy_pointer
+from wetware.capnp.wire.copying import copy_list, copy_pointer, copy_untrusted
 from wetware.capnp.wire.lists import ListReader
 from wetware.capnp.wire.message_reader import AnyPointerReader, null_pointer
 from wetware.capnp.wire.pointers import blob_at, clear, put_bytes, put_cap
@@ -106,6 +106,6 @@ def _copy_list_or_target(m: Arena, s: bytearray, p: int, value: AnyPointerReader
     Then set the null pointer at byte `p` of segment `s` to point to the copy.
     """
     if isinstance(value, AnyPointerReader):
-        copy_pointer(m, s, p, value._m, value._s, value._p, value._d)
+        copy_untrusted(m, s, p, value._m, value._s, value._p, value._d)
     else:
         copy_list(m, s, p, value._m, value._location(), value._d)

@@ -131,7 +131,7 @@ class Arena:
                     return high
         return capability_index(self, path)
 
-    def charge_traversal(self, _segment: Segment, _pointer: int, words: int) -> None:
+    def charge_traversal(self, _segment: Segment, _pointer: int, words: int, *, empty: bool = False) -> None:  # noqa: ARG002 - the reader's signature
         """Do nothing: locally built messages need no traversal limit."""
         self.budget -= words
 

@@ -21,7 +21,7 @@ from wetware.capnp.errors import refusal
 from wetware.capnp.wire.arena import Arena
 from wetware.capnp.wire.list_at import COMPOSITE_SIZE_CODE, ListLocation, list_at
 from wetware.capnp.wire.lists import ListReader
-from wetware.capnp.wire.message_reader import struct_at
+from wetware.capnp.wire.message_reader import COPYING, struct_at
 from wetware.capnp.wire.pointers import allocate_and_point, cap_at, clear, follow, write_pointer
 from wetware.capnp.wire.reader import StructReader
 from wetware.capnp.wire.segments import pack_pointer, unpack_pointer
@@ -36,6 +36,7 @@ __all__ = [
     "copy_into_struct",
     "copy_pointer",
     "copy_struct",
+    "copy_untrusted",
     "reallocate_undersized_struct",
     "snapshot",
     "zero_struct_recursively",
@@ -43,6 +44,8 @@ __all__ = [
 
 B = TypeVar("B", bound="StructBuilder")
 R = TypeVar("R", bound=StructReader)
+
+_EXTRA_COPY_WORDS = 1 << 13
 
 
 def copy_struct(m: Arena, s: bytearray, p: int, value: StructReader) -> None:
@@ -153,6 +156,27 @@ def copy_pointer(
         cap = cap_at(source, s, p)
         if cap is not None:
             pack_pointer(t, at, 3, m.add_cap(cap))
+
+
+def copy_untrusted(
+    m: Arena, t: bytearray, at: int, source: MessageReader | Arena, s: Segment, p: int, depth: int
+) -> None:
+    """Like `copy_pointer`, but limit the work to a multiple of the source message's size.
+
+    Pointers can share a target, so a few hundred bytes could otherwise use up the whole traversal limit.
+    """
+    if isinstance(source, Arena):
+        copy_pointer(m, t, at, source, s, p, depth)
+        return
+    before, seen = source.budget, source._seen
+    source.budget = allowed = _EXTRA_COPY_WORDS + (sum(map(len, source.segments)) >> 1)
+    source._seen = COPYING
+    try:
+        copy_pointer(m, t, at, source, s, p, depth)
+    finally:
+        used = allowed - source.budget
+        source.budget, source._seen = before, seen
+    source.charge_traversal(s, p, used)
 
 
 def copy_list(

@@ -167,6 +167,10 @@ class Framer(Generic[M]):
         """The number of buffered bytes that belong to an incomplete message."""
         return len(self._buffer) if self._large is None else self._filled
 
+    def discard(self) -> None:
+        """Free the incomplete message, because the stream has ended."""
+        self._buffer, self._large = b"", None
+
     def feed(self, data: bytes) -> list[M]:
         """Consume the next bytes of the stream and return the messages that they complete."""
         limits = self._limits

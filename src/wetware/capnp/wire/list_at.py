@@ -89,7 +89,7 @@ def list_at(m: MessageReader | Arena, s: Segment, p: int, depth: int) -> ListLoc
         if m.budget < 0:
             raise traversal_limit_error()
     else:
-        m.charge_traversal(at, start, words)
+        m.charge_traversal(at, start, words, empty=not step)
     if depth <= 0:
         raise nesting_limit_error()
     return s, o, n, step, dw, pw, code

@@ -29,7 +29,15 @@ if TYPE_CHECKING:
     from wetware.capnp.wire.reader import StructReader
     from wetware.capnp.wire.segments import Limits, Segment
 
-__all__ = ["EMPTY_MESSAGE", "AnyPointerReader", "MessageReader", "null_pointer", "null_struct", "struct_at"]
+__all__ = [
+    "COPYING",
+    "EMPTY_MESSAGE",
+    "AnyPointerReader",
+    "MessageReader",
+    "null_pointer",
+    "null_struct",
+    "struct_at",
+]
 
 R = TypeVar("R", bound="StructReader")
 S = TypeVar("S", bound="StructReader")
@@ -38,6 +46,9 @@ T = TypeVar("T")
 
 Kind = Literal["null", "struct", "list", "capability"]
 POINTER_KINDS: tuple[Kind, ...] = ("struct", "list", "null", "capability")
+
+COPYING: set[tuple[int, int]] = set()
+"""Replaces a message's record of the objects seen during a deep copy, for which no repetition is cheap."""
 
 
 @mypyc_attr(allow_interpreted_subclasses=True, serializable=True)
@@ -106,9 +117,17 @@ class MessageReader:
         """Return the table index of the capability at `path`; see `capability_index`."""
         return capability_index(self, path)
 
-    def charge_traversal(self, segment: Segment, pointer: int, words: int) -> None:
-        """Count the `words` of a large object against the traversal limit (invariant 3 in `message.py`)."""
+    def charge_traversal(self, segment: Segment, pointer: int, words: int, *, empty: bool = False) -> None:
+        """Count the `words` of a large object against the traversal limit (invariant 3 in `message.py`).
+
+        `empty` marks a list of zero-size elements, which takes time to iterate over but none to copy.
+        """
         seen = self._seen
+        if seen is COPYING:
+            self.budget -= 1 if empty else words
+            if self.budget < 0:
+                raise traversal_limit_error()
+            return
         if seen is None:
             seen = self._seen = set()
         key = (id(segment), pointer)

@@ -12,6 +12,7 @@ Invariants:
 5. To keep latency low, the exports that a `Finish` releases are dropped after the next write
    (`release_finished`).
 6. A call pipelined on an unknown answer fails, and the connection stays open.
+7. Whatever an entry keeps alive counts in `bytes_in` until the call settles, and then in `bytes_kept`.
 """
 
 from __future__ import annotations
@@ -46,6 +47,8 @@ if TYPE_CHECKING:
 __all__ = ["AnswerEntry", "Answers"]
 
 _OVERLOADED_KIND = 1
+_CAPABILITY_BYTES = 512
+"""The memory of one capability in params, or of one pipelined promise. Its encoding is far smaller."""
 
 
 class AnswerEntry:
@@ -61,7 +64,9 @@ class AnswerEntry:
         tail: the outgoing tail call from which the caller takes the results.
         content: the results as they were sent, if they hold capabilities.
         descriptors: the descriptors of those capabilities.
-        size: the size of the params in bytes.
+        size: the size of the params and of the pipelined promises, in bytes.
+        kept: the bytes that the entry holds between its `Return` and its `Finish`.
+        paths: the paths that were pipelined on before the call settled.
     """
 
     __slots__ = (
@@ -70,6 +75,8 @@ class AnswerEntry:
         "content",
         "descriptors",
         "id",
+        "kept",
+        "paths",
         "results_kept_here",
         "returned",
         "size",
@@ -88,6 +95,8 @@ class AnswerEntry:
         self.content: Content | None = None
         self.descriptors: Sequence[Descriptor] = ()
         self.size = size
+        self.kept = 0
+        self.paths: set[Path] | None = None
 
     def tail_call(self, target: Cap, interface_id: int, method_id: int, content: Content) -> Answer | None:
         """Answer this call with a tail call to `target`, a capability that the caller hosts.
@@ -126,6 +135,16 @@ class AnswerEntry:
         if self.returned or connection.error is not None:
             return
         self.returned = True
+        self._send_return()
+        if self.id in answers.entries and self.answer is not None:
+            self.kept = _size_of(self.answer.content) + (self.size if self.paths else 0)
+            if self.content is not self.answer.content:
+                self.kept += _size_of(self.content)
+            answers.bytes_kept += self.kept
+
+    def _send_return(self) -> None:
+        connection = self._connection
+        answers = connection.answers
         wire = connection.wire
         if self.results_kept_here:
             wire.return_without_results(self.id, RESULTS_SENT_ELSEWHERE, 0)
@@ -191,17 +210,19 @@ class Answers:
     Attributes:
         running: the number of calls in progress, including cancelled ones whose handlers still run.
         bytes_in: the total size of the parameters of those calls.
+        bytes_kept: the total size of the results that wait for a `Finish`.
         finished: removed entries whose result capabilities are still to be released.
         watch: an optional callback that receives the interface id and method id of each accepted call.
     """
 
-    __slots__ = ("_connection", "bytes_in", "entries", "finished", "running", "watch")
+    __slots__ = ("_connection", "bytes_in", "bytes_kept", "entries", "finished", "running", "watch")
 
     def __init__(self, connection: Connection) -> None:
         self._connection = connection
         self.entries: dict[int, AnswerEntry] = {}
         self.running = 0
         self.bytes_in = 0
+        self.bytes_kept = 0
         self.finished: list[AnswerEntry] = []
         self.watch: Callable[[int, int], None] | None = None
 
@@ -227,7 +248,9 @@ class Answers:
             or self.running >= limits.calls_in
             or len(self.entries) >= 2 * limits.calls_in
             or self.bytes_in + size > limits.call_bytes_in
+            or self.bytes_kept > limits.answer_bytes
         ):
+            size += len(descriptors) * _CAPABILITY_BYTES
             refusal = self._refuse_call(size, len(descriptors))
             if refusal is not None:
                 connection.wire.exception(
@@ -287,6 +310,7 @@ class Answers:
                 connection.handoff.on_finish(number)
             return
         if entry.returned:
+            self.bytes_kept -= entry.kept
             if release_results and entry.descriptors:
                 self.finished.append(entry)
             if entry.tail is not None:
@@ -315,6 +339,8 @@ class Answers:
         entry = self.entries.get(number)
         if entry is None or entry.answer is None:
             return _broken_cap_for_missing_answer()
+        if not entry.answer.done:
+            self._count_promise(entry, path)
         return entry.answer.pipe(path)
 
     def pipelined_capability(self, number: int, path: Path) -> Cap:
@@ -322,7 +348,22 @@ class Answers:
         entry = self.entries.get(number)
         if entry is None or entry.answer is None:
             return _broken_cap_for_missing_answer()
+        if not entry.answer.done:
+            self._count_promise(entry, path)
         return entry.answer.pipeline(path)
+
+    def _count_promise(self, entry: AnswerEntry, path: Path) -> None:
+        """Count a pipelined promise, which outlives the message that named it."""
+        if entry.paths is None:
+            entry.paths = set()
+        if path not in entry.paths:
+            limit = self._connection.limits.caps_in_message
+            if len(entry.paths) >= limit:
+                raise ProtocolError(f"answer {entry.id} has more than {limit} pipelined capabilities")
+            entry.paths.add(path)
+            size = _CAPABILITY_BYTES + 40 * len(path)
+            entry.size += size
+            self.bytes_in += size
 
     def take(self, number: int) -> Answer:
         """Return the answer that a `takeFromOtherQuestion` refers to, and mark that answer as taken."""
@@ -367,11 +408,17 @@ class Answers:
             )
         if self.bytes_in + size > limits.call_bytes_in and self.bytes_in:
             return f"the parameters of calls in progress are too large: {self.bytes_in} bytes"
+        if self.bytes_kept > limits.answer_bytes:
+            return f"the results that the caller has not released are too large: {self.bytes_kept} bytes"
         if caps and (
             caps > limits.caps_in_message or len(self._connection.imports.entries) + caps > limits.imports
         ):
             return "the call would exceed the limit on imported capabilities; release some"
         return None
+
+
+def _size_of(content: Content | None) -> int:
+    return 0 if content is None else sum([len(segment) for segment in content.segments_for_sending()])
 
 
 def _broken_cap_for_missing_answer() -> Cap:

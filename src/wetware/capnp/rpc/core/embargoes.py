@@ -22,7 +22,7 @@ from wetware.capnp.rpc.core.promise import PromiseCap
 from wetware.capnp.rpc.core.remote import ImportCap
 from wetware.capnp.rpc.core.tables import IdAllocator
 from wetware.capnp.rpc.core.wire import RECEIVER_HOSTED, Descriptor, Target
-from wetware.capnp.rpc.exceptions import ProtocolError
+from wetware.capnp.rpc.exceptions import OverloadedError, ProtocolError
 
 if TYPE_CHECKING:
     from wetware.capnp.rpc.core.capability import Cap
@@ -38,10 +38,11 @@ class Embargoes:
     their order.
     """
 
-    __slots__ = ("_connection", "_ids", "entries")
+    __slots__ = ("_connection", "_delayed_replies", "_ids", "entries")
 
     def __init__(self, connection: Connection) -> None:
         self._connection = connection
+        self._delayed_replies = 0
         self._ids = IdAllocator()
         self.entries: dict[int, tuple[PromiseCap, Cap]] = {}
 
@@ -53,6 +54,8 @@ class Embargoes:
         connection = self._connection
         if connection.error is not None:
             return BrokenCap(connection.error)
+        if len(self.entries) >= connection.limits.imports:
+            return BrokenCap(OverloadedError(f"the peer has not lifted {len(self.entries)} embargoes"))
         number = self._ids.allocate()
         promise = PromiseCap(connection.agenda)
         self.entries[number] = (promise, target)
@@ -84,6 +87,9 @@ class Embargoes:
             cap = entry.answer.pipe(path)
         if descriptor is None:
             raise ProtocolError("the disembargo target does not resolve back to its sender")
+        if self._delayed_replies >= connection.limits.exports:
+            raise ProtocolError(f"too many disembargoes in progress: {self._delayed_replies}")
+        self._delayed_replies += 1
         self._reflect_disembargo((cap, descriptor, number))
 
     def _reflect_disembargo(self, what: tuple[Cap, Descriptor, int]) -> None:
@@ -110,6 +116,7 @@ class Embargoes:
             self._send_disembargo_reply(address, number)
 
     def _send_disembargo_reply(self, address: Target, number: int) -> None:
+        self._delayed_replies -= 1
         if self._connection.error is None:
             self._connection.wire.disembargo(address, number, reply=True)
 

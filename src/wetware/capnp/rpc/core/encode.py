@@ -21,7 +21,7 @@ from wetware.capnp.hooks import FLUSH_IMMEDIATELY, NO_PIPELINING
 from wetware.capnp.rpc.core import layout
 from wetware.capnp.rpc.core.payload import RpcMessage
 from wetware.capnp.rpc.core.wire import SENDER_HOSTED, THIRD_PARTY_HOSTED, TRANSFERABLE
-from wetware.capnp.rpc.exceptions import MAX_REASON_LENGTH
+from wetware.capnp.rpc.exceptions import MAX_REASON_LENGTH, ProtocolError
 from wetware.capnp.wire.message import SMALL_MESSAGE_BYTES, MessageBuilder, MessageReader
 from wetware.errors import LimitError, LocalError
 
@@ -35,6 +35,8 @@ __all__ = ["MIN_SEPARATE_CHUNK_BYTES", "Encoder"]
 
 Chunk = bytes | bytearray | memoryview
 
+_MAX_COPIED_ECHO_BYTES: Final = 64 << 10
+"""Segments are joined pointer by pointer, which would take seconds for the largest message."""
 _MAX_ECHOED_CAPABILITIES: Final = 4096
 """The maximum number of capabilities in an unknown multi-segment message that is echoed."""
 
@@ -453,6 +455,8 @@ class Encoder:
         if len(segments) == 1:
             segment: Chunk = segments[0]
         else:
+            if (size := sum(map(len, segments))) > _MAX_COPIED_ECHO_BYTES:
+                raise ProtocolError(f"an unknown message of {size} bytes is too large to echo")
             # the echo carries no capabilities
             message.caps = [None] * _MAX_ECHOED_CAPABILITIES
             segment = memoryview(_copy_to_single_segment(message).segment)[8:]

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from wetware.base.native import mypyc_attr
 from wetware.capnp.wire.anypointer import AnyPointerReader
-from wetware.capnp.wire.copying import copy_pointer
+from wetware.capnp.wire.copying import copy_untrusted
 from wetware.capnp.wire.message import MessageBuilder, MessageReader, capability_index
 from wetware.capnp.wire.reader import struct_at
 
@@ -58,5 +58,5 @@ class RpcMessage(MessageReader):
     def copied(self) -> MessageBuilder:
         """Copy the content into a separate message, with its own capability table."""
         copy = MessageBuilder()
-        copy_pointer(copy, copy.segment, copy.base, self, self.segment, self.pointer, self.nesting)
+        copy_untrusted(copy, copy.segment, copy.base, self, self.segment, self.pointer, self.nesting)
         return copy

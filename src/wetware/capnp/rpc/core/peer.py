@@ -42,6 +42,11 @@ def _do_nothing() -> None:
     pass
 
 
+def _queued_size(message: RpcMessage) -> int:
+    """Return a message's size with its segment table, without which empty messages could queue forever."""
+    return message.size + 8 * len(message.segments)
+
+
 class Peer:
     """An RPC connection together with its message encoder and decoder.
 
@@ -58,6 +63,7 @@ class Peer:
         encoder: holds the bytes to send.
         messages_in: the number of messages handled so far.
         held: the size in bytes of the received messages that are still queued.
+        turn_clock: if set, returns the time in turns. A batch stops after one turn, and its rest is queued.
     """
 
     __slots__ = (
@@ -70,6 +76,7 @@ class Peer:
         "held",
         "messages_in",
         "on_message",
+        "turn_clock",
     )
 
     def __init__(
@@ -98,6 +105,7 @@ class Peer:
         self._waiting: deque[RpcMessage] = deque()
         self.messages_in = 0
         self.held = 0
+        self.turn_clock: Callable[[], float] | None = None
         self.on_message: Callable[[RpcMessage], None] | None = None
 
     def receive_buffer(self) -> memoryview | None:
@@ -117,10 +125,10 @@ class Peer:
         """Handle messages, or queue them if earlier messages are waiting. Return whether any are queued."""
         if not self._waiting and len(messages) <= limit:
             self._handle(messages)
-            return False
+            return bool(self._waiting)
         for message in messages:
             self._waiting.append(message)
-            self.held += message.size
+            self.held += _queued_size(message)
         return self.process_queued(limit)
 
     def feed(self, data: bytes, limit: int = 1 << 30) -> bool:
@@ -132,6 +140,7 @@ class Peer:
         except (DecodeError, MessageLimitError) as error:
             self.process_queued(1 << 30)  # handle the complete messages that came before the error
             self._abort_malformed(error)
+            self._drop_input()
             return self.process_queued(limit)
         return self._handle_or_queue(messages, limit)
 
@@ -146,7 +155,7 @@ class Peer:
         """Handle at most `limit` queued messages; return whether some are left."""
         waiting = self._waiting
         messages = [waiting.popleft() for _ in range(min(limit, len(waiting)))]
-        self.held -= sum([message.size for message in messages])
+        self.held -= sum([_queued_size(message) for message in messages])
         self._handle(messages)
         return bool(waiting)
 
@@ -162,6 +171,8 @@ class Peer:
         self.messages_in += len(messages)
         watch = self.on_message
         rest = iter(messages)
+        clock = self.turn_clock if len(messages) > 1 else None
+        turn_ends = 0.0 if clock is None else clock() + 1
         try:
             for message in rest:
                 if watch is not None:
@@ -176,19 +187,35 @@ class Peer:
                     if due:
                         agenda.run()
                 if connection.error is not None:
-                    self._waiting.clear()
-                    self.held = 0
+                    self._drop_input()
+                    break
+                if clock is not None and clock() >= turn_ends:
+                    self._requeue(list(rest))
                     break
         except BaseException:
             # an internal bug must not lose the messages that follow
-            left = list(rest)
-            self._waiting.extendleft(reversed(left))
-            self.held += sum([message.size for message in left])
+            self._requeue(list(rest))
             raise
         finally:
             agenda.busy = was_busy
         if due and agenda.run():
             agenda.wake()
+
+    def _requeue(self, messages: list[RpcMessage]) -> None:
+        self._waiting.extendleft(reversed(messages))
+        self.held += sum([_queued_size(message) for message in messages])
+        self.messages_in -= len(messages)
+
+    def _drop_input(self) -> None:
+        """Free the unhandled input of an ended connection, whose owner may keep this object for long."""
+        self._waiting.clear()
+        self.held = 0
+        self._framer.discard()
+
+    @property
+    def queued_messages(self) -> int:
+        """The number of received messages that are still queued."""
+        return len(self._waiting)
 
     @property
     def partial_message_bytes(self) -> int:
@@ -220,4 +247,5 @@ class Peer:
     def end(self, why: str = "the peer has closed the connection") -> None:
         """End the connection, because the byte stream has ended."""
         self.connection.disconnect(DisconnectedError(why))
+        self._drop_input()
         self.agenda.run()
