@@ -17,6 +17,7 @@ from wetware.schema.http_capnp import Requester
 from wetware.schema.tcp_capnp import ByteSource_Server
 from wetware.services.http import connections, exchange, sender
 from wetware.services.http.capability import Http
+from wetware.services.outbound import scope
 from wetware.services.outbound.core.destinations import NotPermittedError
 from wetware.services.outbound.dialer import Dialer
 
@@ -221,16 +222,59 @@ async def test_request_fails_if_the_server_does_not_respond_within_the_timeout(w
 
 async def test_request_limit_is_shared_by_all_capabilities_derived_from_a_grant(web):
     web.answers["/moved"] = 302, {"Location": "/"}, b""
-    made = Http(f"site.test={web.at}", requests=3)
+    made = Http(f"site.test={web.at}", requests=4)  # the redirect counts too
     lesser = (await client(made).narrowed(hosts=["site.test"], methods=[])).requester
     for holder, path in ((client(made), "moved"), (lesser, ""), (client(made.lent()), "")):
         assert (await holder.get(url=f"http://site.test/{path}")).response.status == 200
-    with pytest.raises(LimitError, match="all 3 requests that were granted are used up"):
+    with pytest.raises(LimitError, match="all 4 requests that were granted are used up"):
         await lesser.get(url="http://site.test/")
     told = (await client(made).request(request={"url": "http://site.test/", "reports": True})).response
-    assert (told.status, told.error) == (403, "all 3 requests that were granted are used up")
+    assert (told.status, told.error) == (403, "all 4 requests that were granted are used up")
     assert len(web.asked) == 4
     made.released()
+
+
+async def test_redirects_count_towards_the_request_limit(web):
+    web.answers["/round"] = 302, {"Location": "/round"}, b""
+    made = Http(f"site.test={web.at}", requests=2)
+    with pytest.raises(LimitError, match="all 2 requests"):
+        await client(made).get(url="http://site.test/round")
+    assert len(web.asked) == 2
+    made.released()
+
+
+async def test_buffered_responses_are_limited_per_holder_and_released(web, monkeypatch):
+    monkeypatch.setattr(scope, "MAX_HELD_BYTES", 1 << 20)
+    web.answers["/large"] = 200, {}, bytes(2 << 20)
+    made = Http(f"site.test={web.at}")
+    with pytest.raises(LimitError, match="unread responses"):
+        await client(made).get(url="http://site.test/large")
+    await until(lambda: not any(made._permission.scope.quota.used.values()))
+    streamed = (await client(made).request(request={"url": "http://site.test/large"})).response
+    assert len(await read(streamed)) == 2 << 20
+    made.released()
+
+
+async def test_narrowing_is_limited_in_depth_length_and_total_size(monkeypatch):
+    monkeypatch.setattr(scope, "MAX_HELD_BYTES", 64 << 10)
+    made = Http("*.test", dialer=NOBODY)
+    derived = client(made)
+    for _ in range(scope.MAX_NARROWING_DEPTH):
+        derived = (await derived.narrowed()).requester
+    with pytest.raises(LimitError, match="already narrowed"):
+        await derived.narrowed()
+    with pytest.raises(LimitError, match="too long"):
+        await client(made).narrowed(hosts=["a.test"] * (scope.MAX_NARROWED_HOSTS + 1))
+    with pytest.raises(LimitError, match="narrowed capabilities"):
+        await client(made).narrowed(hosts=["a.test"] * 40)
+    assert (await client(made.lent()).narrowed(hosts=["a.test"] * 40)).requester
+
+
+async def test_request_that_is_revoked_before_it_starts_fails():
+    made = Http("site.test", dialer=NOBODY)
+    asyncio.get_running_loop().call_soon(made.revoke)
+    with pytest.raises(BrokenError, match="cancelled"):
+        await made.get(url="http://site.test/", context=None)
 
 
 async def test_number_of_concurrent_requests_is_limited(web, monkeypatch):
@@ -287,8 +331,8 @@ async def test_aborted_response_buffers_are_freed_without_gc(web, http):
     class Buffer(made):
         __slots__ = ("__weakref__",)
 
-        def __init__(self):
-            super().__init__()
+        def __init__(self, quota):
+            super().__init__(quota)
             buffers.add(self)
 
     exchange.ByteBuffer = Buffer

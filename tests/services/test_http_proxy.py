@@ -24,6 +24,7 @@ class Socket:
     def __init__(self, content):
         self._content = content
         self.got = b""
+        self.body_bytes = 0
 
     async def read(self, _limit):
         content, self._content = self._content, b""

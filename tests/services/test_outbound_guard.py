@@ -125,7 +125,7 @@ def test_only_granted_destinations_are_allowed():
 def test_wildcard_allows_only_public_hosts():
     allowed = allow("*")
     assert allowed.find("example.org", 80).addresses == ()
-    assert allowed.find(PUBLIC, 80).addresses == (ip_address(PUBLIC),)
+    assert allowed.find(PUBLIC, 80).addresses == ()  # not listed, so the dialer checks it
     for host in ("localhost", "127.0.0.1", "[::1]", "169.254.169.254", "[::ffff:10.0.0.1]"):
         with pytest.raises(NotPermittedError):
             allowed.find(host, 80)
@@ -230,6 +230,34 @@ async def test_special_addresses_from_dns_are_skipped(address):
         await outside.dialer.open(route)
     await outside.dialer.open(route)
     assert outside.connected == [(PUBLIC, 80)]
+
+
+@pytest.mark.parametrize(
+    "own",
+    [
+        "203.1.1.1",
+        "::ffff:203.1.1.1",
+        "64:ff9b::203.1.1.1",
+        "::203.1.1.1",
+        "2002:cb01:101::",
+        "2001::34fe:fefe",
+    ],
+)
+async def test_wildcard_does_not_reach_this_machine_by_any_form_of_its_address(own):
+    outside = Outside([own])
+    for host in (own, "own.test"):
+        with pytest.raises(NotPermittedError):
+            await outside.dialer.open(allow("*").find(host, 80))
+    for host in (PUBLIC, "203.1.1.1"):
+        await outside.dialer.open(allow("*", "203.1.1.1").find(host, 80))
+    assert (outside.asked, outside.connected) == (["own.test"], [(PUBLIC, 80), ("203.1.1.1", 80)])
+
+
+@pytest.mark.parametrize("name", ["é" * 64, "é" * 2000, ".".join(["é" * 60] * 5)], ids=len)
+def test_long_host_name_is_refused_before_it_is_encoded(name, monkeypatch):
+    monkeypatch.setattr("encodings.punycode.punycode_encode", lambda _: pytest.fail("it was encoded"))
+    with pytest.raises(LocalError, match="invalid host name"):
+        normalize_host(name)
 
 
 async def test_host_that_is_granted_with_a_fixed_address_is_not_looked_up_in_dns():

@@ -12,7 +12,8 @@ from wetware.errors import LimitError, WetwareError
 from wetware.schema.tcp_capnp import Dialer as DialerClient
 from wetware.services.outbound.core.destinations import NotPermittedError
 from wetware.services.outbound.dialer import Dialer
-from wetware.services.tcp.capability import Tcp
+from wetware.services.tcp.capability import MAX_CHUNK_BYTES, Tcp
+from wetware.services.tcp.guest_network import GuestNetwork
 
 _GRANTED = []
 
@@ -66,6 +67,42 @@ async def test_data_flows_both_ways(peer):
         await connection.pull(limit=0)
     del connection
     assert await reader.read() == b""  # closed once the capability is released
+
+
+async def test_connections_count_towards_the_limit_while_they_are_dialled(peer):
+    dialer = client(Tcp(peer.at, connections=2))
+    found = await asyncio.gather(*[dialer.connect() for _ in range(6)], return_exceptions=True)
+    assert [isinstance(each, LimitError) for each in found] == [False] * 2 + [True] * 4
+
+
+async def test_guest_sockets_count_towards_the_limit_before_the_loop_sees_them(monkeypatch):
+    monkeypatch.setattr("wetware.services.tcp.guest_network.MAX_SOCKETS", 2)
+    network = GuestNetwork(None, None, ())
+    sockets = [network.connect("site.test", 80) for _ in range(3)]
+    assert [each.problem for each in sockets] == ["", "", "new-socket-limit"]
+    sockets[0].close()
+    while network.open:  # noqa: ASYNC110 - a few iterations of the loop
+        await asyncio.sleep(0)
+
+
+async def test_unsent_bytes_stay_bounded_if_writes_are_cancelled_or_the_connection_is_closed(
+    peer, monkeypatch
+):
+    monkeypatch.setattr("wetware.services.tcp.capability.LINGER_SECONDS", 0.01)
+    grant = Tcp(peer.at, connections=1)
+    connection = (await grant.connect(host="", port=0, context=None))["connection"]
+    transport = connection._writer.transport
+    for _ in range(32):
+        writing = asyncio.ensure_future(connection.write(content=bytes(MAX_CHUNK_BYTES), context=None))
+        await asyncio.sleep(0)
+        writing.cancel()
+    assert 0 < transport.get_write_buffer_size() <= 2 * MAX_CHUNK_BYTES
+    connection.close()
+    with pytest.raises(LimitError):
+        await grant.connect(host="", port=0, context=None)
+    await connection._closing
+    assert transport.get_write_buffer_size() == 0
+    assert (await client(grant).connect()).connection
 
 
 async def test_half_close_still_allows_reading(peer):

@@ -17,19 +17,27 @@ The named tests are in `tests/services/test_http.py`.
 from __future__ import annotations
 
 import math
+from itertools import islice
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.allowance import UsageLimiter
 from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.schema.http_capnp import Requester_Server
-from wetware.services.http.core.requests import METHODS, Request, Secrets, checked_methods
+from wetware.services.http.core.requests import (
+    MAX_HEADERS,
+    METHODS,
+    Request,
+    Secrets,
+    check_header_sizes,
+    checked_methods,
+)
 from wetware.services.http.core.urls import DEFAULT_PORTS, parse_url
 from wetware.services.http.core.values import as_bytes, as_text, header_fields
 from wetware.services.http.permission import Permission, http_status_for_error
 from wetware.services.outbound.byte_source import SourceServer
 from wetware.services.outbound.core.destinations import AllowList, Destination
 from wetware.services.outbound.dialer import Dialer
-from wetware.services.outbound.scope import NetworkScope, Revoker
+from wetware.services.outbound.scope import HELD_BYTES_QUOTA, NetworkScope, Revoker
 
 if TYPE_CHECKING:
     import ssl
@@ -48,6 +56,7 @@ MAX_INLINE_BODY_BYTES: Final = 1 << 20
 """The maximum number of already received body bytes that are returned together with the headers."""
 DEFAULT_MAX_REDIRECTS: Final = 10
 MAX_REDIRECTS: Final = 20
+MAX_LISTED_METHODS: Final = 64
 
 
 class RequesterServer(Requester_Server):
@@ -78,10 +87,13 @@ class RequesterServer(Requester_Server):
 
     async def _fetch_whole_response(self, request: Request) -> Any:
         exchange = self._sender().start_request(self._permission, request, DEFAULT_MAX_REDIRECTS)
+        quota = self._permission.scope.quota
+        pieces: list[bytes] = []
+        size = 0
         try:
             head = await exchange.wait_for_headers()
-            pieces, size = [], 0
             while piece := await exchange.body.get(MAX_INLINE_BODY_BYTES):
+                quota.acquire(HELD_BYTES_QUOTA, len(piece))
                 pieces.append(piece)
                 size += len(piece)
                 if size > MAX_WHOLE_BODY_BYTES:
@@ -92,9 +104,11 @@ class RequesterServer(Requester_Server):
                         limit="response-bytes",
                         allowed=MAX_WHOLE_BODY_BYTES,
                     )
+            return {"response": {**_response_fields(head), "body": b"".join(pieces)}}
         finally:
             exchange.cancel()
-        return {"response": {**_response_fields(head), "body": b"".join(pieces)}}
+            pieces.clear()  # an error's traceback would keep them
+            quota.add(HELD_BYTES_QUOTA, -size)
 
     async def request(self, *, request: Requester_Request, context: Any) -> Any:
         try:
@@ -133,6 +147,8 @@ class RequesterServer(Requester_Server):
 
     async def narrowed(self, *, hosts: Sequence[str], methods: Sequence[str], context: Any) -> Any:
         current = self._permission
+        if len(methods) > MAX_LISTED_METHODS:
+            raise LocalError(f"the list of {len(methods)} methods is too long: name each method once")
         scope = current.scope.narrowed(hosts, DEFAULT_PORTS.values())
         permits = current.methods & checked_methods(methods) if methods else current.methods
         narrowed = RequesterServer(self._sender, Permission(scope, permits, current.secrets))
@@ -152,7 +168,7 @@ class Http(RequesterServer):
         seconds: the timeout for a request, up to the last byte of its response.
         connections: the maximum number of concurrent connections; further requests wait.
         requests: the maximum total number of requests by all holders of this grant or a narrowed one;
-            unlimited by default. Following a redirect does not count as a new request.
+            unlimited by default. Each redirect that is followed counts as a request.
         secrets: headers to add to requests, hidden from programs, as a mapping from host (as above) to header
             names and values. They are only sent over HTTPS, or to an address given in `hosts`.
         dialer: opens the connections.
@@ -218,7 +234,7 @@ class _RevocableRequester(RequesterServer):
 
     def __init__(self, lender: Http) -> None:
         current = lender._permission  # noqa: SLF001 - of this file
-        permission = Permission(current.scope.narrowed(()), current.methods, current.secrets)
+        permission = Permission(current.scope.lent(), current.methods, current.secrets)
         super().__init__(lender._sender, permission)  # noqa: SLF001
         self._parent_grant = lender
 
@@ -235,9 +251,12 @@ class _RevocableRequester(RequesterServer):
 
 
 def _header_pairs(headers: Sequence[Requester_Header]) -> Headers:
-    return tuple(
-        (header.key, as_text(bytes(header.raw)) if header.raw else header.value) for header in headers
+    pairs = tuple(
+        (header.key, as_text(bytes(header.raw)) if header.raw else header.value)
+        for header in islice(headers, MAX_HEADERS + 1)  # a message can list millions
     )
+    check_header_sizes(pairs)
+    return pairs
 
 
 def _response_fields(head: ResponseHeaders) -> dict[str, Any]:

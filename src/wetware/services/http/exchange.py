@@ -2,7 +2,7 @@
 
 Invariants:
 
-1. `permit` checks every request before it is sent, including each redirect
+1. Every request is checked and counted before it is sent, including each redirect
    (test_redirect_is_followed_only_to_a_granted_destination_and_at_most_ten_times).
 2. The response size limit applies to the decompressed body (test_decompression_bomb_hits_the_limit).
 3. The server is read no faster than the program consumes the response: `ByteBuffer` applies backpressure.
@@ -34,10 +34,12 @@ from wetware.services.outbound.byte_source import ByteBuffer
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from wetware.base.allowance import UsageLimiter
     from wetware.schema.tcp_capnp import ByteSource
     from wetware.services.http.connection import Connection
     from wetware.services.http.connections import Pool
     from wetware.services.http.core.requests import Headers, Request
+    from wetware.services.http.permission import Permission
 
 __all__ = ["Exchange", "RequestLimits", "ResponseHeaders"]
 
@@ -75,7 +77,8 @@ class Exchange:
     Args:
         pool: the pool of connections.
         request: the request.
-        permit: checks a request, and returns the secret headers that go with it.
+        permission: the requests that the holder may send.
+        allowance: counts the redirects that are followed. The caller has counted the first request.
         redirects: the maximum number of redirects to follow; with 0, a redirect is returned as the response.
         bounds: the limits of the request.
         source: the source of the request's body, if it is streamed.
@@ -85,13 +88,14 @@ class Exchange:
         body: the response body, filled as it arrives.
     """
 
-    __slots__ = ("_bounds", "_head", "_permit", "_pool", "_source", "_task", "body")
+    __slots__ = ("_allowance", "_bounds", "_head", "_permit", "_pool", "_source", "_task", "body")
 
     def __init__(
         self,
         pool: Pool,
         request: Request,
-        permit: Callable[[Request], Headers],
+        permission: Permission,
+        allowance: UsageLimiter,
         redirects: int,
         bounds: RequestLimits,
         source: ByteSource | None,
@@ -99,11 +103,12 @@ class Exchange:
     ) -> None:
         loop = asyncio.get_running_loop()
         self._pool = pool
-        self._permit = permit
+        self._permit = permission.check
+        self._allowance = allowance
         self._bounds = bounds
         self._source = source
         self._head: asyncio.Future[ResponseHeaders] = loop.create_future()
-        self.body = ByteBuffer()
+        self.body = ByteBuffer(permission.scope.quota)
         self._task: asyncio.Task[None] | None = loop.create_task(self._run(request, redirects))
         self._task.add_done_callback(lambda _: self._on_task_done(ended))
 
@@ -122,6 +127,9 @@ class Exchange:
 
     def _on_task_done(self, ended: Callable[[Exchange], object]) -> None:
         self._task = None
+        if not self._head.done():  # cancelled before it started, so `_run` has not reported anything
+            self._head.set_exception(BrokenError("the request was cancelled"))
+            self._head.exception()
         ended(self)
 
     async def _run(self, request: Request, redirects: int) -> None:
@@ -130,6 +138,8 @@ class Exchange:
             async with asyncio.timeout(self._bounds.seconds):
                 while (following := await self._send(request, redirects)) is not None:
                     request, redirects = following, redirects - 1
+                    self._permit(request)  # first, so that a refused redirect is not counted
+                    self._allowance.consume()
         except TimeoutError:
             seconds = self._bounds.seconds
             error = LimitError(

@@ -69,6 +69,10 @@ class _GuestConnection:
         self._stream = stream
         self.state = h11.Connection(h11.SERVER, MAX_HEAD_BYTES)
 
+    def hold(self, size: int) -> None:
+        """Charge the guest for `size` more bytes, until the end of the current request."""
+        self._stream.body_bytes += size
+
     async def next_event(self) -> Any:
         """Return the next h11 event, reading from the socket as needed."""
         while (event := self.state.next_event()) is h11.NEED_DATA:
@@ -130,6 +134,7 @@ async def serve(
                 continue
             on_request()
             await _proxy_request(guest, requester, request, base(scheme))
+            stream.body_bytes = 0
             if guest.state.our_state is not h11.DONE or guest.state.their_state is not h11.DONE:
                 return
             guest.state.start_next_cycle()
@@ -159,6 +164,7 @@ async def _proxy_request(
     source = None
     while piece := await guest.body():
         body += piece
+        guest.hold(2 * len(piece))  # here, and in the request that is made of it
         if len(body) > MAX_INLINE_BODY_BYTES:
             source = _StreamedRequestBody(guest, bytes(body))
             break
@@ -173,7 +179,9 @@ async def _proxy_request(
         **({"body": bytes(body)} if source is None else {"source": source}),
     }
     try:
-        response = (await requester.request(request=asked)).response  # type: ignore[arg-type]  # as the schema has it
+        pending = requester.request(request=asked)  # type: ignore[arg-type]  # as the schema has it
+        del asked, body  # two more copies of the body, while the request waits for a connection
+        response = (await pending).response
     except WetwareError as error:  # the capability is gone, or its node is too old for `reports`
         status = 502 if isinstance(error, DisconnectedError) else 403
         if isinstance(error, OverloadedError):
@@ -183,6 +191,7 @@ async def _proxy_request(
     if response.error:
         await _send_error_and_close(guest, response.status, response.error)
         return
+    guest.hold(2 * len(response.body))
     await _forward_response(guest, response, request)
 
 

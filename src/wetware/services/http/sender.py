@@ -98,7 +98,9 @@ class Sender:
                 self.close_when_idle()
 
         self._close_when_idle = False
-        exchange = Exchange(self._pool, request, permission.check, redirects, bounds, source, ended)
+        exchange = Exchange(
+            self._pool, request, permission, self._allowance, redirects, bounds, source, ended
+        )
         self._exchanges.add(exchange)
         permission.scope.track_connection(exchange.cancel)
         return exchange

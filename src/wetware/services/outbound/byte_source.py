@@ -15,9 +15,12 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import LocalError
 from wetware.schema.tcp_capnp import ByteSource_Server
+from wetware.services.outbound.scope import HELD_BYTES_QUOTA
 
 if TYPE_CHECKING:
     from collections.abc import Callable
+
+    from wetware.base.quota import Quota
 
 __all__ = ["BUFFER_BYTES", "ByteBuffer", "SourceServer"]
 
@@ -29,19 +32,27 @@ MAX_PULL_BYTES: Final = 1 << 20
 class ByteBuffer:
     """A bounded byte buffer. Not thread-safe.
 
+    Args:
+        quota: counts the buffered bytes, which may stay long after the writer has ended.
+
     Attributes:
         ended: whether the writer has ended, so that only the buffered bytes are left.
     """
 
-    __slots__ = ("_bytes", "_error", "_read_lock", "_readable", "_writable", "ended")
+    __slots__ = ("_bytes", "_error", "_quota", "_read_lock", "_readable", "_writable", "ended")
 
-    def __init__(self) -> None:
+    def __init__(self, quota: Quota) -> None:
+        self._quota = quota
         self._bytes = bytearray()
         self._error: Exception | None = None
         self._readable = asyncio.Event()
         self._writable = asyncio.Event()
         self._read_lock = asyncio.Lock()
         self.ended = False
+
+    def __del__(self) -> None:
+        if self._bytes:
+            self._quota.add(HELD_BYTES_QUOTA, -len(self._bytes))
 
     @property
     def is_complete(self) -> bool:
@@ -52,7 +63,8 @@ class ByteBuffer:
         return len(self._bytes)
 
     async def put(self, content: bytes) -> None:
-        """Add bytes, and wait while the buffer is full."""
+        """Add bytes, and wait while the buffer is full. Raises `LimitError` if the quota is used up."""
+        self._quota.acquire(HELD_BYTES_QUOTA, len(content))
         self._bytes += content
         self._readable.set()
         while len(self._bytes) >= BUFFER_BYTES:
@@ -69,6 +81,7 @@ class ByteBuffer:
         """Take at most `limit` of the buffered bytes, without waiting."""
         content = bytes(memoryview(self._bytes)[:limit])
         del self._bytes[:limit]
+        self._quota.add(HELD_BYTES_QUOTA, -len(content))
         self._writable.set()
         return content
 

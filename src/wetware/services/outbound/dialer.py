@@ -4,7 +4,7 @@ Invariants:
 
 1. A name is resolved once per connection, and only the checked addresses are used. This prevents DNS
    rebinding (test_dns_rebinding_is_refused).
-2. If the grant gives the address, there is no DNS lookup.
+2. If the grant gives the address, there is no DNS lookup. Any other address must pass `permitted_addresses`.
 3. The resolve and connect functions are injectable, so tests do not touch the network.
 
 The named test is in `tests/services/test_outbound_guard.py`.
@@ -13,14 +13,18 @@ The named test is in `tests/services/test_outbound_guard.py`.
 from __future__ import annotations
 
 import asyncio
+import errno
 import socket
+import weakref
 from collections.abc import Awaitable, Callable
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from itertools import chain, zip_longest
 from typing import TYPE_CHECKING, Final
 
 from wetware.cluster.net.happy_eyeballs import race
 from wetware.errors import BrokenError, RemoteError
+from wetware.services.outbound.core.addresses import parse_ip_literal
 from wetware.services.outbound.core.destinations import permitted_addresses
 
 if TYPE_CHECKING:
@@ -37,12 +41,18 @@ Connect = Callable[[str, int], Awaitable[socket.socket]]
 
 CONNECT_TIMEOUT_SECONDS: Final = 15.0
 MAX_ADDRESSES: Final = 8
+MAX_LOOKUP_THREADS: Final = 32
+
+_lookup_pools: Final = weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, ThreadPoolExecutor]()
+"""A lookup cannot be cancelled. In the loop's default pool, slow ones would stall the node's disk access."""
 
 
 async def _resolve(host: str, port: int) -> list[str]:
     loop = asyncio.get_running_loop()
+    if (pool := _lookup_pools.get(loop)) is None:
+        pool = _lookup_pools[loop] = ThreadPoolExecutor(MAX_LOOKUP_THREADS, "dns-lookup")
     try:
-        found = await loop.getaddrinfo(host, port, type=socket.SOCK_STREAM)
+        found = await loop.run_in_executor(pool, socket.getaddrinfo, host, port, 0, socket.SOCK_STREAM)
     except OSError as error:
         raise RemoteError(f"the host {host} was not found: {error.strerror or error}") from None
     return [str(address[0]) for *_, address in found]
@@ -67,10 +77,16 @@ def _is_local_address(address: Address) -> bool:
     the destination itself.
     """
     family = socket.AF_INET if address.version == 4 else socket.AF_INET6
-    with socket.socket(family, socket.SOCK_DGRAM) as probe:
+    try:
+        probe = socket.socket(family, socket.SOCK_DGRAM)
+    except OSError as error:
+        if error.errno == errno.EAFNOSUPPORT:
+            return False
+        raise BrokenError(f"the address {address} cannot be checked: {error.strerror}") from None
+    with probe:
         try:
             probe.connect((str(address), 9))
-            return bool(probe.getsockname()[0] == str(address))
+            return parse_ip_literal(probe.getsockname()[0]) == address
         except OSError:
             return False
 
@@ -127,9 +143,9 @@ class Dialer:
             async with asyncio.timeout(seconds):
                 addresses = list(route.addresses)
                 if not addresses:
-                    addresses = permitted_addresses(
-                        route, await self._resolve(route.host, route.port), self._is_own
-                    )
+                    is_name = parse_ip_literal(route.host) is None
+                    unlisted = await self._resolve(route.host, route.port) if is_name else [route.host]
+                    addresses = permitted_addresses(route, unlisted, self._is_own)
                 found = await race(
                     [
                         partial(attempt, address)

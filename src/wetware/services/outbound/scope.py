@@ -6,25 +6,35 @@ Invariants:
    always come from the root scope (test_narrowed_capability_refuses_other_hosts_and_methods).
 2. Revoking a scope closes the connections of this scope and of all scopes narrowed from it, and no others
    (test_revocation_cancels_and_refuses_requests).
+3. The scopes that one holder derives, and the responses that are buffered for them, share `MAX_HELD_BYTES`.
 
 The named tests are in `tests/services/test_http.py`.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Self
+import weakref
+from typing import TYPE_CHECKING, Any, Final, Self
 
+from wetware.base.quota import Quota
 from wetware.capnp.rpc.exceptions import FailedError
-from wetware.errors import LocalError
+from wetware.errors import LimitError, LocalError
 from wetware.schema.tcp_capnp import Revoker_Server
 from wetware.services.outbound.core.destinations import AllowList, Destination
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Iterable, Sequence
 
     from wetware.services.outbound.core.destinations import Route
 
-__all__ = ["NetworkScope", "Revoker"]
+__all__ = ["HELD_BYTES_QUOTA", "NetworkScope", "Revoker"]
+
+HELD_BYTES_QUOTA: Final = "bytes of unread responses and narrowed capabilities"
+MAX_HELD_BYTES: Final = 128 << 20
+MAX_NARROWING_DEPTH: Final = 32
+MAX_NARROWED_HOSTS: Final = 4096
+MAX_HOST_LIST_BYTES: Final = 64 << 10
+_BYTES_PER_ENTRY: Final = 1024
 
 
 class NetworkScope:
@@ -33,17 +43,26 @@ class NetworkScope:
     Args:
         allowed: the permitted hosts and ports; None to permit everything that the parent scope permits.
         parent: the parent scope, which this scope restricts further.
+
+    Attributes:
+        quota: counts the memory that the node keeps for this scope's holder.
     """
 
-    __slots__ = ("_allowed", "_close_callbacks", "_parent", "_revoked")
+    __slots__ = ("__weakref__", "_allowed", "_close_callbacks", "_depth", "_parent", "_revoked", "quota")
 
     def __init__(self, allowed: AllowList | None, parent: NetworkScope | None = None) -> None:
         self._allowed = allowed
         self._parent = parent
         self._close_callbacks: set[Callable[[], object]] = set()
         self._revoked = ""
+        self._depth = 0
+        self.quota = Quota({HELD_BYTES_QUOTA: MAX_HELD_BYTES})
 
-    def narrowed(self, hosts: Iterable[str], ports: Iterable[int] = ()) -> Self:
+    def lent(self) -> Self:
+        """Return a child scope for another holder, which permits the same and has its own quota."""
+        return type(self)(None, self)
+
+    def narrowed(self, hosts: Sequence[str], ports: Iterable[int] = ()) -> Self:
         """Return a child scope that permits a subset of this one.
 
         Args:
@@ -52,11 +71,29 @@ class NetworkScope:
 
         Raises:
             LocalError: an entry is invalid.
+            LimitError: there are too many entries or scopes.
         """
+        if self._depth >= MAX_NARROWING_DEPTH:
+            raise LimitError(
+                f"this capability was already narrowed {self._depth} times: narrow the original one instead",
+                limit="narrowing",
+                allowed=MAX_NARROWING_DEPTH,
+            )
+        if len(hosts) > MAX_NARROWED_HOSTS or sum(len(host.encode()) for host in hosts) > MAX_HOST_LIST_BYTES:
+            raise LimitError(
+                f"the list of {len(hosts)} hosts is too long (maximum {MAX_NARROWED_HOSTS} hosts and "
+                f"{MAX_HOST_LIST_BYTES} bytes): use patterns such as *.example.org",
+                limit="hosts",
+            )
         entries = tuple(Destination.parse(host, ports) for host in hosts)
         if any(entry.address is not None for entry in entries):
             raise LocalError("cannot override the address of a granted host: list hosts without =ADDRESS")
-        return type(self)(AllowList(entries) if entries else None, self)
+        size = (1 + len(entries)) * _BYTES_PER_ENTRY
+        self.quota.acquire(HELD_BYTES_QUOTA, size)
+        child = type(self)(AllowList(entries) if entries else None, self)
+        child.quota, child._depth = self.quota, self._depth + 1  # noqa: SLF001 - of this class
+        weakref.finalize(child, self.quota.add, HELD_BYTES_QUOTA, -size).atexit = False
+        return child
 
     def find_route(self, host: str, port: int) -> Route:
         """Return the route for a connection to a host and port.

@@ -10,6 +10,7 @@ Invariants:
 2. Both directions apply backpressure: bytes that are not pulled stay with the sender
    (test_slow_server_applies_backpressure).
 3. Each direction can be closed separately (test_half_close_still_allows_reading).
+4. A connection counts towards its grant's limit from before it is dialled until its socket is closed.
 
 The named tests are in `tests/services/test_tcp.py`.
 """
@@ -17,6 +18,7 @@ The named tests are in `tests/services/test_tcp.py`.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import BrokenError, ClosedError, LimitError, LocalError
@@ -33,12 +35,24 @@ __all__ = ["Tcp", "TcpConnection"]
 DEFAULT_MAX_CONNECTIONS: Final = 64
 MAX_CHUNK_BYTES: Final = 1 << 20
 """The maximum number of bytes that one call reads or writes."""
+LINGER_SECONDS: Final = 30.0
+"""How long to keep sending buffered data after a connection is closed."""
 
 
 class TcpConnection(Connection_Server):
     """Exposes a TCP connection as a capability."""
 
-    __slots__ = ("_closed", "_ended", "_open_connections", "_read_lock", "_reader", "_scope", "_writer")
+    __slots__ = (
+        "_closed",
+        "_closing",
+        "_ended",
+        "_open_connections",
+        "_read_lock",
+        "_reader",
+        "_scope",
+        "_write_lock",
+        "_writer",
+    )
 
     SERIAL_STREAMS = False  # reads must continue while a write is blocked, or both sides could deadlock
 
@@ -46,10 +60,11 @@ class TcpConnection(Connection_Server):
         self,
         streams: tuple[asyncio.StreamReader, asyncio.StreamWriter],
         scope: NetworkScope,
-        counted: set[TcpConnection],
+        counted: set[object],
     ) -> None:
         self._reader, self._writer = streams
         self._read_lock = asyncio.Lock()
+        self._write_lock = asyncio.Lock()
         self._scope = scope
         self._open_connections = counted
         self._closed = False
@@ -61,11 +76,24 @@ class TcpConnection(Connection_Server):
         """Close the connection immediately."""
         if not self._closed:
             self._closed = True
-            self._open_connections.discard(self)
             self._scope.untrack_connection(self.close)
+            if self._writer.transport.get_write_buffer_size():
+                self._closing = asyncio.ensure_future(self._linger())
+            else:
+                self._open_connections.discard(self)
             self._writer.close()
 
     released = close
+
+    async def _linger(self) -> None:
+        """Wait for unsent bytes to leave. A peer that never reads would keep the socket open forever."""
+        try:
+            with contextlib.suppress(OSError):  # including the timeout
+                await asyncio.wait_for(self._writer.wait_closed(), LINGER_SECONDS)
+        finally:
+            self._open_connections.discard(self)
+            if self._writer.transport.get_write_buffer_size():
+                self._writer.transport.abort()
 
     def _check_open(self) -> None:
         if self._closed:
@@ -97,7 +125,12 @@ class TcpConnection(Connection_Server):
                 allowed=MAX_CHUNK_BYTES,
             )
         try:
-            self._writer.write(bytes(content))
+            async with self._write_lock:
+                # A cancelled call leaves its bytes in the buffer, so waiting only afterwards bounds nothing.
+                if self._writer.transport.get_write_buffer_size() > MAX_CHUNK_BYTES:
+                    await self._writer.drain()
+                    self._check_open()
+                self._writer.write(bytes(content))
             await self._writer.drain()
         except OSError as error:
             raise _connection_lost_error(error) from None
@@ -106,8 +139,9 @@ class TcpConnection(Connection_Server):
         self._check_open()
         self._ended = True
         try:
-            await self._writer.drain()
-            self._writer.write_eof()
+            async with self._write_lock:
+                await self._writer.drain()
+                self._writer.write_eof()
         except OSError as error:
             raise _connection_lost_error(error) from None
 
@@ -124,7 +158,7 @@ class DialerServer(Dialer_Server):
         only: the host and port, if exactly one is permitted.
         max_connections: the maximum number of open connections, across all holders.
         dialer: opens the connections.
-        opened: the open connections of all holders.
+        opened: one item for each connection of any holder that is opening, open or closing.
     """
 
     __slots__ = ("_default_destination", "_dialer", "_max_connections", "_open", "_scope")
@@ -135,7 +169,7 @@ class DialerServer(Dialer_Server):
         only: tuple[str, int] | None,
         max_connections: int,
         dialer: Dialer,
-        opened: set[TcpConnection],
+        opened: set[object],
     ) -> None:
         self._scope = scope
         self._default_destination = only
@@ -150,7 +184,7 @@ class DialerServer(Dialer_Server):
     def lent(self) -> DialerServer:
         """Return a copy of this capability for another program, which can be revoked separately."""
         return DialerServer(
-            self._scope.narrowed(()),
+            self._scope.lent(),
             self._default_destination,
             self._max_connections,
             self._dialer,
@@ -172,8 +206,12 @@ class DialerServer(Dialer_Server):
                 used=self._max_connections,
                 allowed=self._max_connections,
             )
-        opened = await self._dialer.open(route)
-        streams = await asyncio.open_connection(sock=opened)
+        reservation = object()
+        self._open.add(reservation)
+        try:
+            streams = await asyncio.open_connection(sock=await self._dialer.open(route))
+        finally:
+            self._open.discard(reservation)
         try:
             self._scope.check_not_revoked()  # the scope may have been revoked meanwhile
         except BaseException:

@@ -20,9 +20,20 @@ class ChannelStream:
         channel: the channel, which has no other receiver.
         wake_guest: called when the guest's socket may have become readable or writable.
         count_bytes: called with the number of bytes transferred in either direction.
+
+    Attributes:
+        body_bytes: the memory that the stream's user holds for the current HTTP request and response.
     """
 
-    __slots__ = ("_channel", "_count_bytes", "_ended", "_read_buffer", "_readable", "_wake_guest")
+    __slots__ = (
+        "_channel",
+        "_count_bytes",
+        "_ended",
+        "_read_buffer",
+        "_readable",
+        "_wake_guest",
+        "body_bytes",
+    )
 
     def __init__(
         self, channel: Channel, wake_guest: Callable[[], None], count_bytes: Callable[[int], None]
@@ -32,8 +43,14 @@ class ChannelStream:
         self._wake_guest = wake_guest
         self._read_buffer = bytearray()
         self._ended = False
+        self.body_bytes = 0
         self._readable = asyncio.Event()
         channel.receive(self._on_data, self._on_end)
+
+    @property
+    def held_bytes(self) -> int:
+        """The bytes that wait in the host, in either direction."""
+        return self.body_bytes + len(self._read_buffer) + self._channel.unread_byte_count
 
     def _on_data(self, content: bytes) -> None:
         self._count_bytes(len(content))

@@ -32,7 +32,7 @@ from wetware.services.tcp.channel_stream import ChannelStream
 from wetware.wasm.streams.channel import Channel
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
     from wetware.capnp.client import Client
     from wetware.capnp.runtime import Server
@@ -46,6 +46,9 @@ PLACEHOLDER_NETWORK: Final = IPv4Network("198.18.0.0/15")
 """The address block reserved for benchmarking, which no Internet host uses."""
 MAX_HOST_NAMES: Final = 10_000
 MAX_SOCKETS: Final = 256
+_HOST_NAME_BYTES: Final = 400
+_SOCKET_BYTES: Final = 32 << 10
+"""The memory of a socket's tasks and objects, without its buffers."""
 CHUNK_BYTES: Final = 64 << 10
 ACCESS_DENIED_CODE: Final = "access-denied"
 LINGER_SECONDS: Final = 30.0
@@ -55,7 +58,17 @@ LINGER_SECONDS: Final = 30.0
 class _GuestSocket:
     """The host's side of a socket that a guest process has opened. Implements `wasi2.sockets.Connecting`."""
 
-    __slots__ = ("_lock", "_network", "_task", "_waker", "all_sent", "channel", "closed_by_guest", "problem")
+    __slots__ = (
+        "_linger",
+        "_lock",
+        "_network",
+        "_task",
+        "_waker",
+        "all_sent",
+        "channel",
+        "closed_by_guest",
+        "problem",
+    )
 
     def __init__(self, network: GuestNetwork) -> None:
         self._network = network
@@ -63,6 +76,7 @@ class _GuestSocket:
         self._waker: Waker | None = None
         self._task: asyncio.Task[None] | None = None
         self.channel: Channel | None = None
+        self._linger: asyncio.TimerHandle | None = None
         self.problem = ""
         self.closed_by_guest = False  # whether the process has closed the socket
         self.all_sent = False  # whether everything that the process wrote has been sent
@@ -80,8 +94,13 @@ class _GuestSocket:
 
     # --- on the loop
     def start_connecting(self, host: str, port: int) -> None:
-        if not self.closed_by_guest:
-            self._task = self._network.loop.create_task(self._run(host, port))
+        self._task = self._network.loop.create_task(self._run(host, port))
+        self._task.add_done_callback(self._on_done)  # a task that is cancelled early runs no `finally`
+
+    def _on_done(self, _task: object) -> None:
+        self._network.release_socket()
+        if self._linger is not None:
+            self._linger.cancel()
 
     def _on_closed_by_guest(self) -> None:
         self.closed_by_guest = True
@@ -92,7 +111,7 @@ class _GuestSocket:
         else:
             self.channel.reader.close()
             self.channel.writer.close()
-            self._network.loop.call_later(LINGER_SECONDS, self._task.cancel)
+            self._linger = self._network.loop.call_later(LINGER_SECONDS, self._task.cancel)
 
     def _finish_connecting(self, channel: Channel | None, problem: str) -> None:
         with self._lock:
@@ -104,29 +123,27 @@ class _GuestSocket:
 
     async def _run(self, host: str, port: int) -> None:
         network = self._network
-        network.open += 1
+        connection, problem = await network.dial(host, port)
+        if connection is None and (network.http is None or problem != ACCESS_DENIED_CODE):
+            self._finish_connecting(None, problem)
+            return
+        channel = Channel()
+        stream = ChannelStream(channel, network.wake, network.count_bytes)
+        network.streams.add(stream)
+        self._finish_connecting(channel, "")
         try:
-            connection, problem = await network.dial(host, port)
-            if connection is None and (network.http is None or problem != ACCESS_DENIED_CODE):
-                self._finish_connecting(None, problem)
-                return
-            channel = Channel()
-            stream = ChannelStream(channel, network.wake, network.count_bytes)
-            self._finish_connecting(channel, "")
-            try:
-                if connection is not None:
-                    with connection:  # closes the connection on exit, even if references to it remain
-                        await self._relay(stream, connection)
-                else:
-                    from wetware.services.http.proxy import serve
+            if connection is not None:
+                with connection:  # closes the connection on exit, even if references to it remain
+                    await self._relay(stream, connection)
+            else:
+                from wetware.services.http.proxy import serve
 
-                    assert network.http is not None, "checked above"
-                    self.all_sent = True  # a closed socket needs no response, so closing may cancel the task
-                    await serve(stream, network.http, host, port, network.count_request)
-            finally:
-                stream.close()
+                assert network.http is not None, "checked above"
+                self.all_sent = True  # a closed socket needs no response, so closing may cancel the task
+                await serve(stream, network.http, host, port, network.count_request)
         finally:
-            network.open -= 1
+            network.streams.discard(stream)
+            stream.close()
 
     async def _relay(self, stream: ChannelStream, connection: Connection) -> None:
         """Relay bytes in both directions until both reach EOF."""
@@ -161,7 +178,9 @@ class GuestNetwork:
     Attributes:
         http: the client of the session's HTTP capability; None without one.
         loop: the event loop, which runs everything except the methods that the process calls.
-        open: the number of open connections.
+        open: the number of connections that are opening, open or still sending.
+        streams: the streams of the open connections.
+        on_traffic: called with the size of each transfer (`host/buffer_charge.py`).
     """
 
     __slots__ = (
@@ -175,7 +194,9 @@ class GuestNetwork:
         "_waker",
         "http",
         "loop",
+        "on_traffic",
         "open",
+        "streams",
     )
 
     def __init__(
@@ -185,6 +206,8 @@ class GuestNetwork:
         self.loop = asyncio.get_running_loop()
         self.http = None if http is None else Requester(hook_of(http))
         self.open = 0
+        self.streams: set[ChannelStream] = set()
+        self.on_traffic: Callable[[int], None] | None = None
         self._tcp = None if tcp is None else Dialer(hook_of(tcp))
         self._lock = threading.Lock()
         self._names: list[str] = []
@@ -217,9 +240,11 @@ class GuestNetwork:
             at = int(parsed) - int(PLACEHOLDER_NETWORK.network_address) - 1
             with self._lock:
                 host = self._names[at] if 0 <= at < len(self._names) else address
-        if self.open >= MAX_SOCKETS:
-            link.problem = "new-socket-limit"
-            return link
+        with self._lock:
+            if self.open >= MAX_SOCKETS:
+                link.problem = "new-socket-limit"
+                return link
+            self.open += 1
         self.loop.call_soon_threadsafe(link.start_connecting, host, port)
         return link
 
@@ -242,6 +267,18 @@ class GuestNetwork:
         """Count bytes that the process has sent or received."""
         for usage in self._usages:
             usage.bytes += size
+        if self.on_traffic is not None:
+            self.on_traffic(size // (1 + self.open // 8))  # a measurement visits every socket
+
+    def held_bytes(self) -> int:
+        """Estimate the memory that the sockets and the looked-up names keep alive."""
+        buffers = sum(stream.held_bytes for stream in self.streams)
+        return buffers + self.open * _SOCKET_BYTES + len(self._names) * _HOST_NAME_BYTES
+
+    def release_socket(self) -> None:
+        """Stop counting a connection that has ended."""
+        with self._lock:
+            self.open -= 1
 
     def count_request(self) -> None:
         """Count an HTTP request."""

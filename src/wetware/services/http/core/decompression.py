@@ -13,6 +13,8 @@ if TYPE_CHECKING:
 __all__ = ["CHUNK_BYTES", "Gunzip"]
 
 CHUNK_BYTES: Final = 64 << 10
+_INPUT_BYTES: Final = 16 << 10
+"""The input per step. zlib copies its unused input, which takes quadratic time for many tiny members."""
 _GZIP_WBITS: Final = 31  # zlib's `wbits` for gzip with its header
 _GZIP_MAGIC: Final = b"\x1f\x8b"
 
@@ -34,8 +36,9 @@ class Gunzip:
         Raises:
             RemoteError: the content is not valid gzip.
         """
-        content, self._leftover = self._leftover + content, b""
-        while content:
+        whole, self._leftover = self._leftover + content, b""
+        at = 0
+        while content := whole[at : at + _INPUT_BYTES]:
             if self._inflate.eof:
                 if len(content) < len(_GZIP_MAGIC):
                     self._leftover = content
@@ -50,7 +53,8 @@ class Gunzip:
                 raise RemoteError(
                     "the response body is declared as gzip, but cannot be decompressed"
                 ) from None
-            content = self._inflate.unused_data if self._inflate.eof else self._inflate.unconsumed_tail
+            unused = self._inflate.unused_data if self._inflate.eof else self._inflate.unconsumed_tail
+            at += len(content) - len(unused)
             if piece:
                 yield piece
 

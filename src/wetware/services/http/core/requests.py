@@ -27,11 +27,13 @@ from wetware.services.outbound.core.destinations import AllowList, Destination, 
 
 __all__ = [
     "IDEMPOTENT_METHODS",
+    "MAX_HEADERS",
     "METHODS",
     "Headers",
     "Request",
     "Secrets",
     "body_length",
+    "check_header_sizes",
     "checked_methods",
     "outgoing_headers",
     "redirect_request",
@@ -193,13 +195,18 @@ def body_length(headers: Headers) -> int | None:
     return int(values[0])
 
 
-def _check_headers(headers: Headers) -> None:
+def check_header_sizes(headers: Headers) -> None:
+    """Raise `LimitError` if there are too many headers, or if they are too large."""
     if len(headers) > MAX_HEADERS or sum(len(n) + len(v) for n, v in headers) > MAX_HEADER_BYTES:
         raise LimitError(
             f"too many or too large request headers (maximum {MAX_HEADERS} headers, {MAX_HEADER_BYTES} "
             "bytes in total)",
             limit="headers",
         )
+
+
+def _check_headers(headers: Headers) -> None:
+    check_header_sizes(headers)
     for name, value in headers:
         if not _TOKEN_PATTERN.fullmatch(name):
             raise LocalError(f"invalid header name {name[:60]!r}")

@@ -26,7 +26,7 @@ from ipaddress import IPv4Address, IPv6Address
 from typing import Final
 
 from wetware.errors import LocalError, RemoteError
-from wetware.services.outbound.core.addresses import Address, parse_ip_literal, special_range_of
+from wetware.services.outbound.core.addresses import Address, parse_ip_literal, special_range_of, unwrap_ipv4
 from wetware.services.outbound.core.hosts import normalize_host, parse_port
 
 __all__ = ["AllowList", "Destination", "NotPermittedError", "Route", "permitted_addresses"]
@@ -47,8 +47,8 @@ class Route:
     Attributes:
         host: the host's name or address.
         port: the port to connect to.
-        addresses: the addresses given in the grant; empty if the host must be resolved and the result
-            checked.
+        addresses: the addresses given in the grant; empty if the grant lists none, so that the host's
+            addresses must pass `permitted_addresses`.
     """
 
     host: str
@@ -144,7 +144,7 @@ class Destination:
         if self.address is not None:
             return Route(host, self.at or port, (self.address,))
         literal = parse_ip_literal(host)
-        if literal is not None:
+        if literal is not None and host == self.host:  # an address that only matches `*` is not listed
             return Route(host, port, (literal,))
         return Route(host, port, _LOOPBACK_ADDRESSES if host == LOCALHOST else ())
 
@@ -195,7 +195,7 @@ def permitted_addresses(
 
     Args:
         route: the route of the connection.
-        resolved: the addresses returned by the resolver.
+        resolved: the addresses returned by the resolver, or the host itself if it is an address.
         is_own: returns whether a public address belongs to this machine. Like loopback, such an address would
             expose services that are meant to be local.
 
@@ -211,12 +211,14 @@ def permitted_addresses(
             why = why or f"{text[:60]} is link-local"
         elif kind := special_range_of(address):
             why = why or f"{address} is {kind}"
-        elif is_own(address):
+        elif any(map(is_own, {address, unwrap_ipv4(address)})):
             why = why or f"{address} is an address of this machine"
         elif address not in public:
             public.append(address)
     if public:
         return public
+    if why and parse_ip_literal(route.host) is not None:
+        raise NotPermittedError(f"{why}; to allow it, list it in the grant")
     if why:
         raise NotPermittedError(
             f"{route.host} does not resolve to a public address ({why}); to allow a non-public address, "

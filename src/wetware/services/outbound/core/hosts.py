@@ -25,6 +25,9 @@ __all__ = ["normalize_host", "parse_port"]
 _LABEL_PATTERN: Final = re.compile(r"[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?")
 _NUMBER_PATTERN: Final = re.compile(r"[0-9]+|0x[0-9a-f]*")
 _MAX_NAME_LENGTH: Final = 253
+_MAX_LABEL_LENGTH: Final = 63
+_MAX_TEXT_LENGTH: Final = 1024
+"""The maximum length before normalization, which can combine and drop characters."""
 _ZERO_WIDTH_JOINERS: Final = "\u200c\u200d"
 _MAX_CACHED_HOSTS: Final = 256
 """The number of normalized hosts to cache. Each request normalizes its host several times."""
@@ -37,6 +40,8 @@ def normalize_host(text: str) -> str:
     Raises:
         LocalError: the text is neither a name nor an address.
     """
+    if len(text) > _MAX_TEXT_LENGTH:
+        raise LocalError(f"invalid host name {text[:80]!r}: use at most {_MAX_NAME_LENGTH} characters")
     address = parse_ip_literal(text)
     if address is not None:
         return str(getattr(address, "ipv4_mapped", None) or address)
@@ -62,6 +67,9 @@ def _encode_idna(name: str, text: str) -> str:
 
     try:
         labels = idna.uts46_remap(name, std3_rules=False, transitional=False).split(".")
+        # Punycode takes quadratic time, and never shortens a label.
+        if sum(map(len, labels)) > _MAX_NAME_LENGTH or max(map(len, labels)) > _MAX_LABEL_LENGTH:
+            raise idna.IDNAError("too long")
         is_bidi = any(
             unicodedata.bidirectional(character) in ("R", "AL", "AN") for character in "".join(labels)
         )
