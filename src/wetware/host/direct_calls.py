@@ -37,7 +37,7 @@ from wetware.schema.host_object_capnp import HostObject
 from wetware.spawn.host_objects import exported_method_names
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Callable, Mapping, Sequence
 
     from wetware.capnp.pending import PendingCall
     from wetware.capnp.rpc.core.local import LocalCall
@@ -102,11 +102,14 @@ class DirectCalls:
     Args:
         capabilities: the capabilities in the process's session, by name.
         usages: the counters to which the process's calls and bytes are added.
+
+    Attributes:
+        on_traffic: called with the size of each call and reply (`buffer_charge.py`).
     """
 
     __slots__ = (
         *("_calls", "_cancelled", "_capabilities", "_clients", "_is_scheduled", "_lock", "_queued"),
-        *("_replies", "_unread_bytes", "_usages", "_waiting", "replies_read"),
+        *("_replies", "_unread_bytes", "_usages", "_waiting", "on_traffic", "replies_read"),
     )
 
     def __init__(self, capabilities: Mapping[str, Any], usages: Sequence[Usage]) -> None:
@@ -122,6 +125,7 @@ class DirectCalls:
         self._is_scheduled = False
         self._waiting: Waker | None = None
         self.replies_read = 0
+        self.on_traffic: Callable[[int], None] | None = None
 
     # --- on the thread that runs the guest ---
     def send(self, waker: Waker, number: int, name: str, method: str, arguments: bytes) -> bool:
@@ -172,6 +176,12 @@ class DirectCalls:
             waker.call_on_loop(self.deliver)
 
     # --- on the event loop ---
+    def held_bytes(self) -> int:
+        """Return the size of the unread replies, and of the open calls' arguments and one copy of them."""
+        with self._lock:
+            arguments = sum(len(call.method) + len(call.arguments) for call in self._calls.values())
+        return self._unread_bytes + 2 * arguments
+
     def deliver(self) -> None:
         """Start the queued calls, and carry out cancellations."""
         self._is_scheduled = False  # first: a call that is queued from now on schedules another delivery
@@ -181,7 +191,9 @@ class DirectCalls:
             # Run the handlers now, so that a guest on this thread gets its reply within its time slice.
             was_busy, agenda.busy = agenda.busy, True
             try:
-                while self._queued and self._unread_bytes <= PAUSE_AT_UNREAD_BYTES:
+                left = MAX_OPEN_CALLS  # a guest on another thread could refill the queue forever
+                while left and self._queued and self._unread_bytes <= PAUSE_AT_UNREAD_BYTES:
+                    left -= 1
                     self._start(self._queued.popleft(), runner)
                     if not was_busy:
                         agenda.run()
@@ -202,6 +214,8 @@ class DirectCalls:
         for usage in self._usages:
             usage.calls += 1
             usage.bytes += len(call.arguments)
+        if self.on_traffic is not None:
+            self.on_traffic(len(call.method) + len(call.arguments))
         if exported_method_names(call.target) is not None:
             call.pending = _exported_object_calls(runner).send(0, 0, call)  # type: ignore[arg-type]  # see `reader`
             call.pending.listen(partial(self._finish_exported, call))
@@ -235,6 +249,8 @@ class DirectCalls:
             usage.bytes += len(reply)
         if waiting is not None:
             waiting.wake()
+        if self.on_traffic is not None:
+            self.on_traffic(len(reply))
 
     def close(self) -> None:
         """Cancel the open calls and release the capabilities, because the process has ended."""

@@ -14,6 +14,7 @@ Invariants:
    costs one call. A handler that fails is dropped.
 6. Calls, requests and bytes are counted for the process and its ancestors (`spawn/usage.py`).
 7. A guest whose handler does not acknowledge a pause within `PAUSE_GRACE_SECONDS` is suspended.
+8. The process is charged for what its connection holds (`buffer_charge.py`).
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ from wetware.capnp.rpc.core.limits import Limits as ConnectionLimits
 from wetware.capnp.rpc.membrane import methods
 from wetware.capnp.rpc.transport import Options
 from wetware.errors import WetwareError
-from wetware.process.reasons import Limit
+from wetware.process.reasons import Exited, Limit
 from wetware.process.stimuli import HandlerRegistered, Kill, Pause
 from wetware.schema.core_capnp import (
     ProcessInit,
@@ -61,8 +62,9 @@ GUEST_CONNECTION_OPTIONS = Options(
         imports=8192,
         send_bytes=16 << 20,
         pause_bytes=1 << 20,
-        answer_bytes=32 << 20,
+        answer_bytes=96 << 20,
     ),
+    seconds_per_turn=0.02,
     keep_alive=0,  # both ends are in one process, so the connection cannot drop
     tail_calls=False,  # Go middleware guests do not support them
 )
@@ -76,6 +78,11 @@ PAUSE_GRACE_SECONDS = 1.0
 
 SEND_MARGIN_BYTES = 1 << 20
 """How far the unsent bytes may exceed `send_bytes`, so that the last admitted response still fits."""
+
+# The memory of the host's objects, apart from the messages that they refer to.
+_RUNNING_CALL_BYTES: Final = 6 << 10
+_TABLE_ENTRY_BYTES: Final = 1 << 10
+_QUEUED_MESSAGE_BYTES: Final = 320
 
 
 class GuestConnection:
@@ -95,6 +102,7 @@ class GuestConnection:
         "_connection",
         "_delivery",
         "_grace",
+        "_on_traffic",
         "_pause_delivered",
         "_pause_wanted",
         "_pipe",
@@ -147,6 +155,7 @@ class GuestConnection:
             self.process.direct_calls.deliver()  # these bytes must not overtake calls that were sent earlier
         pipe = self._pipe
         if pipe is None:
+            self._on_traffic = self.process.buffers.add_source(self._held_bytes)
             self._connection, pipe = self._vat.pipe(
                 self._write_to_guest, self._on_pipe_changed, offer=Bootstrap(self)
             )
@@ -156,12 +165,39 @@ class GuestConnection:
         if not pipe.feed(content) and not pipe.has_ended:
             self._backpressured = True
             self._channel.pause()
+        self._on_traffic(len(content))
+
+    def _held_bytes(self) -> int:
+        """Estimate the memory that the connection keeps alive."""
+        unread = self._channel.unread_byte_count
+        if self._pipe is None or self._closed:
+            return unread
+        peer = self._pipe.peer
+        connection, answers = peer.connection, peer.connection.answers
+        entries = len(answers.entries) + len(connection.exports.entries) + len(connection.imports.entries)
+        return (
+            unread
+            + self._pipe.waiting
+            + peer.held
+            + peer.queued_messages * _QUEUED_MESSAGE_BYTES
+            # The buffer of a partial message doubles as it fills, and most handlers copy their arguments.
+            + 2 * (peer.partial_message_bytes + answers.bytes_in)
+            + answers.bytes_kept
+            + answers.running * _RUNNING_CALL_BYTES
+            + (entries + len(connection.embargoes.entries)) * _TABLE_ENTRY_BYTES
+        )
 
     def _write_to_guest(self, content: bytes | bytearray) -> bool:
         """Write bytes to the channel. Return False if the guest's buffer is full."""
         for usage in self._usages:
             usage.bytes += len(content)
-        return self._closed or self._channel.feed(content) or not self._channel.on_space(self._on_writable)
+        if self._closed:
+            return True
+        has_space = self._channel.feed(content) or not self._channel.on_space(self._on_writable)
+        # Results that stay in the host are announced by a tiny message.
+        kept = 0 if self._pipe is None else self._pipe.peer.connection.answers.bytes_kept
+        self._on_traffic(len(content) + kept)
+        return has_space
 
     def _count_call(self, interface_id: int, method_id: int) -> None:
         """Count a call made by the guest."""
@@ -181,6 +217,7 @@ class GuestConnection:
         pipe = self._pipe
         if pipe is None or self._closed:
             return
+        self._on_traffic(pipe.waiting + pipe.peer.connection.answers.bytes_kept)
         if pipe.has_ended:
             self._end()
         elif pipe.waiting > GUEST_CONNECTION_OPTIONS.limits.send_bytes + SEND_MARGIN_BYTES:
@@ -196,9 +233,20 @@ class GuestConnection:
     def _on_channel_closed(self) -> None:
         """Called when the guest has exited or has closed its end of the channel."""
         if self._pipe is not None:
-            self._pipe.end("the guest has closed its connection")
+            self._end_pipe(self._pipe, self._pipe.peer.messages_in + self._pipe.options.messages_per_turn)
         else:
             self._end()
+
+    def _end_pipe(self, pipe: Pipe, last_message: int) -> None:
+        """End the pipe after one full turn, or a slow machine would lose the last calls of a guest."""
+        is_busy = (
+            pipe.peer.held and pipe.peer.messages_in < last_message and not (pipe.blocked or pipe.has_ended)
+        )
+        if is_busy and isinstance(self.process.reason, Exited | None):
+            pipe.drained()
+            pipe.runner.loop.call_soon(self._end_pipe, pipe, last_message)
+        else:
+            pipe.end("the guest has closed its connection")
 
     def _end(self) -> None:
         """Clean up after the connection has closed, whichever side closed it."""

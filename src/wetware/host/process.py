@@ -32,12 +32,14 @@ if TYPE_CHECKING:
 
     from wetware.capnp.client import Client
     from wetware.capnp.runtime import Server
+    from wetware.host.buffer_charge import BufferCharge
     from wetware.host.direct_calls import DirectCalls
     from wetware.host.executor import Executor
     from wetware.host.guest_connection import GuestConnection
     from wetware.host.spawn_plan import SpawnPlan
     from wetware.host.web_applications import RunningSite
     from wetware.process.handle import ProcessHandle
+    from wetware.services.tcp.guest_network import GuestNetwork
     from wetware.spawn.process_info import ProcessInfo
     from wetware.wasm.isolation.guest import IsolatedGuest
     from wetware.wasm.streams.channel import Channel
@@ -66,6 +68,7 @@ class Process:
 
     __slots__ = (
         *(
+            "_buffers",
             "_id",
             "_usage",
             "above",
@@ -114,6 +117,7 @@ class Process:
         self.direct_calls: DirectCalls | None = None
         self.site = None
         self.offer = Offer()
+        self._buffers: BufferCharge | None = None
         self._id = 0
         self._usage: Usage | None = None
         self.above = ()
@@ -169,6 +173,17 @@ class Process:
         """All `Usage` counters to which the resource usage of this process is added."""
         return (self.usage, *self.above)
 
+    @property
+    def buffers(self) -> BufferCharge:
+        """The charge for what the event loop holds for this process."""
+        if self._buffers is None:
+            from wetware.host.buffer_charge import BufferCharge  # most runs have no capabilities
+
+            self._buffers = BufferCharge(self)
+            if self.reason is not None:  # the guest's last bytes can arrive after its end
+                self._buffers.close()
+        return self._buffers
+
     def open_direct_calls(self, capabilities: Mapping[str, object]) -> DirectCalls:
         """Let the process call its capabilities without an RPC connection, until it ends."""
         from wetware.host.direct_calls import DirectCalls  # loads the RPC layer, which most runs do not need
@@ -180,11 +195,16 @@ class Process:
         """Start adding this process's resource usage to the usage counters of its ancestors."""
         for usage in self.above:
             usage.begun(self.fiber)
+        for source in (self.direct_calls, cast("GuestNetwork | None", self.fiber.network)):
+            if source is not None:
+                source.on_traffic = self.buffers.add_source(source.held_bytes)
 
     def ended(self) -> None:
         """Record the process's final resource usage, after the process has stopped executing."""
         if self.direct_calls is not None:
             self.direct_calls.close()
+        if self._buffers is not None:
+            self._buffers.close()
         for usage in self.above if self._usage is None else (self._usage, *self.above):
             usage.ended(self.fiber)
 

@@ -1,0 +1,114 @@
+"""Charges a process for what the node's event loop holds for it: calls, replies and network buffers.
+
+Invariants:
+
+1. Buffers beyond `FREE_BYTES` count towards the node's memory and every `total_memory` budget of the process.
+2. They may reach the process's `memory` limit, or `MIN_LIMIT_BYTES` if that is more. They are counted apart
+   from the guest's own memory, which belongs to another thread or to an isolated worker.
+3. They are measured after they have grown, so a process that exceeds a limit is ended.
+4. A measurement follows every `MEASURE_AFTER_BYTES` of traffic, and is repeated while anything is charged
+   or changing. So a small call costs one addition, and an idle process has no timer.
+
+Tested in `tests/host/test_buffer_charge.py`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING, Final
+
+from wetware.errors import LimitError
+from wetware.process.reasons import Limit
+from wetware.process.stimuli import Kill
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from wetware.host.process import Process
+
+__all__ = ["BufferCharge"]
+
+FREE_BYTES: Final = 1 << 20
+MIN_LIMIT_BYTES: Final = 64 << 20
+MEASURE_AFTER_BYTES: Final = 16 << 10
+MEASURE_INTERVAL_SECONDS: Final = 0.1
+
+
+class BufferCharge:
+    """The charge for one process's buffers. Use it only on the event loop.
+
+    Attributes:
+        charged: the bytes that are currently charged.
+    """
+
+    __slots__ = ("_held", "_process", "_sources", "_timer", "_traffic", "charged")
+
+    def __init__(self, process: Process) -> None:
+        self._process: Process | None = process
+        self._sources: list[Callable[[], int]] = []
+        self._timer: asyncio.TimerHandle | None = None
+        self._traffic = 0
+        self._held = self.charged = 0
+
+    def add_source(self, held_bytes: Callable[[], int]) -> Callable[[int], None]:
+        """Include `held_bytes()` in the charge. Return the function to which the source reports traffic."""
+        if self._process is not None:
+            self._sources.append(held_bytes)
+        return self._count_traffic
+
+    def _count_traffic(self, size: int) -> None:
+        self._traffic += size
+        if self._traffic >= MEASURE_AFTER_BYTES:
+            self._measure()
+
+    def _measure(self) -> None:
+        self._traffic = 0
+        process = self._process
+        if process is None:
+            return
+        held = sum(source() for source in self._sources)
+        is_changing, self._held = held != self._held, held  # queued calls can start without further traffic
+        allowed = max(process.fiber.limits.memory, MIN_LIMIT_BYTES)
+        over = Limit("memory", held, allowed) if held > allowed else self._charge(process, held - FREE_BYTES)
+        loop = asyncio.get_running_loop()
+        if over is not None:
+            # Later, because the caller may be in the middle of a message, or of the guest's time slice.
+            loop.call_soon(self._kill, over)
+        elif (self.charged or is_changing) and self._timer is None:
+            self._timer = loop.call_later(MEASURE_INTERVAL_SECONDS, self._on_timer)
+
+    def _on_timer(self) -> None:
+        self._timer = None
+        self._measure()
+
+    def _charge(self, process: Process, total: int) -> Limit | None:
+        """Change the charge to `total`. If a limit refuses that, return the limit instead."""
+        memory, more = process.executor.memory, max(total, 0) - self.charged
+        if not more:
+            return None
+        try:
+            if more > 0:
+                memory.acquire(more)
+        except LimitError as error:
+            return Limit(error.limit, error.used, error.allowed)
+        try:
+            memory.reserve(process.fiber.budgets, more)
+        except LimitError as error:
+            memory.release(more)
+            return Limit(error.limit, error.used, error.allowed)
+        memory.release(max(-more, 0))
+        self.charged += more
+        return None
+
+    def _kill(self, limit: Limit) -> None:
+        if self._process is not None:
+            self._process.executor.apply(Kill(self._process.entry, limit))
+
+    def close(self) -> None:
+        """Release the charge, because the process has ended."""
+        process, self._process = self._process, None
+        self._sources.clear()
+        if self._timer is not None:
+            self._timer.cancel()
+        if process is not None and self.charged:
+            self._charge(process, 0)
