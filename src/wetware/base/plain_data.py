@@ -21,6 +21,7 @@ __all__ = ["decode", "encode"]
 
 _SCALAR_TYPES = (str, int, float, bool, type(None))
 _SEQUENCE_TYPES = (list, tuple)
+_MAX_COLLISIONS_PER_KEY: Final = 128
 _HEX_INTEGER_THRESHOLD: Final = 1 << 12_000
 """Python formats integers of up to 4,300 decimal digits."""
 
@@ -111,8 +112,22 @@ def _from_json_object(found: dict[str, Any]) -> Any:
         if "$int" in found:
             return int(found["$int"], 16)
         if "$map" in found:
-            return {_restore_key(key): value for key, value in found["$map"]}
+            return _restore_map([(_restore_key(key), value) for key, value in found["$map"]])
     return found
+
+
+def _restore_map(pairs: list[tuple[object, object]]) -> dict[object, object]:
+    """Build a mapping. The hashes of numbers are predictable, and equal hashes take quadratic time."""
+    if len(pairs) > _MAX_COLLISIONS_PER_KEY:
+        counts: dict[int, int] = {}
+        left = _MAX_COLLISIONS_PER_KEY * len(pairs)
+        for key, _ in pairs:
+            code = hash(key)
+            counts[code] = count = counts.get(code, 0) + 1
+            left -= count
+        if left < 0:
+            raise ValueError("too many keys of a mapping have the same hash: use text keys")
+    return dict(pairs)
 
 
 # shared, because `json.dumps` and `json.loads` would construct them on every call

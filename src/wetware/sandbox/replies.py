@@ -68,7 +68,10 @@ def exceeded_limit(reply: Mapping[str, Any] | None, output: bytearray, token: st
     """
     if reply is None:
         return Limit("reply", None, MAX_REPLY_BYTES) if token.encode() in output else None
-    return Limit("value", reply["too_large"], MAX_VALUE_BYTES) if "too_large" in reply else None
+    if "too_large" not in reply:
+        return None
+    size = reply["too_large"]  # the guest's claim, which must not break the formatting of the exit reason
+    return Limit("value", size if isinstance(size, int) and 0 <= size < 1 << 63 else None, MAX_VALUE_BYTES)
 
 
 def result_fields(reply: Mapping[str, Any] | None) -> dict[str, Any]:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from wetware.capnp.rpc.exceptions import FailedError
 from wetware.capnp.rpc.vat import local
-from wetware.errors import BrokenError, LocalError
+from wetware.errors import BrokenError, LimitError, LocalError
 from wetware.schema.serve_capnp import Addresses_Server, Site_Server
 from wetware.services.outbound.scope import NetworkScope
 from wetware.services.tcp.capability import TcpConnection
@@ -153,10 +153,20 @@ class SiteServer(Site_Server):
         if site.draining:
             raise BrokenError("cannot connect to the site: it is shutting down")
         host, port = site.host_and_port
+        if len(site.relayed) >= (allowed := site.settings.connections):
+            raise LimitError(
+                f"too many connections to the site (maximum {allowed}): close one first",
+                limit="connections",
+                allowed=allowed,
+            )
+        reservation = object()
+        site.relayed.add(reservation)
         try:
             streams = await asyncio.open_connection(host, port)
         except OSError as error:
             raise BrokenError(f"cannot connect to the site: {error.strerror or error}") from None
+        finally:
+            site.relayed.discard(reservation)
         return {"connection": TcpConnection(streams, NetworkScope(None), site.relayed)}
 
 

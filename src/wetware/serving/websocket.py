@@ -58,6 +58,8 @@ _HANDSHAKE_HEADER_PATTERN: Final = re.compile(
     re.IGNORECASE | re.MULTILINE,
 )
 """The handshake headers that the node sets itself."""
+MAX_UNSENT_EMPTY_MESSAGES: Final = 4096
+"""The limit on empty messages to a slow client. Flow control counts only content."""
 _MESSAGE_KINDS: Final = {
     WEBSOCKET_TEXT: (True, True),
     TEXT_FRAGMENT: (True, False),
@@ -91,6 +93,7 @@ class WebSocket:
         *(
             "_connection",
             "_early_data",
+            "_empty_messages",
             "_fields",
             "_key",
             "_length",
@@ -114,6 +117,7 @@ class WebSocket:
         self._length = 0  # the total length of `_fragments`
         self._unacknowledged = 0  # message data sent to the application and not yet acknowledged
         self._credit_due = 0  # outgoing bytes not yet acknowledged to the application (`WINDOW_UPDATE`)
+        self._empty_messages = 0  # sent since the client became slow
         self._pinged = False
         self.open = False
         self.worker: Worker | None = None
@@ -161,7 +165,13 @@ class WebSocket:
                     )
                     self._connection.write(self._protocol.send(event))
                     self._credit_due += len(content)
-                    if self._credit_due > 2 * FLOW_CONTROL_WINDOW_BYTES:
+                    self._empty_messages = (
+                        self._empty_messages + (not content) if self._connection.slow else 0
+                    )
+                    if (
+                        self._credit_due > 2 * FLOW_CONTROL_WINDOW_BYTES
+                        or self._empty_messages > MAX_UNSENT_EMPTY_MESSAGES
+                    ):
                         raise InvalidResponseError("the application exceeded its flow control window")
                     if self._credit_due >= FLOW_CONTROL_WINDOW_BYTES // 4 and not self._connection.slow:
                         self.acknowledge_sent_bytes()

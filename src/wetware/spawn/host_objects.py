@@ -182,18 +182,20 @@ class _ExportedObject(HostObject_Server):
             return _error_reply(AttributeError(f"there is no method {method[:80]!r}; there are: {known}"))
         if len(arguments) > (limit := getattr(function, "max_argument_bytes", MAX_ARGUMENT_BYTES)):
             return _error_reply(ValueError(f"the arguments are larger than {limit} bytes"))
+        await (
+            self._semaphore.acquire()
+        )  # before decoding, which can multiply the size of a waiting call by 20
         try:
-            positional, named = plain_data.decode(bytes(arguments))
-            args, kwargs = convert_arguments(function, positional, named)
-            self._allowance.consume(method)
-        except LimitError as error:
-            return _error_reply(PermissionError(str(error)))
-        except (TypeError, ValueError) as error:
-            return _error_reply(TypeError(str(error)))
-        if number:
-            _idempotency_key.set(number)
-        await self._semaphore.acquire()
-        try:
+            try:
+                positional, named = plain_data.decode(bytes(arguments))
+                args, kwargs = convert_arguments(function, positional, named)
+                self._allowance.consume(method)
+            except LimitError as error:
+                return _error_reply(PermissionError(str(error)))
+            except (TypeError, ValueError) as error:
+                return _error_reply(TypeError(str(error)))
+            if number:
+                _idempotency_key.set(number)
             result = function(*args, **kwargs)
             if inspect.isawaitable(result):
                 result = await result

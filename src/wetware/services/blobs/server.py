@@ -51,6 +51,7 @@ __all__ = ["BLOBS_GRANT", "BlobsServer", "NodeBlobs", "SourceServer"]
 K = TypeVar("K")
 
 MAX_READ_BYTES: Final = 1 << 20
+MAX_PIN_NAME_LENGTH: Final = 4096
 PAGE_SIZE: Final = 1000
 MAX_TRANSFERS_PER_ACCOUNT: Final = 4
 """The maximum number of concurrent transfers per account. Further ones wait."""
@@ -199,6 +200,13 @@ class BlobsServer(SourceServer, Blobs_Server):
         await self._fetch(blob, source, progress, self._pin_callback(store, name) if pin else None)
 
     def _pin_callback(self, store: BlobStore, name: str) -> Callable[[BlobCid], None]:
+        if len(name) > MAX_PIN_NAME_LENGTH:  # names stay in memory, and no storage limit counts them
+            raise LimitError(
+                f"the name {name[:80]!r} is too long: use at most {MAX_PIN_NAME_LENGTH} characters",
+                limit="name",
+                used=len(name),
+                allowed=MAX_PIN_NAME_LENGTH,
+            )
         hold = Hold(self._principal.account, "pin", self._principal.private, name)
         return partial(store.add_hold_within_limit, hold=hold, limit=self._holder.limit)
 
@@ -219,6 +227,7 @@ class BlobsServer(SourceServer, Blobs_Server):
                 fetcher.store.check_limit, self._principal.account, cid, manifest, holder.limit
             )
             size = manifest.size
+            del manifest  # or every call that waits for a transfer slot would keep one
         holder.in_flight.add(size, holder.limit)
         try:
             await fetcher.fetch(

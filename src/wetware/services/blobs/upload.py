@@ -16,7 +16,14 @@ from wetware.base.locks import lock
 from wetware.errors import ClosedError, LimitError, LocalError
 from wetware.services.blobs.core.access import NODE_PRINCIPAL, Hold, Principal
 from wetware.services.blobs.core.blob_cid import DIGEST_SIZE, digest_of
-from wetware.services.blobs.core.manifest import MAX_FILES, PIECE_BYTES, Entry, Manifest
+from wetware.services.blobs.core.manifest import (
+    MAX_FILES,
+    MAX_MANIFEST_BYTES,
+    MAX_PATH_LENGTH,
+    PIECE_BYTES,
+    Entry,
+    Manifest,
+)
 from wetware.services.blobs.incoming import IncomingBlob
 from wetware.services.blobs.space import RESERVATION_FILE, size_on_disk
 
@@ -52,7 +59,7 @@ class Upload:
         self._executable = False
         self._hashes: list[bytes] = []
         self._partial_piece = bytearray()  # the incomplete next piece
-        self._size = self._used = self._reserved = 0
+        self._size = self._used = self._reserved = self._path_bytes = 0
         self._descriptor = -1
         with store.locked():
             self._folder.mkdir(mode=0o700)
@@ -64,12 +71,20 @@ class Upload:
 
         Raises:
             LocalError: the path is empty, or the blob was started as a single file.
-            LimitError: there are too many files.
+            LimitError: there are too many files, or their paths are too long.
         """
         with self._lock:
             self._check()
             if not path:
                 raise LocalError("cannot add a file with an empty path: give its path within the directory")
+            # The manifest checks these too, but only at the end, and the paths stay in memory until then.
+            if len(path) > MAX_PATH_LENGTH or self._path_bytes > MAX_MANIFEST_BYTES:
+                raise LimitError(
+                    f"the path {path[:80]!r} is too long (maximum {MAX_PATH_LENGTH} characters, and "
+                    f"{MAX_MANIFEST_BYTES} bytes for all paths of a blob)",
+                    limit="manifest",
+                )
+            self._path_bytes += len(path.encode(errors="replace"))
             if self._path == "":
                 raise LocalError(
                     f"cannot add {path!r} to a single-file upload: to upload a directory, give the path of "

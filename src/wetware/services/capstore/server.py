@@ -33,7 +33,14 @@ from wetware.schema.capstore_capnp import (
     VersionedStore_Server,
     VersionedStore_State,
 )
-from wetware.services.capstore.core.table import ENTRY_QUOTA, NAME_BYTES_QUOTA, PAGE_SIZE, Change, Table
+from wetware.services.capstore.core.table import (
+    ENTRY_QUOTA,
+    MAX_NAME_BYTES,
+    NAME_BYTES_QUOTA,
+    PAGE_SIZE,
+    Change,
+    Table,
+)
 from wetware.services.capstore.liveness import is_lost, is_remote, probe
 from wetware.services.capstore.shared_names import RemoteLocation, is_shared
 
@@ -390,6 +397,11 @@ class CapStoreServer(VersionedStore_Server):
     async def namespace(self, *, name: str, context: Any) -> Any:
         if not name:
             raise LocalError("the name of a namespace cannot be empty")
+        if len(self._prefix) + len(name) > MAX_NAME_BYTES:  # every derived handle keeps a copy
+            raise LocalError(
+                f"the namespace {name[:80]!r} is too long: a name and its namespaces can have "
+                f"{MAX_NAME_BYTES} bytes together"
+            )
         return {"store": self.narrowed(f"{name}/")}
 
     async def read_only(self, *, context: Any) -> Any:

@@ -54,6 +54,7 @@ if TYPE_CHECKING:
     from wetware.capnp.client import Client
     from wetware.capnp.rpc.core.capability import Cap
     from wetware.capnp.runtime import AnyPointerReader
+    from wetware.capnp.wire.reader import StructReader
     from wetware.schema.channel_capnp import Receiving_NextResults_Builder, Selectable_Case
     from wetware.services.channels.core.channel import Item, Outcome
 
@@ -69,6 +70,9 @@ _NODE_LIMITS: Final = {_CHANNEL_QUOTA: 16_384, BLOCKED_CALLS_QUOTA: 65_536, BYTE
 _ACCOUNT_LIMITS: Final = {_CHANNEL_QUOTA: 1024, BLOCKED_CALLS_QUOTA: 8192, BYTES_QUOTA: 32 << 20}
 MAX_CAPACITY: Final = 1 << 20
 MAX_SELECT_CASES: Final = 256
+MIN_VALUE_BYTES: Final = 256
+"""The minimum charge for a value, and the charge for each capability in it: the size of their objects."""
+MAX_SETTLED_VALUES: Final = _ACCOUNT_LIMITS[BYTES_QUOTA] // MIN_VALUE_BYTES
 CLOSED_MESSAGE: Final = "the channel is closed"
 
 
@@ -239,7 +243,19 @@ async def run_select(*cases: Case[Any], poll: bool = False) -> Outcome | None:
 def _copy_value(value: AnyPointerReader) -> tuple[Receiving_NextResults_Builder, int]:
     """Copy a value out of the message in which it arrived. Return the copy and its size."""
     made = Receiving_NextResults.new(value=value, open=True)
-    return made, sum(map(len, made._m.segments_for_sending()))  # noqa: SLF001 - the root of its message
+    message = made._m  # noqa: SLF001 - the root of its message
+    return made, max(message.size(), MIN_VALUE_BYTES) + len(message.caps) * MIN_VALUE_BYTES
+
+
+def _message_bytes(struct: StructReader) -> int:
+    return sum(map(len, struct._m.segments))  # noqa: SLF001 - the message that contains it
+
+
+def _checked_ids(numbers: Sequence[int]) -> Sequence[int]:
+    """Return the ids of received values, unless there are more than a channel can hold."""
+    if len(numbers) > MAX_SETTLED_VALUES:
+        raise LocalError(f"cannot settle {len(numbers)} values in one call (maximum {MAX_SETTLED_VALUES})")
+    return numbers
 
 
 def _make_send_case(host: _SharedChannel, value: AnyPointerReader) -> Case[Receiving_NextResults_Builder]:
@@ -292,12 +308,12 @@ class _ReceivingServer(Receiving_Server):
 
     async def settle(self, *, accepted: Sequence[int], rejected: Sequence[int], context: Any) -> Any:
         self._accept(accepted)
-        for number in rejected:
+        for number in _checked_ids(rejected):
             if (item := self._items.pop(number, None)) is not None:
                 resolve_outcomes(self._channel.requeue(item))
 
     def _accept(self, numbers: Sequence[int]) -> None:
-        for number in numbers:
+        for number in _checked_ids(numbers):
             if (item := self._items.pop(number, None)) is not None:
                 resolve_outcomes(self._channel.confirm_receipt(item))
 
@@ -327,11 +343,14 @@ class _SelectMixin:
     async def select(self, *, cases: Sequence[Selectable_Case], poll: bool, context: Any) -> Any:
         if not 0 < len(cases) <= MAX_SELECT_CASES:
             raise LocalError(f"select() needs 1 to {MAX_SELECT_CASES} cases, not {len(cases)}")
+        for case in cases:  # first, because no quota counts the copied values during this wait
+            await _wait_resolved(case.channel.send if case.channel.which == "send" else case.channel.receive)
         wanted: list[Case[Any]] = []
+        # Cases can point to one shared value, which would be copied for each of them.
+        left = _message_bytes(cases[0]) + len(cases) * MIN_VALUE_BYTES
         for case in cases:
             sends = case.channel.which == "send"
             capability = case.channel.send if sends else case.channel.receive
-            await _wait_resolved(capability)
             handle = local(capability)
             if not isinstance(handle, _Handle):
                 raise UnimplementedError(
@@ -342,6 +361,8 @@ class _SelectMixin:
                     f"a channel handle in this select is not allowed to {'send' if sends else 'receive'}"
                 )
             wanted.append(_make_send_case(handle.host, case.value) if sends else Case(handle.host.channel))
+            if (copied := wanted[-1].value) is not None and (left := left - _message_bytes(copied)) < 0:
+                raise LocalError("the values of this select overlap in its message: give each case its own")
         outcome = await run_select(*random.sample(wanted, len(wanted)), poll=poll)
         if outcome is None:
             return {"none": True}

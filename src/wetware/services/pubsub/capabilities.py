@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.base.quota import AccountQuotas
 from wetware.capnp.rpc.exceptions import FailedError, UnimplementedError
 from wetware.capnp.rpc.stream import drained, set_window
+from wetware.errors import LimitError
 from wetware.schema.pubsub_capnp import Router_Server, Topic_Server
 from wetware.services.pubsub.core.subscriber_queue import Mailbox
 from wetware.services.pubsub.core.topics import BATCH_BYTES, MAX_BATCH_MESSAGES, TopicRef, Topics
@@ -45,6 +46,8 @@ PUBSUB_GRANT: Final = "pubsub"
 _NODE_LIMITS: Final = {"topics": 16_384, "subscriptions": 16_384, "waiting bytes": 256 << 20}
 _ACCOUNT_LIMITS: Final = {"topics": 1024, "subscriptions": 1024, "waiting bytes": 32 << 20}
 MAX_BUFFERED_MESSAGES: Final = 65_535
+MAX_DELIVERIES_PER_CALL: Final = 1 << 17
+"""The maximum of messages times local subscribers, for a call with more than `MAX_BATCH_MESSAGES`."""
 CONSUMER_WINDOW_BYTES: Final = 64 << 10
 """The maximum bytes in flight to a consumer. It is small because sent messages can no longer be dropped."""
 ANNOUNCE_WAIT_SECONDS: Final = 1.0
@@ -219,6 +222,14 @@ class TopicServer(Topic_Server):
         self.publish_locally((bytes(msg),))
 
     async def publish_all(self, *, messages: Any, context: Any) -> Any:
+        allowed = max(MAX_BATCH_MESSAGES, MAX_DELIVERIES_PER_CALL // (len(self._hold.topic.mailboxes) or 1))
+        if len(messages) > allowed:
+            raise LimitError(
+                f"too many messages in one call: {len(messages)}; publish {MAX_BATCH_MESSAGES} at a time",
+                limit="messages",
+                used=len(messages),
+                allowed=allowed,
+            )
         self.publish_locally(tuple(map(bytes, messages)))
 
     async def publish_row(self, *, sizes: Any, contents: Any, context: Any) -> Any:

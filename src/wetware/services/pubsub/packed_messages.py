@@ -10,7 +10,7 @@ contents. Tested in `tests/services/test_packed_messages.py`.
 
 from __future__ import annotations
 
-from itertools import accumulate, pairwise
+from itertools import accumulate, islice, pairwise
 from typing import TYPE_CHECKING
 
 from wetware.errors import RemoteError
@@ -37,10 +37,15 @@ def unpack_messages(sizes: Iterable[int], contents: bytes, max_messages: int) ->
         PackedBatchError: the sizes do not add up to the contents, or there are more than `max_messages`
             messages.
     """
-    ends = list(accumulate(sizes, initial=0))
-    if ends[-1] != len(contents) or len(ends) > max_messages + 1:
+    ends = list(accumulate(islice(sizes, max_messages + 1), initial=0))  # a message can list millions
+    if len(ends) > max_messages + 1:
         raise PackedBatchError(
-            f"invalid packed batch: it declares {len(ends) - 1} messages (maximum {max_messages}) "
+            f"invalid packed batch: it declares more than {max_messages} messages, "
+            f"and contains {len(contents)} bytes"
+        )
+    if ends[-1] != len(contents):
+        raise PackedBatchError(
+            f"invalid packed batch: it declares {len(ends) - 1} messages "
             f"with {ends[-1]} bytes in total, and contains {len(contents)} bytes"
         )
     return tuple([contents[start:end] for start, end in pairwise(ends)])

@@ -61,6 +61,7 @@ def _parse_headers(lines: bytes) -> tuple[bytes, int | None, bool, bool]:
         InvalidResponseError: a line is not a valid header, or the length is not a number.
     """
     length, dated, closes = None, False, False
+    dropped: set[bytes] = set()
     for name, value in _SERVER_MANAGED_HEADER_PATTERN.findall(validate_header_lines(lines)):
         name = name.lower()  # noqa: PLW2901 - the same name, in small letters
         if name == b"content-length":
@@ -71,7 +72,9 @@ def _parse_headers(lines: bytes) -> tuple[bytes, int | None, bool, bool]:
             dated = True
         else:
             closes = closes or (name == b"connection" and b"close" in re.split(rb"[ \t,]+", value.lower()))
-            lines = re.sub(rb"(?im)^" + name + rb": [^\r]*\r\n", b"", lines)
+            dropped.add(name)
+    for name in dropped:  # once per name: once per line would take quadratic time
+        lines = re.sub(rb"(?im)^" + name + rb": [^\r]*\r\n", b"", lines)
     return lines, length, dated, closes
 
 

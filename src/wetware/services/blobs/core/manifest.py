@@ -36,6 +36,8 @@ __all__ = [
     "MAX_BATCH_BYTES",
     "MAX_BLOB_BYTES",
     "MAX_FILES",
+    "MAX_MANIFEST_BYTES",
+    "MAX_PATH_LENGTH",
     "PIECE_BYTES",
     "Content",
     "Entry",
