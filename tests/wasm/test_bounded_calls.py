@@ -41,15 +41,24 @@ def calling(code):
     return f"""(module
       (import "wasi_snapshot_preview1" "random_get" (func $random (param i32 i32) (result i32)))
       (import "wasi_snapshot_preview1" "path_unlink_file" (func $unlink (param i32 i32 i32) (result i32)))
+      (import "wasi_snapshot_preview1" "args_get" (func $args (param i32 i32) (result i32)))
+      (import "wasi_snapshot_preview1" "environ_get" (func $environ (param i32 i32) (result i32)))
+      (import "wasi_snapshot_preview1" "environ_sizes_get" (func $sizes (param i32 i32) (result i32)))
+      (import "wasi_snapshot_preview1" "fd_write" (func $write (param i32 i32 i32 i32) (result i32)))
       (memory (export "memory") 1000) (func (export "_start") {code}))""".encode()
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("call", ["$random", "$unlink (i32.const 3)"])
+@pytest.mark.parametrize("call", ["$random", "$args", "$unlink (i32.const 3)"])
 async def test_cpu_limit_stops_a_long_row_of_large_calls_without_a_loop(call, tmp_path):
     program = calling(f"(drop (call {call} (i32.const 0) (i32.const 20000000)))" * 1000)
     async with Node(runners=1, features=False) as node:
-        process = await node.spawn(program, limits={"cpu": "50ms"}, dirs=[Dir(tmp_path, writable=True)])
+        process = await node.spawn(
+            program,
+            args=["a"] * 100_000 * (call == "$args"),
+            limits={"cpu": "50ms"},
+            dirs=[Dir(tmp_path, writable=True)],
+        )
         assert (await process.monitor()).which == "cpu"
         assert process.info().cpu < 2
 
@@ -62,6 +71,29 @@ async def test_random_bytes_fill_exactly_a_buffer_of_many_chunks(isolation):
     async with Node(runners=1, features=False) as node:
         process = await node.spawn(program, isolation=isolation, limits={"deadline": 60})
         assert await process.monitor() == Exited(0)
+
+
+@pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])
+async def test_long_arguments_have_the_same_layout_as_in_wasmtime(isolation, monkeypatch):
+    program = calling("""(drop (call $sizes (i32.const 8) (i32.const 12)))
+        (drop (call $args (i32.const 100) (i32.const 1000)))
+        (drop (call $environ (i32.const 600) (i32.const 2000)))
+        (i32.store (i32.const 4) (i32.const 3000))
+        (drop (call $write (i32.const 1) (i32.const 0) (i32.const 1) (i32.const 16)))""")
+    options = {"args": ["é", ""] * 50, "env": {"A": "b=c", "D": ""}, "stdout": "capture"}
+    async with Node(runners=1, features=False) as node:
+        ours = await (await node.spawn(program, isolation=isolation, **options)).stdout.read()
+        monkeypatch.setattr("wetware.wasm.wasi.setup.WasiSetup.is_long", False)
+        assert ours == await (await node.spawn(program, **options)).stdout.read()
+    assert b"A=b=c\0" in ours
+
+
+@pytest.mark.slow
+async def test_hard_links_that_would_exceed_the_output_limit_are_not_sent():
+    source = "import os\nopen('a', 'w').truncate(1 << 20)\nfor n in range(100): os.link('a', str(n))"
+    async with Node(runners=1, features=False) as node:
+        result = await node.run(source)
+    assert (result.reason.which, result.reason.used >> 20, result.files) == ("output", 101, {})
 
 
 def test_restoring_files_stops_when_the_process_is_asked_to_end():

@@ -72,6 +72,15 @@ class Linkage:
         """Resolve a module's imports for processes without directories."""
         return LinkedModule(self._shared, module)
 
+    def with_long_arguments(self, base: Linker | None = None) -> Linker:
+        """Return a copy of a linker, by default the shared one, for a process whose `WasiSetup.is_long`."""
+        from wetware.wasm.wasi.long_arguments import argument_functions  # few programs need it
+
+        linker = Linker(base or self._shared)
+        for name, function in argument_functions().items():
+            linker.define(_WASI, name.encode(), function)
+        return linker
+
     def file_linkers(self) -> tuple[Linker, Linker]:
         """Return new linkers for a guest with directories, and for its router.
 
@@ -124,6 +133,8 @@ class FileCallRouting:
         self._names = imported & ROUTED_FUNCTIONS
         self._modules = linkage.router_modules(imported, fiber)
         self._linkers = linkage.file_linkers()
+        if fiber.wasi is not None and fiber.wasi.is_long:
+            self._linkers = linkage.with_long_arguments(self._linkers[0]), self._linkers[1]
         self._trampolines: Instance = store.new_instance()
         self.router = store.new_instance()
         self.listings = Listings(HostMemory(fiber))

@@ -355,6 +355,8 @@ class CoreModuleProgram(Program):
             # The linkage caches the modules and the callbacks, which need executable memory too.
             self._linkage.router_modules(self.needs.wasi, fiber)
             self._linkage.file_linkers()
+        if fiber.wasi is not None and fiber.wasi.is_long:
+            self._linkage.with_long_arguments()
 
     def begin_instance(self, fiber: Guest, store: Store) -> None:
         if fiber.wasi is not None:
@@ -364,6 +366,8 @@ class CoreModuleProgram(Program):
         if self.uses_descriptor_router(fiber):
             fiber.keep = routing = FileCallRouting(self._linkage, self._module, self.needs.wasi, fiber, store)
             routing.begin_instantiation(fiber, store, 0)
+        elif fiber.wasi is not None and fiber.wasi.is_long:
+            self._linkage.with_long_arguments().begin_instance(self._module, store.instance)
         else:
             self._linked.begin_instance(store)
 

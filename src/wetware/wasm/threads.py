@@ -148,8 +148,9 @@ class Threads:
         """
         fiber = self._fiber
         elements = min(table_elements, fiber.program.budget(fiber.limits.memory).table_elements)
-        # The estimate is an upper bound. Without some allowance, CPython itself could start fewer threads.
-        size = max(INSTANCE_BYTES, fiber.program.instance_bytes - INSTANCE_BYTES)
+        # The estimate is an upper bound. CPython's own would lower the documented number of threads.
+        estimate = fiber.program.instance_bytes
+        size = estimate if estimate > 2 * INSTANCE_BYTES else INSTANCE_BYTES
         size += fiber.program.counts[1] * elements * TABLE_ELEMENT_BYTES
         if (
             self.count >= MAX_THREADS

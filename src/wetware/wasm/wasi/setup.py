@@ -140,6 +140,9 @@ def normalize_granted_directories(
     return found
 
 
+_MAX_SHORT_BYTES, _MAX_SHORT_STRINGS = 16 << 10, 64
+
+
 class WasiSetup:
     """The validated arguments, environment and directories of a process, ready to apply to its store.
 
@@ -181,6 +184,14 @@ class WasiSetup:
     def has_only_program_name(self, name: str) -> bool:
         """Return whether `name` is the only argument, and there is no environment and no directory."""
         return self._argv == [name.encode()] and not self._env and not self.directories
+
+    @property
+    def is_long(self) -> bool:
+        """Whether the arguments and the environment are too large for wasmtime (`long_arguments.py`)."""
+        size = sum(map(len, self._argv))
+        for name, value in self._env:
+            size += len(name) + len(value)
+        return size > _MAX_SHORT_BYTES or len(self._argv) + len(self._env) > _MAX_SHORT_STRINGS
 
     @property
     def arguments(self) -> list[str]:

@@ -68,7 +68,7 @@ class ChangedFiles:
 
     def take(self) -> Iterator[tuple[str, int]]:
         """Yield the path and size of each file written since the last call. Raises `FileError`."""
-        self.mark_sent(self._starts[-1])
+        self.mark_sent(self.size)
         if not self.possible:
             return
         self.possible = False
@@ -80,8 +80,13 @@ class ChangedFiles:
                     if node.content:
                         self.unsent.add(node)
                         self._files.append(node)
-                        self._starts.append(self._starts[-1] + len(node.content))
+                        self._starts.append(self.size + len(node.content))
                     yield path, len(node.content)
+
+    @property
+    def size(self) -> int:
+        """The size of the concatenated content."""
+        return self._starts[-1]
 
     def preserve(self, node: Node) -> None:
         """Copy a file of `unsent`. Raises `FileError` if the copy exceeds the memory limit."""
@@ -101,6 +106,6 @@ class ChangedFiles:
 
     def mark_sent(self, end: int) -> None:
         """Record that the content has been sent up to an offset, and release it if that is its end."""
-        if self._files and end >= self._starts[-1]:
+        if self._files and end >= self.size:
             self._reserve(-sum(map(len, self._copies.values())))
             self.unsent, self._files, self._starts, self._copies = set(), [], [0], {}

@@ -12,7 +12,7 @@ import shutil
 import time
 from typing import TYPE_CHECKING, Final, NoReturn
 
-from wetware.process.reasons import Exited
+from wetware.process.reasons import Exited, Limit
 from wetware.wasm.component.hostcall import BLOCKED, Blocked, ComponentFunction, NoArgumentFunction
 from wetware.wasm.streams.channel import Writer
 from wetware.wasm.streams.inputs import BytesInput, PipeInput
@@ -283,6 +283,11 @@ def _print_changed_files(caller: Caller, start: int) -> int | Blocked:
     output, tree = caller.outputs.get(1), caller.handles.tree
     if output is None or tree is None:
         return -EBADF
+    total, limit = caller.output_used + tree.changed.size - start, caller.limits.output
+    if (
+        limit is not None and total > limit
+    ):  # or the reader would collect copies of a hard-linked file in vain
+        raise EndOfProcess(Limit("output", total, limit))
     try:
         taken = write_within_output_limit(caller, output, tree.changed.read(start))
     except OSError as error:
