@@ -372,6 +372,21 @@ class ComponentGuest:
                 instruction[1] = rng.choice(self._entries[1:] or [script.next_address()])
         return script.assemble()
 
+    def hoard(self, rng, port):
+        """Return a script that keeps creating one kind of resource and using it, and then waits."""
+        script, self._made = Script(), Counter()
+        kind = rng.choice([kind for kind in KINDS if self.makers[kind]])
+        others = [key for key in self.functions if key[1] not in (*ENDING, "spawn")]
+        users = [key for key in others if types.borrow(kind) in self.functions[key].parameters]
+        keys = [rng.choice(self.makers[kind]), rng.choice(users or others), rng.choice(others)][
+            : rng.choice([1, 2, 2, 3])
+        ]
+        for key in keys:
+            self._provide(rng, script, key, port, depth=3)
+        script.repeat(9000 // len(keys) ** 2, lambda: [self._call(rng, script, key, 0, port) for key in keys])
+        script.add(self.operations[WAIT], 0, 0, 0)
+        return script.assemble()
+
     def _provide(self, rng, script, key, port, depth):
         """Add calls that create the handles that a function takes, unless the script has probably done so."""
         for kind in self.functions[key].parameters:

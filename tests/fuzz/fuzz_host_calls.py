@@ -3,13 +3,15 @@
 A seed determines a *round*: an engine configuration, a guest generated from the tables of host functions, and
 scripts for that guest. Rounds run in a child process (`fuzz_worker.py`). A round fails if the child crashes
 or hangs, a process ends with an internal error or outlasts its deadline, a canary's memory changes, a new
-guest finds old content in its memory, or an import of the wrong type is linked.
+guest finds old content in its memory, or an import of the wrong type is linked. Components in the node
+also get *hoards*: scripts that repeat a few calls, and fail if the node grows by more than it charges.
 
 `--first-seed N --rounds 1` repeats a round. Its guests run concurrently, so a failure that depends on timing
 may need several tries. `--source DIR` tests the `src` folder of another release.
 """
 
 import argparse
+import contextlib
 import json
 import os
 import pickle
@@ -51,6 +53,7 @@ def make_round(seed, port, scripts=None):
     guest = ModuleGuest(rng) if kind == "module" else ComponentGuest(rng, interpreter=kind == "interpreter")
     isolation = CONFIGURATIONS[configuration_of(seed)][1]
     is_wide = kind == "module" and guest.wide
+    hoards = (scripts or 150) // 20 if kind != "module" and isolation == "shared" else 0
 
     def options():
         limits = {"memory": rng.choice([6 << 20, 64 << 20, 64 << 20, 256 << 20])}
@@ -75,39 +78,53 @@ def make_round(seed, port, scripts=None):
         "isolation": isolation,
         "dirty": DIRTY_MEMORY_TRAP,
         "scripts": [options() for _ in range(scripts or (150 if isolation == "shared" else 40))],
+        "hoards": [{"script": guest.hoard(rng, port), "memory": 64 << 20} for _ in range(hoards)],
     }
+
+
+@contextlib.contextmanager
+def start_child(configuration, source=None, **more):
+    """Start `fuzz_worker.py`, and yield its process and the port of its echo server."""
+    environment = {**os.environ, "PYTHONMALLOC": "malloc", **({"PYTHONPATH": str(source)} if source else {})}
+    options = json.dumps(CONFIGURATIONS[configuration][0] | more)
+    with tempfile.TemporaryDirectory(prefix="ww-fuzz-", ignore_cleanup_errors=True) as scratch:
+        command = [sys.executable, str(Path(__file__).with_name("fuzz_worker.py")), scratch, options]
+        with subprocess.Popen(
+            command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment
+        ) as child:
+            try:
+                yield child, int(child.stdout.readline())
+            finally:
+                child.kill()
+
+
+def ask(child, round_):
+    """Run a round in a child, and return its answer. Raises `ChildProcessError` if there is none."""
+    pickle.dump(round_, child.stdin)
+    child.stdin.flush()
+    if not select.select([child.stdout], [], [], HANG_SECONDS)[0]:
+        raise ChildProcessError(f"the node hangs: no answer for {HANG_SECONDS} s")
+    if not (line := child.stdout.readline()):
+        raise ChildProcessError(f"the node crashed with the status {child.wait()}")
+    return json.loads(line)
 
 
 def run_rounds(seeds, *, source=None, scripts=None):
     """Run rounds of one configuration, and yield the seed, the outcomes and the problems of each."""
     seeds = list(seeds)
-    environment = {**os.environ, **({"PYTHONPATH": str(source)} if source else {})}
-    options = json.dumps(CONFIGURATIONS[configuration_of(seeds[0])][0])
     while seeds:  # a crash ends one child
-        with tempfile.TemporaryDirectory(prefix="ww-fuzz-", ignore_cleanup_errors=True) as scratch:
-            command = [sys.executable, str(Path(__file__).with_name("fuzz_worker.py")), scratch, options]
-            with subprocess.Popen(
-                command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment
-            ) as child:
-                try:
-                    yield from _feed(child, seeds, scripts)
-                finally:
-                    child.kill()
+        with start_child(configuration_of(seeds[0]), source) as (child, port):
+            yield from _feed(child, port, seeds, scripts)
 
 
-def _feed(child, seeds, scripts):
-    port = int(child.stdout.readline())
+def _feed(child, port, seeds, scripts):
     while seeds:
         seed = seeds.pop(0)
-        pickle.dump(make_round(seed, port, scripts), child.stdin)
-        child.stdin.flush()
-        if not select.select([child.stdout], [], [], HANG_SECONDS)[0]:
-            yield seed, {}, [f"the node hangs: no answer for {HANG_SECONDS} s"]
+        try:
+            answer = ask(child, make_round(seed, port, scripts))
+        except ChildProcessError as error:
+            yield seed, {}, [str(error)]
             return
-        if not (line := child.stdout.readline()):
-            yield seed, {}, [f"the node crashed with the status {child.wait()}"]
-            return
-        answer = json.loads(line)
         if not seeds:
             pickle.dump(None, child.stdin)
             child.stdin.close()

@@ -5,6 +5,7 @@ it also runs with the source of an earlier release.
 """
 
 import asyncio
+import contextlib
 import json
 import logging
 import os
@@ -16,6 +17,9 @@ import tempfile
 import threading
 from collections import Counter
 from pathlib import Path
+from unittest.mock import patch
+
+import heap_growth
 
 import wetware
 from wetware import Dir, Limits, Node
@@ -129,7 +133,50 @@ async def run_script(node, program, granted, options, round_):
     return re.sub(r"\d+", "N", str(reason))[:90], problems
 
 
-async def run_round(node, round_, problems, top):
+async def run_hoard(node, program, granted, hoard, round_):
+    """Run one process alone, and return the result of `heap_growth.measure`."""
+
+    def spawn():
+        return node.spawn(
+            program,
+            stdin=hoard["script"],
+            stdout="pipe",
+            stderr="capture",
+            limits=Limits(memory=hoard["memory"], deadline=200 if hoard.get("marked") else 5),
+            dirs=[Dir(granted, "/data", writable=True)],
+            **({"tcp": f"127.0.0.1:{round_['port']}"} if program.has_sockets or hoard.get("network") else {}),
+        )
+
+    changes = {"host_memory.FREE_BYTES": 0, "memory_budget.FREE_INSTANCE_BYTES": 0}
+    if round_.get("without_charges"):
+        changes["host_memory.HostMemory.hold"] = lambda *_: True
+    if hoard.get("terminal"):
+        changes |= {"streams.inputs.BytesInput.filetype": 2, "streams.outputs.Capture.filetype": 2}
+    with contextlib.ExitStack() as stack:
+        for name, value in changes.items():
+            with contextlib.suppress(AttributeError, ImportError):  # in an earlier release
+                stack.enter_context(patch(f"wetware.wasm.{name}", value))
+        found = await heap_growth.measure(spawn, marked=hoard.get("marked"))
+        if heap_growth.is_uncharged(found):  # the first run may have imported modules or filled caches
+            found = await heap_growth.measure(spawn, marked=hoard.get("marked"))
+        return found
+
+
+async def run_hoards(node, program, round_, problems, top):
+    granted, growth = make_directory(top), []
+    (granted / "many").mkdir()
+    for number in range(500):
+        (granted / "many" / f"{number:0250}").touch()
+    for index, hoard in enumerate(round_["hoards"]):
+        growth.append(found := await run_hoard(node, program, granted, hoard, round_))
+        if heap_growth.is_uncharged(found):
+            problems.append(f"hoard {index}: the node grew by {found[0]} bytes, and {found[1]} was charged")
+        elif "internal error" in str(found):
+            problems.append(f"hoard {index}: {found}")
+    return growth
+
+
+async def run_round(node, round_, problems, growth, top):
     outcomes, granted = Counter(), make_directory(top)
     try:
         program = await load(node, round_, top)
@@ -160,6 +207,8 @@ async def run_round(node, round_, problems, top):
     extra = {path.name for path in top.iterdir()} - {"granted", "outside", "component", "image"}
     if extra or (top / "outside").read_bytes() != OUTSIDE:
         problems.append("changed a file outside its directory")
+    if round_["hoards"] and heap_growth.mallinfo2:
+        growth += await run_hoards(node, program, round_, problems, top / "hoards")
     return outcomes
 
 
@@ -178,15 +227,15 @@ async def main(scratch, options):
     server = await asyncio.start_server(echo, "127.0.0.1", 0)
     port = server.sockets[0].getsockname()[1]
     async with Node(
-        cache_dir=scratch / "cache", features=False, runners=2, max_memory=1 << 40, **options
+        features=False, runners=2, max_memory=1 << 40, **{"cache_dir": scratch / "cache", **options}
     ) as node:
         print(port, flush=True)
         while round_ := await asyncio.to_thread(pickle.load, sys.stdin.buffer):
-            top = Path(tempfile.mkdtemp(dir=scratch))
-            outcomes = await run_round(node, {**round_, "port": port}, problems.found, top)
+            top, growth = Path(tempfile.mkdtemp(dir=scratch)), []
+            outcomes = await run_round(node, {**round_, "port": port}, problems.found, growth, top)
             remove(top)
             print(
-                json.dumps({"outcomes": outcomes, "problems": problems.found}),
+                json.dumps({"outcomes": outcomes, "problems": problems.found, "growth": growth}),
                 flush=True,
             )
             problems.found.clear()

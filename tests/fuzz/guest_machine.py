@@ -10,7 +10,7 @@ import struct
 
 OPERANDS = 17
 INSTRUCTION_BYTES = 8 * (1 + OPERANDS)
-END, COPY, FILL, GROW, SKIP_UNLESS, FIRST_CALL = range(6)
+END, COPY, FILL, GROW, SKIP_UNLESS, REPEAT, FIRST_CALL = range(7)
 
 # The layout of the memory, in which the guest has written nothing below `SCRIPT` when it starts.
 RESULT, NEXT_ALLOCATION, ALLOCATOR_MODE, FORCED_ALLOCATION, SLOTS = 2048, 2304, 2308, 2312, 2560
@@ -46,6 +46,10 @@ def machine(calls, *, wide=False):
         ),
         f"(drop (memory.grow {address(a)}))",
         f"(if (i32.ne (i32.eqz (i32.and (i32.load {address(a)}) {b})) {c}) (then (return {d})))",
+        (
+            f"(if {a} (then (i32.store offset=8 {address('(local.get $at)')} (i32.sub {a} (i32.const 1)))"
+            f" (return {b})))"
+        ),
         *calls,
     ]
     pages = "(memory.size)" if wide else "(i64.extend_i32_u (memory.size))"
@@ -69,7 +73,7 @@ def machine(calls, *, wide=False):
         (local.set $skipped (call_indirect $operations (type $operation) (local.get $at) (i32.load {at})))
         (local.set $at (i32.add (local.get $at)
           (i32.mul (i32.add (local.get $skipped) (i32.const 1)) (i32.const {INSTRUCTION_BYTES}))))
-        (br_if $next (i32.ge_s (local.get $skipped) (i32.const 0)))))"""
+        (br_if $next (i32.ne (local.get $skipped) (i32.const -1)))))"""
 
 
 def call_body(function, parameters, *, returns, wide=False):
@@ -115,6 +119,13 @@ class Script:
         emit()
         for index in range(first, first + len(conditions)):
             self.instructions[index][4] = len(self.instructions) - index - 1
+
+    def repeat(self, times, emit):
+        """Run what `emit` adds a number of times."""
+        first = len(self.instructions)
+        emit()
+        if count := len(self.instructions) - first:
+            self.add(REPEAT, times - 1, -count - 1)
 
     def put(self, content):
         """Add data, and return its address. If there is no room, return an address with other data."""

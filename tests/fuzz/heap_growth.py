@@ -1,0 +1,61 @@
+"""Compares what a node allocates for one process with what it charges for that, in `fuzz_worker.py`.
+
+The measure is the C library's heap, which has wasmtime's objects and, with `PYTHONMALLOC=malloc`, Python's.
+Linear memories and stacks are mappings, so they are left out of both sides.
+"""
+
+import asyncio
+import ctypes
+import gc
+
+TOLERANCE_BYTES = 768 << 10
+"""What any process may take without a charge: its store, its input and its channel."""
+MARKER = b"held"
+"""What a program writes to standard error once it holds everything."""
+
+
+class HeapStatistics(ctypes.Structure):
+    _fields_ = [("words", ctypes.c_size_t * 10)]
+
+
+mallinfo2 = getattr(ctypes.CDLL(None), "mallinfo2", None)  # glibc 2.33 and later
+
+
+def heap_bytes():
+    mallinfo2.restype = HeapStatistics
+    words = mallinfo2().words
+    return words[4] + words[7]  # in mappings of their own, and in arenas
+
+
+def charged_bytes(fiber):
+    program = fiber.program
+    memories = {each.memory for each in program.engine._allocators.memories.values()}
+    linear = sum(memory.size for memory in memories if memory.owner is fiber)
+    at_spawn, for_memories = program.initial_memory_charge(fiber.limits.memory)
+    return fiber.memory_bytes - linear + at_spawn - for_memories
+
+
+async def measure(spawn, *, marked):
+    """Run a process until it waits, and return the heap's growth and the charge; or its reason if it ends."""
+    gc.collect()
+    before, process = heap_bytes(), await spawn()
+    fiber, ended, seen = process.fiber, asyncio.ensure_future(process.monitor()), []
+    errors = await process.stderr.read(4096) if marked else MARKER
+    while not ended.done() and (len(seen) < 5 or len(set(seen[-5:])) > 1 or fiber.state != "waiting"):
+        await asyncio.sleep(0.005)
+        seen.append((fiber.cpu_ns, heap_bytes() >> 16))
+    if ended.done() or not errors.startswith(MARKER):
+        process.kill()
+        return f"{await ended} {errors + await process.stderr.read()}"
+    gc.collect()
+    # The buffers of these two have a fixed maximum, and belong to the reader.
+    output = sum(each._buffer.__alloc__() for each in (process.stdout, process.stderr))
+    found = heap_bytes() - before - output, charged_bytes(fiber)
+    process.kill()
+    await ended
+    return found
+
+
+def is_uncharged(found):
+    """Return whether a result of `measure` exceeds its charge. A `bytearray` reserves an eighth more."""
+    return not isinstance(found, str) and found[0] > found[1] * 9 // 8 + TOLERANCE_BYTES
