@@ -528,7 +528,7 @@ def benchmarks(folder: Path) -> dict[str, Path]:
 
 
 def bench(names: list[str], extra: list[str]) -> int:
-    """Run the benchmarks, all or those named; each prints a table and writes JSON to benchmarks/results/."""
+    """Run the benchmarks, all or those named. Each prints its figures."""
     there = benchmarks(ROOT / "benchmarks")
     unknown = [name for name in names if name not in there]
     if unknown:

@@ -10,8 +10,10 @@ import importlib.util
 import time
 
 import wetware
+from peer_tools import report_skipped
 from report import Report, median
 from report import options as parse
+from sizes import sized
 
 ROUNDS = 6
 WARM_UP_ROUNDS = 1
@@ -61,6 +63,7 @@ async def wetware_cases(stack):
 
 def monty_cases(stack):
     if importlib.util.find_spec("pydantic_monty") is None:
+        report_skipped("Monty", "pydantic-monty is not installed")
         return {}
     if importlib.util.find_spec("opentelemetry") is None:
         # Monty imports it for each snippet and host call, and a failing import searches `sys.path` each time.
@@ -97,7 +100,7 @@ async def measure(rounds):
         for number in range(WARM_UP_ROUNDS + rounds):
             for case, count in OPERATIONS_PER_ROUND.items():
                 for system, cases in systems.items():
-                    for _ in range(count if case in cases else 0):
+                    for _ in range(sized(count) if case in cases else 0):
                         began = time.perf_counter()
                         await cases[case]()
                         took = (time.perf_counter() - began) * 1000 / (CALLS if case == CALL else 1)
@@ -109,7 +112,7 @@ async def measure(rounds):
 def main():
     options = parse(__doc__, ["all"])
     report = Report("an agent's loop")
-    found = asyncio.run(measure(2 if options.quick else ROUNDS))
+    found = asyncio.run(measure(sized(2 if options.quick else ROUNDS)))
     for (case, system), milliseconds in found.items():
         report.add(f"{case}: {system}", milliseconds, "ms")
     for case, (other, system, highest) in GOALS.items():

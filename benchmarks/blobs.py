@@ -25,6 +25,7 @@ sys.path[:0] = [str(PACKAGE), str(ROOT / "tests" / "support")]
 from node_fleet import Fleet, JsonLinesProcess
 
 from report import Report, median, options
+from sizes import sized
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.cluster_client import connect
 from wetware.services.blobs import blobs_of
@@ -43,7 +44,7 @@ class Sizes:
 
 
 def quick():
-    Sizes.rounds, Sizes.large, Sizes.files = 3, 128 << 20, 1000
+    Sizes.rounds, Sizes.large, Sizes.files = sized(3), sized(128 << 20, 1 << 20), sized(1000, 5)
 
 
 # --- the plain copy ---

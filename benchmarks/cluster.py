@@ -33,7 +33,9 @@ from lab import Lab
 from lab_capnp import Echo
 from node_fleet import Fleet, JsonLinesProcess
 
+from peer_tools import installed, report_skipped
 from report import Report, median, options, percentile
+from sizes import sized
 from wetware import Node
 from wetware.bench.measuring import children, cpu_time, ratio, run_interleaved_async
 from wetware.capnp.client import hook_of
@@ -55,7 +57,7 @@ class Sizes:
 
     rounds = 5
     sequential = 500
-    in_flight = 1000
+    in_flight = sized(1000, 10)
     spawns = 200
     groups = (3, 10, 20)
     idle = 10.0
@@ -65,8 +67,13 @@ class Sizes:
 
 
 def quick():
-    Sizes.rounds, Sizes.sequential, Sizes.spawns, Sizes.groups = 2, 200, 50, (3,)
-    Sizes.idle, Sizes.messages, Sizes.paced, Sizes.deaths = 3.0, 5000, 100, 1
+    Sizes.rounds, Sizes.sequential, Sizes.spawns, Sizes.groups = (
+        sized(2),
+        sized(200, 5),
+        sized(50, 2),
+        (sized(3, 2),),
+    )
+    Sizes.idle, Sizes.messages, Sizes.paced, Sizes.deaths = sized(3.0, 0.1), sized(5000, 70), sized(100, 2), 1
 
 
 def emit_json(event, **facts):
@@ -79,10 +86,6 @@ class Helper(JsonLinesProcess):
     def __init__(self, folder, *words):
         env = {**os.environ, "WW_RUNTIME": str(folder), "PYTHONPATH": os.pathsep.join(sys.path)}
         super().__init__([sys.executable, __file__, "--as", *map(str, words)], env)
-
-
-def installed(*names):
-    return all(importlib.util.find_spec(name) is not None for name in names)
 
 
 # --- calls
@@ -284,7 +287,7 @@ async def members(report, folder):
                 "s",
                 "<= 2" if count <= 10 else "",
             )
-            await asyncio.sleep(3)
+            await asyncio.sleep(sized(3, 0))
             before = [cpu_time([node.process.pid]) for node in nodes]
             began = time.perf_counter()
             await asyncio.sleep(Sizes.idle)
@@ -467,7 +470,7 @@ def nats_server():
     if found is None and spec is not None and spec.origin is not None:
         inside = Path(spec.origin).parent / "bin" / "nats-server"
         found = str(inside) if inside.exists() else None
-    return found
+    return found or report_skipped("NATS", "nats-server is not on PATH")
 
 
 def free_port():
@@ -482,7 +485,7 @@ async def pubsub(report, folder):
         publishers["Zenoh"] = publish_zenoh
     if installed("nats") and nats_server() is not None:
         publishers["NATS"] = publish_nats
-    for count in (1, 5):
+    for count in sized((1, 5), (1,)):
         found = await run_interleaved_async(
             {name: partial(published, say, folder, count) for name, say in publishers.items()}, Sizes.rounds
         )

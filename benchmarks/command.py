@@ -17,6 +17,7 @@ from pathlib import Path
 
 from report import Report, median
 from report import options as parse
+from sizes import TINY, sized
 
 ROOT = Path(__file__).resolve().parent.parent
 START = "from wetware.cli.main import main; main()"
@@ -81,12 +82,13 @@ def main():
 
     program = build.c_program("hello")
     environment = {**os.environ, "PYTHONPATH": str(ROOT / "src")}
-    subprocess.run([sys.executable, "-m", "compileall", "-q", str(ROOT / "src")], check=True)
+    if not TINY:
+        subprocess.run([sys.executable, "-m", "compileall", "-q", str(ROOT / "src")], check=True)
     kinds = commands(program)
     report = Report("command line")
     if "commands" in options.parts:
         samples = {name: [] for name in kinds}
-        for _ in range(1 + (5 if options.quick else 30)):  # the first round only fills caches
+        for _ in range(1 + sized(5 if options.quick else 30)):  # the first round only fills caches
             for name, command in kinds.items():
                 samples[name].append(measure(command, environment))
         for name, values in samples.items():

@@ -21,19 +21,20 @@ from package import PACKAGE
 ROOT = Path(__file__).resolve().parent.parent
 sys.path[:0] = [str(PACKAGE), str(ROOT / "tests" / "capnp"), str(ROOT / "tests" / "support")]
 
-from peer_tools import go_client
+from peer_tools import go_client, report_skipped
 from report import Report, options
+from sizes import TINY, sized
 from wetware.bench.measuring import cpu_time, is_compiled, run_interleaved
 
 COMPILED = PACKAGE if is_compiled() else ROOT / "build" / "compiled"
 EMPTY = b'(module (memory (export "memory") 1) (func (export "_start")))'
-SIDES = {"Python": ROOT / "src", "compiled": COMPILED}
+SIDES = sized({"Python": ROOT / "src", "compiled": COMPILED}, {"Python": ROOT / "src"})
 
 
 async def best_cpu_microseconds(rounds, count, pids, work):
     """Return the CPU microseconds that these processes use per operation, in the fastest round."""
     found = []
-    for _ in range(rounds):
+    for _ in range(sized(rounds)):
         before = cpu_time(pids)
         await work()
         found.append((cpu_time(pids) - before) / count * 1e6)
@@ -151,7 +152,7 @@ def go():
         server.stdout.readline()
         for what, count in (("a sequential call", 1), ("a call, 1,000 in flight", 1000)):
             took = []
-            for _ in range(5):
+            for _ in range(sized(5)):
                 used = cpu_time([server.pid])
                 caller = subprocess.Popen([client, "calls", path, str(count)], stdout=subprocess.PIPE)
                 rate = float(caller.stdout.read())
@@ -170,6 +171,8 @@ def etcd():
     import raft
 
     client = go_client()
+    if raft.BINARY is None:
+        report_skipped("etcd", "it is not on PATH (Debian: etcd-server)")
     if client is None or raft.BINARY is None:
         return {}
 
@@ -183,7 +186,7 @@ def etcd():
                 found = {}
                 for clients in (32, 256):
                     took = []
-                    for _ in range(5):
+                    for _ in range(sized(5)):
                         used = cpu_time(pids)
                         rate, _ = await raft.compiled(client, "etcd", address, clients, 1)
                         took.append((cpu_time(pids) - used) / rate * 1e6)
@@ -211,12 +214,12 @@ def measured(part, package):
 
 def main():
     chosen = options(__doc__.splitlines()[0], list(PARTS))
-    if not list(COMPILED.glob("wetware/*.so")):
+    if not TINY and not list(COMPILED.glob("wetware/*.so")):
         subprocess.run([sys.executable, str(ROOT / "compiled_modules.py"), str(COMPILED)], check=True)
     report = Report("compiled")
     for part in chosen.parts:
         ways = {name: lambda part=part, at=at: measured(part, at) for name, at in SIDES.items()}
-        found = run_interleaved(ways, 2 if chosen.quick else 5)
+        found = run_interleaved(ways, sized(2 if chosen.quick else 5))
         least = {
             name: {what: min(one[what] for one in rounds) for what in rounds[0]}
             for name, rounds in found.items()

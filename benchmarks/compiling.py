@@ -5,6 +5,7 @@ import time
 
 from guests import build
 from report import median
+from sizes import sized
 from wetware import Node
 
 
@@ -22,14 +23,14 @@ def plain(wasm):
 
 async def part_compiling(report, quick):
     """Compile a Go program, in a compiler process that starts and ends with the node."""
-    wasm = build.go_program("hello").read_bytes()
+    wasm = sized(build.go_program, build.c_program)("hello").read_bytes()
     took = {}
 
     async def by_node(*, command):
         async with Node(command=command, cache=False) as node:
             await node.load(wasm)
 
-    for _ in range(2 if quick else 5):
+    for _ in range(sized(2 if quick else 5)):
         for way in ("plain", "ww run", "node"):
             wall, used = time.perf_counter(), total_cpu_seconds()
             if way == "plain":

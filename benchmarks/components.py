@@ -5,6 +5,7 @@ import time
 from pathlib import Path
 
 from guests import build
+from sizes import sized
 from wetware import Dir, Node
 
 CODES = """access would-block already bad-descriptor busy deadlock quota exist file-too-large
@@ -129,7 +130,7 @@ def plain_stat(source, folder):
 
 async def part_components(report, quick):
     """Measure file operations in a component and in a Python program, excluding start-up."""
-    repeat = 3 if quick else 7
+    repeat = sized(3 if quick else 7)
     with tempfile.TemporaryDirectory() as folder:
         Path(folder, "file").write_bytes(b"x")
         source = STAT.replace("COUNT", "2000")
@@ -165,7 +166,7 @@ async def part_components(report, quick):
 
             for what in ("write", "read"):
                 await run(python, "write", "8")
-                took = await between(python, 8, 72, what)
+                took = await between(python, 8, sized(72, 16), what)
                 report.add(
                     f"Python: {what}s a file, per CPU second",
                     67.1 / took,
@@ -177,5 +178,7 @@ async def part_components(report, quick):
             lines = Path(folder, "lines.c")
             lines.write_text(LINES_OF_C)
             c = await node.load(build.compile_c(lines))
-            took = await between(python, 100, 20_100, "lines") / await between(c, 100, 20_100)
+            took = await between(python, 100, sized(20_100, 1100), "lines") / await between(
+                c, 100, sized(20_100, 1100)
+            )
             report.add("Python: prints lines, relative to C", took, "×", "<= 1.5")

@@ -19,6 +19,7 @@ import wetware
 from peer_tools import BUILT, PROGRAMS, report_skipped
 from report import Report, median
 from report import options as parse
+from sizes import sized
 from wetware.bench.languages import native_python
 from wetware.bench.measuring import cpu_time, ratio, run_interleaved_async
 
@@ -116,7 +117,8 @@ async def measure(report, names, python, rounds):
     ):
         await started.prepare()  # like a node that has already run Python
         await node.run("", isolation="process")
-        await asyncio.gather(*node._running_components[3].worker_code_cache._background_compilations.values())
+        compilations = node._running_components[3].worker_code_cache._background_compilations
+        await asyncio.gather(*sized(compilations.values(), ()))
         isolated = await stack.enter_async_context(node.interpreter(limits=LIMITS, isolation="process"))
         await session.run(SOURCE)
         await isolated.run(SOURCE)
@@ -133,7 +135,7 @@ async def measure(report, names, python, rounds):
             results = set()
 
             async def once(way, name=name, results=results):
-                took, result = await way(name, SIZES[name])
+                took, result = await way(name, sized(SIZES[name], 2 * MIN_RUN_SIZE))
                 results.add(result)
                 return took - (await way(name, MIN_RUN_SIZE))[0]
 
@@ -156,7 +158,7 @@ async def measure(report, names, python, rounds):
 def main():
     chosen = parse(__doc__, list(SIZES))
     report = Report("computing")
-    asyncio.run(measure(report, chosen.parts, native_python(), 3 if chosen.quick else 9))
+    asyncio.run(measure(report, chosen.parts, native_python(), sized(3 if chosen.quick else 9)))
     report.finish(chosen.json)
 
 

@@ -18,7 +18,6 @@ import resource
 import sys
 import tempfile
 import time
-from importlib.util import find_spec
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
@@ -29,10 +28,12 @@ from pages import DOMAIN, Site
 from server import Server
 
 import plain_crawler
+from peer_tools import installed
 from plain_crawler import DEPTH
 from report import Report, median, options
+from sizes import sized
 
-WORKERS = (1, 2, 4)
+WORKERS = sized((1, 2, 4), (1,))
 PROGRAMS = {"httpcore": "an asyncio program", "aiohttp": "an asyncio program with aiohttp"}
 
 
@@ -84,9 +85,9 @@ def cpu_seconds_used(processes):
 async def main(chosen):
     from team import VOLUME, WW, build, ensure_interpreter
 
-    site = Site(300 if chosen.quick else 2400, 60, silent=0)
+    site = Site(sized(300 if chosen.quick else 2400, 30), sized(60, 4), silent=0)
     expected = len(site.truth(DEPTH).successes)
-    programs = {name: what for name, what in PROGRAMS.items() if find_spec(name)}
+    programs = {name: what for name, what in PROGRAMS.items() if installed(name)}
     rates = {who: [] for who in (*programs, *WORKERS)}
     costs = {who: [] for who in rates}
     nodes = []

@@ -23,7 +23,9 @@ from components import part_components  # noqa: F401 - likewise
 from guests import build
 from isolated import COUNT, LINES, SPIN, STAT, part_isolated  # noqa: F401 - one of the parts
 from loop_delay import round_trips
+from peer_tools import report_skipped
 from report import Report, median, options, percentile
+from sizes import sized
 from wetware import Dir, Limits, Node
 
 EMPTY = b'(module (func (export "_start")))'
@@ -63,7 +65,7 @@ async def timed_spawns(node, program, count, **spawn):
 
 
 async def part_spawn(report, quick):
-    count = 2_000 if quick else 20_000
+    count = sized(2_000 if quick else 20_000, 10)
     async with Node() as node:
         for name, wasm, target, rate in (
             ("module without imports", EMPTY, "<= 60", ">= 12000"),
@@ -85,7 +87,7 @@ async def part_spawn(report, quick):
         times, _ = await timed_spawns(node, hello, count // 10, stdout="null")
         report.add("spawn→exit→wait, hello.c (stdio, arguments), p50", median(times) * 1e6, "µs")
     times = []
-    for _ in range(100 if quick else 500):
+    for _ in range(sized(100 if quick else 500)):
         start = time.perf_counter()
         process = await asyncio.create_subprocess_exec("/bin/true")
         await process.wait()
@@ -94,7 +96,7 @@ async def part_spawn(report, quick):
 
 
 async def part_density(report, quick):
-    count = 2_000 if quick else 12_000
+    count = sized(2_000 if quick else 12_000, 10)
     async with Node() as node:
         idle = await node.load(IDLE)
         limits = Limits(children=count + 1)
@@ -140,7 +142,7 @@ async def part_kill(report, quick):
         processes = [await node.spawn(spin) for _ in range(2 * cores)]
         await asyncio.sleep(0.1)
         times = []
-        for index in range(100 if quick else 1000):
+        for index in range(sized(100 if quick else 1000)):
             victim = processes[index % len(processes)]
             start = time.perf_counter()
             victim.kill()
@@ -155,7 +157,7 @@ async def part_kill(report, quick):
             process.kill()
         fill = await node.load(FILL)
         times = []
-        for _ in range(5 if quick else 20):
+        for _ in range(sized(5 if quick else 20)):
             process = await node.spawn(fill, limits=Limits(memory=257 << 20))
             await asyncio.sleep(0.15)
             start = time.perf_counter()
@@ -169,7 +171,7 @@ async def part_kill(report, quick):
 
 async def part_fairness(report, quick):
     cores = os.cpu_count() or 1
-    count = 3_000 if quick else 20_000
+    count = sized(3_000 if quick else 20_000, 10)
     async with round_trips() as make, Node() as node:
         await make(1000)
         idle = await make(count)
@@ -186,9 +188,9 @@ async def part_fairness(report, quick):
 
 
 async def part_scaling(report, quick):
-    wasm = COUNT % (200_000_000 if quick else 800_000_000)
+    wasm = COUNT % sized(200_000_000 if quick else 800_000_000)
     best = {}
-    for _ in range(2 if quick else 3):
+    for _ in range(sized(2 if quick else 3)):
         for runners in (1, 2):
             async with Node(runners=runners) as node:
                 program = await node.load(wasm)
@@ -215,11 +217,11 @@ async def part_native(report, quick):
     """Run the same C programs natively and in the engine: as is, without epochs, and with guard pages."""
     from wasmtime import Config, Engine, Linker, Module, Store, WasiConfig
 
-    repeat = 3 if quick else 7
+    repeat = sized(3 if quick else 7)
     sources = Path(__file__).parent / "programs"
     ratios = {"engine": [], "no epochs": [], "guard pages": []}
     with tempfile.TemporaryDirectory() as folder:
-        for source in sorted(sources.glob("*.c")):
+        for source in sorted(sources.glob("*.c"))[: sized(None)]:
             native = Path(folder) / source.stem
             subprocess.run(
                 [
@@ -294,7 +296,7 @@ async def part_command(report, quick):
         subprocess.run(command, env=environment, check=True, stdout=subprocess.DEVNULL)
         return time.perf_counter() - start
 
-    repeat = 5 if quick else 21
+    repeat = sized(5 if quick else 21)
     report.add(
         "ww run hello.wasm, warm, median",
         median([once(command) for _ in range(repeat)]) * 1e3,
@@ -331,7 +333,7 @@ async def part_paths(report, quick):
     async with Node() as node:
         program = await node.load(path)
         times = {path: [], program: []}
-        for _ in range(1_000 if quick else 10_000):
+        for _ in range(sized(1_000 if quick else 10_000)):
             for source, took in times.items():  # alternate, so that background load affects both equally
                 start = time.perf_counter()
                 process = await node.spawn(source, stdout="null")
@@ -354,14 +356,14 @@ async def part_calls(report, quick):
     """Compare the CPU time of small host calls with wasmtime's own WASI."""
     from wasmtime import Engine, Linker, Module, Store, WasiConfig
 
-    repeat = 3 if quick else 9
+    repeat = sized(3 if quick else 9)
     with tempfile.TemporaryDirectory() as folder:
         Path(folder, "file").write_bytes(b"x")
         for name, wat, dirs in (
             ("lines written one by one", LINES, []),
             ("stat", STAT, [Dir(folder, "/")]),
         ):
-            count = 20_000
+            count = sized(20_000, 10)
             engine = Engine()
             module = Module(engine, (wat % count).decode())
             linker = Linker(engine)
@@ -387,7 +389,7 @@ async def part_calls(report, quick):
 
 
 async def part_growth(report, quick):
-    count = 10_000 if quick else 100_000
+    count = sized(10_000 if quick else 100_000, 10)
     async with Node() as node:
         programs = [await node.load(EMPTY), await node.load(HELLO)]
 
@@ -416,7 +418,10 @@ def main():
     chosen = options(__doc__.splitlines()[0], list(PARTS))
     report = Report("engine")
     for part in chosen.parts:
-        asyncio.run(PARTS[part](report, chosen.quick))
+        try:
+            asyncio.run(PARTS[part](report, chosen.quick))
+        except build.ToolchainMissing as missing:
+            report_skipped(part, missing)
     report.finish(chosen.json)
 
 

@@ -11,9 +11,11 @@ import time
 from pathlib import Path
 
 import wetware
+from sizes import sized
 from wetware.work.node.function_step import Session
 
 ANSWERS = 15
+WARM_UP = sized(10)
 
 
 async def approved(order):
@@ -37,13 +39,14 @@ async def measure(folder, number):
     Session.run = noted
     async with wetware.Node(data=folder) as node, wetware.Cluster(node, ns="functions-benchmark"):
         functions, before = node.functions, 0
-        for first, end in ((0, 10), (10, number)):
+        for first, end in ((0, WARM_UP), (WARM_UP, number)):
             before = disk(folder)
             for order in range(first, end):
                 await functions.start(approved, order, name=str(order))
             while sum([state.state == "waiting" async for state in functions.states()]) < end:
                 await asyncio.sleep(0.2)
-        print(f"{(disk(folder) - before) / (number - 10) / 1000:.0f} kB each, {len(node.ps())} processes")
+        each = (disk(folder) - before) / (number - WARM_UP)
+        print(f"{each / 1000:.0f} kB each, {len(node.ps())} processes")
         times = []
         for order in range(min(ANSWERS, number)):
             went_on.clear()
@@ -55,5 +58,6 @@ async def measure(folder, number):
         print(f"resumes {1000 * statistics.median(times):.0f} ms after its answer")
 
 
-with tempfile.TemporaryDirectory() as scratch:
-    asyncio.run(measure(Path(scratch), int(sys.argv[1]) if len(sys.argv) > 1 else 100))
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as scratch:
+        asyncio.run(measure(Path(scratch), int(sys.argv[1]) if len(sys.argv) > 1 else sized(100, 2)))

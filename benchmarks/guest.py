@@ -20,6 +20,7 @@ sys.path[:0] = [str(PACKAGE), str(ROOT / "tests")]
 
 from guests import build
 from report import Report, median, options, percentile
+from sizes import TINY, sized
 from wetware import Limits, Node
 from wetware.schema.process_capnp import BytecodeCache_Server
 
@@ -27,6 +28,7 @@ PYTHON = ROOT / "benchmarks" / "programs" / "calls.py"
 HELLO = "print('hello')\n"
 IDLE = "print('up')\nimport asyncio\nasyncio.run(asyncio.sleep(1e6))\n"
 SMALL = b'(module (memory (export "memory") 1) (func (export "_start")))'
+GUESTS = sized(100, 2)
 MEGABYTE = bytes(1_000_000)
 LARGE_MEMORY_LIMITS = Limits(memory=1 << 30)
 
@@ -60,7 +62,7 @@ async def calls_c(report, node, count):
     async def start(calls):
         return await node.spawn(program, args=[str(calls)], stdout="capture", executor=True)
 
-    one = [float((await printed(await start(count)))[1].split()[3]) for _ in range(5)]
+    one = [float((await printed(await start(count)))[1].split()[3]) for _ in range(sized(5))]
     report.add(
         "C: a call to the host and back, p50", median(one), "µs", "<= 100", "RPC by hand on the stream"
     )
@@ -68,9 +70,11 @@ async def calls_c(report, node, count):
     await printed(await start(count))
     report.add("C: calls per second, 1 guest", count / (time.perf_counter() - began), "/s")
     began = time.perf_counter()
-    guests = [await start(count // 20) for _ in range(100)]
+    guests = [await start(count // 20) for _ in range(GUESTS)]
     await asyncio.gather(*map(printed, guests))
-    report.add("C: calls per second, 100 guests", count * 5 / (time.perf_counter() - began), "/s")
+    report.add(
+        "C: calls per second, 100 guests", len(guests) * (count // 20) / (time.perf_counter() - began), "/s"
+    )
 
 
 async def calls_go(report, node, count):
@@ -91,7 +95,7 @@ async def calls_go(report, node, count):
         return float(p50), float(p99), float(rate)
 
     await run(10)
-    rounds = [await run(count) for _ in range(5)]
+    rounds = [await run(count) for _ in range(sized(5))]
     report.add("Go: a call to the host and back, p50", median([r[0] for r in rounds]), "µs", "<= 350")
     report.add("Go: the same, p99", median([r[1] for r in rounds]), "µs")
     report.add("Go: calls per second, 1 guest", median([r[2] for r in rounds]), "/s")
@@ -106,11 +110,11 @@ async def calls_go(report, node, count):
         "Go: results of 1 MB through RPC", float((await printed(process))[0].split()[1]), "MB/s", ">= 60"
     )
     began = time.perf_counter()
-    guests = [await start(count // 20) for _ in range(100)]
+    guests = [await start(count // 20) for _ in range(GUESTS)]
     await asyncio.gather(*map(printed, guests))
     report.add(
         "Go: calls per second, 100 guests",
-        count * 5 / (time.perf_counter() - began),
+        len(guests) * (count // 20) / (time.perf_counter() - began),
         "/s",
         note="starts included",
     )
@@ -136,7 +140,7 @@ async def calls_python(report, node, count):
 
     await told(await start(10))
     calls, protocols, streams = [], [], []
-    for _ in range(5):  # alternate, so that background load affects all equally
+    for _ in range(sized(5)):  # alternate, so that background load affects all equally
         calls.append(await told(await start(count)))
         protocols.append(await raw("raw"))
         streams.append(await raw("streams"))
@@ -162,7 +166,7 @@ async def calls_python(report, node, count):
     )
 
 
-async def rate_of_many(node, program, echo, each, guests=100):
+async def rate_of_many(node, program, echo, each, guests=GUESTS):
     """Measure many guests, which start calling together when the host signals that all are up."""
     processes = [
         await node.spawn(
@@ -188,13 +192,14 @@ async def spawns(report, node, count):
     cid = (await node.load(SMALL)).cid
     ways = {"Python": (await node.load(PYTHON), {"args": ["spawns", str(count // 4), cid.binary.hex()]})}
     try:
-        program = await node.load(build.go_module("tests/guests/go/sessions"))
-        ways["Go"] = (program, {"args": ["spawns", str(count // 4)], "limits": LARGE_MEMORY_LIMITS})
+        if not TINY:  # compiling the Go program would take most of the time
+            program = await node.load(build.go_module("tests/guests/go/sessions"))
+            ways["Go"] = (program, {"args": ["spawns", str(count // 4)], "limits": LARGE_MEMORY_LIMITS})
     except build.ToolchainMissing as missing:
         print(f"  Go: skipped, {missing}", file=sys.stderr)
     for language, (program, given) in ways.items():
         rows = []
-        for _ in range(5):
+        for _ in range(sized(5)):
             process = await node.spawn(program, stdout="capture", executor=True, **given)
             rows.append([float(value) / 1000 for value in (await printed(process))[0].split()[:2]])
         report.add(
@@ -217,7 +222,7 @@ async def starts(report, node, count):
     with tempfile.TemporaryDirectory() as folder:
         program = await node.load(written(folder, HELLO))
         first, whole = [], []
-        for index in range(max(50, count // 10) + 5):
+        for index in range(sized(max(50, count // 10)) + 5):
             began = time.perf_counter()
             process = await node.spawn(program, stdout="capture")
             await process.stdout.read(1)
@@ -249,7 +254,7 @@ def memory():
 
 async def density(report, node, count):
     """Measure a thousand live Python guests with idle event loops, without extrapolating."""
-    guests = 200 if count < 1000 else 1000
+    guests = sized(200 if count < 1000 else 1000, 2)
     with tempfile.TemporaryDirectory() as folder:
         program = await node.load(written(folder, IDLE))
         warm = await node.spawn(program, stdout="capture")
@@ -306,7 +311,7 @@ async def echo_c(report, node, count):
         await trip(b"ping")
         times.append((time.perf_counter() - began) * 1e6)
     report.add("C: raw echo of 4 bytes, p50", median(times), "µs", note="host to guest and back")
-    piece, pieces = bytes(128 << 10), 400
+    piece, pieces = bytes(128 << 10), sized(400)
     began = time.perf_counter()
     for _ in range(pieces):
         await trip(piece)
@@ -330,7 +335,7 @@ PARTS = {
 
 async def measure(chosen):
     report = Report("guests")
-    count = 400 if chosen.quick else 4000
+    count = sized(400 if chosen.quick else 4000, 20)
     for part in chosen.parts:
         print(part, file=sys.stderr)
         async with Node() as node:

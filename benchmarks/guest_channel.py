@@ -21,6 +21,7 @@ from channel_host import Host
 
 from guests import build
 from report import Report, median, options, percentile
+from sizes import sized
 from wetware import Node
 
 PYTHON_ECHO = """\
@@ -55,14 +56,14 @@ async def echo(report, name, node, program, quick, target="", rate="", **spawn):
     await host.take(6)
     channel = process.channel
     times = []
-    for _ in range(300 if quick else 3000):
+    for _ in range(sized(300 if quick else 3000)):
         began = time.perf_counter()
         channel.feed(b"ping")
         await host.take(4)
         times.append(time.perf_counter() - began)
     report.add(f"{name}: echo of 4 bytes, p50", median(times) * 1e6, "µs", target)
     report.add("  p99", percentile(times, 0.99) * 1e6, "µs")
-    size = (8 if quick else 64) << 20
+    size = sized(8 if quick else 64) << 20
     received = 0
     done = asyncio.get_running_loop().create_future()
 

@@ -21,6 +21,7 @@ from package import PACKAGE
 sys.path.insert(0, str(PACKAGE))
 
 from report import Report, median, options
+from sizes import sized
 from wetware import Cluster, Node
 from wetware.bench.measuring import ratio, run_interleaved_async
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
@@ -106,7 +107,7 @@ async def measure(folder, rounds):
 def main():
     chosen = options(__doc__, ["calls"])
     with tempfile.TemporaryDirectory() as folder:
-        found = asyncio.run(measure(folder, 20 if chosen.quick else 200))
+        found = asyncio.run(measure(folder, sized(20 if chosen.quick else 200)))
     report = Report("Three-party handoff")
     direct = found.pop(DIRECT)
     report.add("a direct call, p50", median(direct), "µs")

@@ -17,14 +17,22 @@ from report import Report, median, options  # first, because it selects the pack
 
 # isort: split
 import wetware
+from sizes import sized
 
-SYMPY, JINJA = "sympy==1.14.0", "jinja2==3.1.6"
+SMALL_PACKAGE = ("six==1.17.0", "six")
+REQUIREMENT, MODULE = sized(("sympy==1.14.0", "sympy"), SMALL_PACKAGE)
 SNIPPETS = {
     "`1`": ("1", {}),
-    '`import sympy`, with `packages=["sympy"]`': ("import sympy", {"packages": [SYMPY]}),
-    'the same, with `imports=["sympy"]`': ("import sympy", {"packages": [SYMPY], "imports": ["sympy"]}),
+    '`import sympy`, with `packages=["sympy"]`': (f"import {MODULE}", {"packages": [REQUIREMENT]}),
+    'the same, with `imports=["sympy"]`': (
+        f"import {MODULE}",
+        {"packages": [REQUIREMENT], "imports": [MODULE]},
+    ),
 }
-PROGRAMS = {"sympy 1.14": (SYMPY, "sympy"), "jinja2 3.1": (JINJA, "jinja2")}
+PROGRAMS = {
+    "sympy 1.14": (REQUIREMENT, MODULE),
+    "jinja2 3.1": sized(("jinja2==3.1.6", "jinja2"), SMALL_PACKAGE),
+}
 LIMITS = wetware.Limits(memory="512MiB", deadline="10m")
 
 

@@ -13,6 +13,7 @@ from statistics import geometric_mean
 from guests import build
 from loop_delay import round_trips
 from report import median, percentile
+from sizes import sized
 from wetware import Dir, Limits, Node
 
 SPIN = b'(module (func (export "_start") (loop $l (br $l))))'
@@ -89,12 +90,12 @@ async def computing(report, quick):
     ratios = {"process": [], "shared": []}
     limits = Limits(cpu=600, deadline=600, output=1 << 30)
     async with Node() as node:
-        for source in sorted((Path(__file__).parent / "programs").glob("*.c")):
+        for source in sorted((Path(__file__).parent / "programs").glob("*.c"))[: sized(None)]:
             wasm = build.compile_c(source)
             program, plain = await node.load(wasm), Plain(wasm)
             best = {}
             with tempfile.TemporaryDirectory() as folder:
-                for _ in range(3 if quick else 7):
+                for _ in range(sized(3 if quick else 7)):
                     for way in ("process", "shared"):
                         process = await node.spawn(program, isolation=way, stdout="null", limits=limits)
                         assert await process.wait() == 0
@@ -112,12 +113,12 @@ async def computing(report, quick):
 
 
 async def in_parallel(report, quick):
-    wasm = COUNT % (300_000_000 if quick else 1_500_000_000)
+    wasm = COUNT % sized(300_000_000 if quick else 1_500_000_000, 10_000_000)
     best, used = {}, {}
     async with Node() as node:
         program = await node.load(wasm)
         await (await node.spawn(program, isolation="process")).wait()
-        for _ in range(2 if quick else 5):
+        for _ in range(sized(2 if quick else 5)):
             for at_once in (1, 2):
                 began, cpu = time.perf_counter(), 0
                 for _ in range(2 // at_once):
@@ -135,7 +136,7 @@ async def in_parallel(report, quick):
 
 async def responsiveness(report, quick):
     cores = os.cpu_count() or 1
-    count = 3_000 if quick else 20_000
+    count = sized(3_000 if quick else 20_000, 10)
     for way in ("process", "shared"):
         async with round_trips() as make, Node() as node:
             spin = await node.load(SPIN)
@@ -143,7 +144,7 @@ async def responsiveness(report, quick):
             idle = percentile(await make(count), 0.99) * 1e6
             for _ in range(2 * cores):
                 await node.spawn(spin, isolation=way)
-            await asyncio.sleep(0.5)
+            await asyncio.sleep(sized(0.5, 0))
             busy = percentile(await make(count), 0.99) * 1e6
         report.add("event loop round trip, idle, p99", idle, "µs")
         report.add(f"  with {2 * cores} CPU-bound guests, p99", busy, "µs")
@@ -156,13 +157,13 @@ async def small_calls(report, quick):
         Path(folder, "file").write_bytes(b"x")
         for name, wat, dirs, count in (
             ("lines written one by one", LINES, [], 20_000),
-            ("stat", STAT, [Dir(folder, "/")], 2000),
+            ("stat", STAT, [Dir(folder, "/")], sized(2000, 10)),
         ):
             plain, ours = Plain((wat % count).decode()), []
             theirs = []
             async with Node() as node:
                 program = await node.load(wat % count)
-                for _ in range(3 if quick else 9):
+                for _ in range(sized(3 if quick else 9)):
                     began = time.process_time()
                     process = await node.spawn(
                         program, isolation="process", stdout=Path(folder, "ours"), dirs=dirs
@@ -179,7 +180,7 @@ async def starting(report, quick):
         program = await node.load(EXIT)
         for way in ("shared", "process"):
             times = []
-            for _ in range(20 if quick else 200):
+            for _ in range(sized(20 if quick else 200)):
                 began = time.perf_counter()
                 await (await node.spawn(program, isolation=way)).wait()
                 times.append(time.perf_counter() - began)

@@ -16,6 +16,8 @@ import tempfile
 import time
 from pathlib import Path
 
+from sizes import sized
+
 CALLS = """(module
   (import "wasi_snapshot_preview1" "{name}" (func $call (param {kinds}) (result i32)))
   (memory (export "memory") 20) (data (i32.const 0) "\\00\\01\\00\\00{length}")
@@ -76,7 +78,7 @@ def main():
     here = Path(__file__).parent.parent
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
     parser.add_argument("other", nargs="?", type=Path, default=here, help="the other checkout")
-    parser.add_argument("--turns", type=int, default=15)
+    parser.add_argument("--turns", type=int, default=sized(15))
     given = parser.parse_args()
     sides = [
         subprocess.Popen(

@@ -1,5 +1,6 @@
 """Build the compiled baselines and clients into build/bench/, and report missing tools."""
 
+import importlib.util
 import os
 import shutil
 import subprocess
@@ -16,8 +17,18 @@ def report_skipped(what, why):
     print(f"  {what}: skipped: {why}", file=sys.stderr, flush=True)
 
 
+def installed(module):
+    """Return whether a baseline's Python package is installed, and report it if not."""
+    found = importlib.util.find_spec(module) is not None
+    if not found:
+        report_skipped(module, "it is not installed")
+    return found
+
+
 def go_client():
     """Build `programs/client/`. Return None if Go is missing or its modules cannot be fetched."""
+    if os.environ.get("WETWARE_BENCH_GO_CLIENT") == "0":  # the first build compiles gRPC, which is slow
+        return report_skipped("Go clients", "WETWARE_BENCH_GO_CLIENT is 0")
     go = shutil.which("go") or shutil.which("go", path="/usr/local/go/bin")
     if go is None:
         return report_skipped("Go clients", "go is not on PATH (https://go.dev/dl)")

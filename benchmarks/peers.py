@@ -25,6 +25,7 @@ sys.path[:0] = [str(PACKAGE), str(ROOT / "tests" / "capnp")]
 
 from peer_tools import PROGRAMS, erlang, go_client, report_skipped
 from report import Report, options
+from sizes import sized
 from wetware.bench.measuring import median, ratio, run_interleaved
 
 ROUNDS = {True: 3, False: 9}
@@ -34,9 +35,7 @@ class Side:
     """A subprocess that executes one command per input line."""
 
     def __init__(self, *command):
-        self.process = subprocess.Popen(
-            command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True
-        )
+        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
     def line(self):
         if not (line := self.process.stdout.readline()):
@@ -88,9 +87,9 @@ class Sides(contextlib.ExitStack):
 
 def compare(report, quick, sides, unit, *columns):
     """Measure the sides alternately. The first side is wetware. Return each side's results by round."""
-    for side in sides.values():
+    for side in sized(sides.values(), ()):
         side()  # once, to warm up
-    found = run_interleaved(sides, ROUNDS[quick])
+    found = run_interleaved(sides, sized(ROUNDS[quick]))
     first = next(iter(found))
     for index, column in enumerate(columns):
         for name in found:

@@ -19,6 +19,7 @@ from pathlib import Path
 import wetware
 from report import Report, median
 from report import options as parse
+from sizes import sized
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 
 START = "from wetware.cli.main import main; main()"
@@ -90,12 +91,12 @@ async def cluster(count):
 async def main():
     chosen = parse(__doc__, ["rate"])
     report = Report("jobs through a pool")
-    jobs, rounds = (JOBS // 4, 3) if chosen.quick else (JOBS, ROUNDS)
+    jobs, rounds = (sized(JOBS // 4, 2), sized(3)) if chosen.quick else (JOBS, ROUNDS)
     numbers = list(range(1000, 1000 + jobs))
     expected = list(map(job, numbers))
     with ProcessPoolExecutor() as executor:
         executor.submit(job, 1).result()  # fork its processes before any threads start here
-        async with wetware.Node() as node, cluster(1) as one, cluster(3) as three:
+        async with wetware.Node() as node, cluster(1) as one, cluster(sized(3, 2)) as three:
             kinds = {
                 LOCAL: through(node.pool()),
                 ONE: through(one.pool()),

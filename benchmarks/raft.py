@@ -28,6 +28,7 @@ sys.path[:0] = [str(PACKAGE), str(ROOT / "benchmarks")]
 
 from etcd import BINARY, Etcd
 from peer_tools import go_client, report_skipped
+from sizes import sized
 from wetware.bench.measuring import ratio, run_interleaved_async
 from wetware.capnp.rpc.vat import Vat
 from wetware.errors import BrokenError, WetwareError
@@ -89,7 +90,7 @@ def disk(report, folder, quick):
     path = folder / "probe"
     times = []
     with path.open("wb", buffering=0) as file:
-        for _ in range(100 if quick else 400):
+        for _ in range(sized(100 if quick else 400)):
             began = time.perf_counter()
             file.write(VALUE)
             os.fdatasync(file.fileno())
@@ -104,7 +105,7 @@ async def write(raft, clients, seconds):
     began = time.perf_counter()
 
     async def one(number):
-        while (at := time.perf_counter()) < began + seconds:
+        while (at := time.perf_counter()) < began + seconds or not latencies:
             await raft.put(item={"key": b"key %d" % number, "value": VALUE})
             latencies.append(time.perf_counter() - at)
 
@@ -123,7 +124,7 @@ async def compiled(*command):
 
 async def puts(report, quick):
     """Write to both groups alternately with a compiled client, and to wetware also with a Python client."""
-    rounds, seconds = (3, 0.7) if quick else (9, 1.0)
+    rounds, seconds = sized((3, 0.7), (1, 0.1)) if quick else (9, 1.0)
     with tempfile.TemporaryDirectory(dir=ROOT / "build") as name:
         folder = Path(name)
         disk(report, folder, quick)
@@ -173,7 +174,7 @@ async def failover(report, quick):
         try:
             await members.start(1, 2, 3)
             for how in (signal.SIGKILL, signal.SIGSTOP):
-                times = [await lose_leader(members, how) for _ in range(3 if quick else 10)]
+                times = [await lose_leader(members, how) for _ in range(sized(3 if quick else 10))]
                 word = "killed" if how is signal.SIGKILL else "silent"
                 report.add(f"failover, {word}: median", median(times), "s", note=f"of {len(times)}")
                 report.add(f"failover, {word}: slowest", max(times), "s", "<= 1.5")
@@ -199,7 +200,7 @@ async def lose_leader(members, how):
 
 async def recovery(report, quick):
     """Measure opening a large log, applying its entries, and answering a read."""
-    count = 20_000 if quick else 100_000
+    count = sized(20_000 if quick else 100_000, 100)
     with tempfile.TemporaryDirectory(dir=ROOT / "build") as name:
         log = DurableLog.open(name)
         log.save(snapshot=Snapshot.for_new_cluster([1]))

@@ -21,6 +21,7 @@ from package import PACKAGE
 
 sys.path.insert(0, str(PACKAGE))
 
+from sizes import sized
 from wetware.raft.core import NO_LIMIT, Config, MemoryStorage, RawNode, Role, Snapshot
 
 PAYLOAD = b"x" * 64
@@ -73,14 +74,14 @@ class Group:
 def measure(name, seconds, entries, propose):
     """Repeat a round (propose, then process all messages) for `seconds`, and return a row."""
     group = Group()
-    for _ in range(20):
+    for _ in range(sized(20)):
         propose(group.leader)
         group.work()
     before = group.applied[3]
     times = []
     gc.collect()
     end = time.perf_counter() + seconds
-    while (begun := time.perf_counter()) < end:
+    while (begun := time.perf_counter()) < end or len(times) < 2:
         propose(group.leader)
         group.work()
         times.append(time.perf_counter() - begun)
@@ -118,7 +119,7 @@ def ways():
 def main():
     parser = argparse.ArgumentParser(description=__doc__.split("\n", 1)[0])
     parser.add_argument("--json", type=Path)
-    parser.add_argument("--seconds", type=float, default=2.0, help="for each row")
+    parser.add_argument("--seconds", type=float, default=sized(2.0, 0.0), help="for each row")
     options = parser.parse_args()
     rows = [measure(name, options.seconds, entries, propose) for name, entries, propose in ways()]
     print(f"three nodes in one process, entries of {len(PAYLOAD)} bytes, Python {platform.python_version()}")

@@ -12,6 +12,7 @@ from pathlib import Path
 from statistics import mean, median
 
 from package import PACKAGE
+from sizes import sized
 
 ROOT = Path(__file__).resolve().parent.parent
 sys.path[:0] = [str(PACKAGE), str(ROOT / "tests" / "raft")]
@@ -21,7 +22,7 @@ from test_failover import failover
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__.split("\n", 1)[0])
-    parser.add_argument("--count", type=int, default=200, help="seeds of each kind")
+    parser.add_argument("--count", type=int, default=sized(200), help="seeds of each kind")
     count = parser.parse_args().count
     for voters in (3, 5):
         times = {False: [], True: []}

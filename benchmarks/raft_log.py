@@ -21,6 +21,7 @@ from package import PACKAGE
 
 sys.path.insert(0, str(PACKAGE))
 
+from sizes import sized
 from wetware.raft.core import ConfState, Entry, HardState, Snapshot
 from wetware.raft.log import DurableLog, LogConfig
 
@@ -43,7 +44,7 @@ def floor(directory, size, seconds, *, reserved):
         os.fsync(fd)
     data, offset, times = bytes(size), 0, []
     end = time.perf_counter() + seconds
-    while (begun := time.perf_counter()) < end:
+    while (begun := time.perf_counter()) < end or not times:
         os.pwrite(fd, data, offset)
         os.fdatasync(fd)
         times.append(time.perf_counter() - begun)
@@ -61,7 +62,7 @@ def append(directory, batch, seconds):
         log.save(snapshot=Snapshot.for_new_cluster([1, 2, 3]))
         index = log.last_index()
         end = time.perf_counter() + seconds
-        while time.perf_counter() < end:
+        while time.perf_counter() < end or not times:
             entries = [Entry(1, index + n, data=PAYLOAD) for n in range(1, batch + 1)]
             begun = time.perf_counter()
             log.save(HardState(1, 1, index), entries)
@@ -119,8 +120,10 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__.split("\n", 1)[0])
     parser.add_argument("--json", type=Path)
     parser.add_argument("--directory", type=Path, help="where to write; else a temporary folder")
-    parser.add_argument("--seconds", type=float, default=2.0, help="how long each row of appends takes")
-    parser.add_argument("--entries", type=int, default=100_000, help="for the recovery")
+    parser.add_argument(
+        "--seconds", type=float, default=sized(2.0, 0.0), help="how long each row of appends takes"
+    )
+    parser.add_argument("--entries", type=int, default=sized(100_000, 100), help="for the recovery")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(dir=options.directory) as name:
         directory = Path(name)

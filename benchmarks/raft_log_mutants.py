@@ -10,13 +10,14 @@ import argparse
 import ast
 import json
 import random
-import shutil
 import sys
 import tempfile
 import time
+from itertools import islice
 from pathlib import Path
 
 import raft_mutants
+from sizes import sized
 
 ROOT = Path(__file__).resolve().parent.parent
 LOG = Path("src/wetware/raft/log")
@@ -29,7 +30,7 @@ FAULTS = Path(__file__).with_name("raft_log_faults.txt")
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__.split("\n", 1)[0])
-    parser.add_argument("--random", type=int, default=50, help="the number of random faults")
+    parser.add_argument("--random", type=int, default=sized(50), help="the number of random faults")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--seconds", type=int, default=60, help="a run that takes longer counts as found")
     parser.add_argument("--json", type=Path)
@@ -40,16 +41,8 @@ def main():
 
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
-        for part in ("src/wetware/errors.py", "pyproject.toml"):
-            (folder / part).parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy(ROOT / part, folder / part)
-        for part in raft_mutants.PARTS:
-            shutil.copytree(ROOT / part, folder / part, ignore=shutil.ignore_patterns("__pycache__"))
-        (folder / "src/wetware/__init__.py").write_text("")
-        (folder / "tests/conftest.py").write_text(raft_mutants.CONFTEST)
-        if raft_mutants.run_suites(folder, SUITES, 600) != "survived":
-            sys.exit("the suites fail on the unchanged source; fix that first")
-        faults = [*listed_faults(folder), *random_faults(folder, options)]
+        raft_mutants.prepare_copy(folder, SUITES)
+        faults = [*islice(listed_faults(folder), sized(None)), *random_faults(folder, options)]
         outcomes, survivors = run_mutants(folder, faults, options.seconds)
     total = sum(outcomes.values())
     for one in survivors:
@@ -95,7 +88,7 @@ def run_mutants(folder, faults, seconds):
         source = path.read_text()
         path.write_text(mutant)
         begun = time.perf_counter()
-        outcome = raft_mutants.run_suites(folder, SUITES, seconds)
+        outcome = raft_mutants.run_suites(folder, sized(SUITES, SUITES[:1]), seconds)
         path.write_text(source)
         outcomes[outcome] = outcomes.get(outcome, 0) + 1
         if outcome in ("survived", "broken"):

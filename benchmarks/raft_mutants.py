@@ -14,9 +14,7 @@ tests are `tests/raft/test_traces.py` (if RAFT_TRACES is set) and `tests/raft/te
 
 import argparse
 import ast
-import contextlib
 import copy
-import io
 import json
 import os
 import random
@@ -28,20 +26,20 @@ import tempfile
 import time
 from pathlib import Path
 
+from sizes import TINY, sized
+
 ROOT = Path(__file__).resolve().parent.parent
 CORE = Path("src/wetware/raft/core")
-PARTS = [f"src/wetware/{room}" for room in ("raft", "capnp", "schema", "base")] + ["tests/raft"]
-CONFTEST = """import pytest
-from hypothesis import settings
+PARTS = [f"src/wetware/{room}" for room in ("raft", "capnp", "schema", "base")] + [
+    "tests/raft",
+    "tests/support",
+]
+CONFTEST = """from hypothesis import settings
 
 settings.register_profile("mutants", deadline=None, database=None)
 settings.load_profile("mutants")
 
-
-def pytest_collection_modifyitems(items):
-    for item in items:
-        if item.get_closest_marker("slow"):
-            item.add_marker(pytest.mark.skip(reason="slow suite"))
+pytest_plugins = ["suites"]
 """
 BOUNDARY_OPERATORS = {ast.Lt: ast.LtE, ast.LtE: ast.Lt, ast.Gt: ast.GtE, ast.GtE: ast.Gt}
 NEGATED_OPERATORS = {
@@ -208,7 +206,20 @@ def all_sites(folder):
     return sites
 
 
-def run_suites(folder, suites, seconds):
+def prepare_copy(folder, suites):
+    """Copy the source and the tests into a folder, and check that the tests pass there."""
+    for part in ("src/wetware/errors.py", "pyproject.toml"):
+        (folder / part).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(ROOT / part, folder / part)
+    for part in PARTS:
+        shutil.copytree(ROOT / part, folder / part, ignore=shutil.ignore_patterns("__pycache__"))
+    (folder / "src/wetware/__init__.py").write_text("")
+    (folder / "tests/conftest.py").write_text(CONFTEST)
+    if run_suites(folder, suites, 600, quiet=False) != "survived":
+        sys.exit("the suites fail on the unchanged source; fix that first")
+
+
+def run_suites(folder, suites, seconds, *, quiet=True):
     """Run the tests on a copy in a subprocess, and return the outcome."""
     pid = os.fork()
     if pid == 0:
@@ -217,9 +228,9 @@ def run_suites(folder, suites, seconds):
             resource.setrlimit(resource.RLIMIT_AS, (MEMORY, MEMORY))
             resource.setrlimit(resource.RLIMIT_CPU, (3 * seconds, 3 * seconds))
             os.chdir(folder)
-            null = os.open(os.devnull, os.O_WRONLY)
-            os.dup2(null, 1)
-            os.dup2(null, 2)
+            if quiet:
+                os.dup2(os.open(os.devnull, os.O_WRONLY), 2)
+            os.dup2(2, 1)
             code = run_pytest(folder, suites, seconds)
         finally:
             os._exit(code)
@@ -237,13 +248,14 @@ def run_pytest(folder, suites, seconds):
         del sys.modules[name]
     arguments = ["-x", "-q", "-p", "no:cacheprovider", "-p", "no:faulthandler", "--hypothesis-seed=1"]
     arguments += [f"--timeout={seconds}", *suites]
-    with contextlib.redirect_stdout(io.StringIO()):
-        return int(pytest.main(arguments))
+    if TINY:
+        arguments.append("--setup-plan")  # resolves imports and fixtures, but runs no test
+    return int(pytest.main(arguments))
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__.split("\n", 1)[0])
-    parser.add_argument("--count", type=int, default=200)
+    parser.add_argument("--count", type=int, default=sized(200))
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--seconds", type=int, default=20, help="a statement that takes longer fails")
     parser.add_argument(
@@ -259,15 +271,7 @@ def main():
     suites = ["tests/raft/test_traces.py", "tests/raft/test_own_vote.py", *suites, *options.suite]
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
-        for part in ("src/wetware/errors.py", "pyproject.toml"):
-            (folder / part).parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy(ROOT / part, folder / part)
-        for part in PARTS:
-            shutil.copytree(ROOT / part, folder / part, ignore=shutil.ignore_patterns("__pycache__"))
-        (folder / "src/wetware/__init__.py").write_text("")
-        (folder / "tests/conftest.py").write_text(CONFTEST)
-        if run_suites(folder, suites, 600) != "survived":
-            sys.exit("the suites fail on the unchanged source; mend that first")
+        prepare_copy(folder, suites)
         sites = [site for site in all_sites(folder) if options.file in (None, str(site[0]))]
         chosen = random.Random(options.seed).sample(sites, min(options.count, len(sites)))
         report(options, sites, *run_mutants(options, folder, chosen, suites))
@@ -281,7 +285,7 @@ def run_mutants(options, folder, chosen, suites):
         source = path.read_text()
         path.write_text(mutate(ast.parse(source), kind, number))
         begun = time.perf_counter()
-        outcome = run_suites(folder, suites, options.seconds)
+        outcome = run_suites(folder, sized(suites, suites[:1]), options.seconds)
         path.write_text(source)
         outcomes[outcome] = outcomes.get(outcome, 0) + 1
         text = source.splitlines()[line - 1].strip()

@@ -9,6 +9,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from package import PACKAGE
+from sizes import TINY
 
 sys.path.insert(0, str(PACKAGE))
 
@@ -89,9 +90,11 @@ def options(description: str, parts: list[str]) -> argparse.Namespace:
     parser.add_argument("parts", nargs="*", metavar="PART", help=f"any of {', '.join(parts)} (default: all)")
     parser.add_argument("--json", metavar="FILE", help="also write the results to this file")
     parser.add_argument("--quick", action="store_true", help="fewer repetitions")
+    parser.add_argument("--skip", action="append", default=[], metavar="PART", help="leave out this part")
     chosen = parser.parse_args()
-    unknown = set(chosen.parts) - set(parts)
+    unknown = {*chosen.parts, *chosen.skip} - set(parts)
     if unknown:
         parser.error(f"unknown part {', '.join(sorted(unknown))}: choose from {', '.join(parts)}")
-    chosen.parts = chosen.parts or parts
+    chosen.quick |= TINY
+    chosen.parts = [part for part in chosen.parts or parts if part not in chosen.skip]
     return chosen

@@ -32,6 +32,7 @@ from lab import Lab
 from lab_capnp import Echo, Echo_PingParams
 
 from report import Report, median, options
+from sizes import sized
 from wetware.capnp.hooks import NO_PIPELINING
 from wetware.capnp.rpc.core.encode import Encoder
 from wetware.capnp.rpc.core.wire import CALLER
@@ -41,7 +42,7 @@ from wetware.capnp.rpc.vat import Vat
 warnings.simplefilter("ignore")
 
 MEGABYTE = bytes(1 << 20)
-IN_FLIGHT = 1000
+IN_FLIGHT = sized(1000, 10)
 BOOTSTRAP_RETURN, PING_RETURN = 96, 80  # framed sizes of the responses to `Bootstrap` and `ping`
 PARTS = ["pairs", "ceiling", "chain", "proxy", "membrane", "others", "profile"]
 
@@ -50,9 +51,9 @@ class Sizes:
     """The workload sizes of one round."""
 
     rounds = 7
-    sequential = 1000
+    sequential = sized(1000, 8)
     flights = 4
-    blobs = 40
+    blobs = sized(40)
 
 
 # --- servers, each in a separate process
@@ -562,7 +563,7 @@ def chain(report, folder):
         found = run_interleaved({"theirs": (pycapnp, their_server, "unix")}, {"four deep": their_four_deep})
         their_server.end()
         report.add("unix: the same on pycapnp", median(found["four deep"]["theirs"]) * 1e6, "µs")
-        kept, Sizes.sequential = Sizes.sequential, 80
+        kept, Sizes.sequential = Sizes.sequential, sized(80, 4)
         found = run_interleaved({"delayed": (ours, delay, "unix")}, measures, 3)
         Sizes.sequential = kept
         one, four = found["one call"]["delayed"], found["four deep"]["delayed"]
@@ -645,7 +646,7 @@ def main():
         return asyncio.run(relay(sys.argv[2], sys.argv[3], float(sys.argv[4])))
     chosen = options("Calls per second, compared with pycapnp, grpc.aio and msgpack.", PARTS)
     if chosen.quick:
-        Sizes.rounds = 3
+        Sizes.rounds = sized(3)
     report = Report("rpc")
     with tempfile.TemporaryDirectory() as folder:
         for part in chosen.parts:

@@ -7,7 +7,6 @@ users, alone and alongside hostile ones (`tests/sandbox/hostile_snippets.py`).
 """
 
 import asyncio
-import importlib.util
 import resource
 import subprocess
 import sys
@@ -15,14 +14,16 @@ import time
 from pathlib import Path
 
 import wetware
+from peer_tools import installed
 from report import Report, median, percentile
 from report import options as parse
+from sizes import sized
 from wetware.errors import LocalError
 
 SOURCE = "print(sum(range(1000)))"
 EXPECTED = "499500"
 ROUNDS = 40
-CONCURRENCY = 20
+CONCURRENCY = sized(20, 2)
 STANDBY = 4
 HOSTILE = 4
 EACH_RUNS = 40
@@ -45,7 +46,7 @@ async def in_a_process():
 
 def pyeryx():
     """Return a function that runs the snippet with pyeryx, or None if that is not installed."""
-    if importlib.util.find_spec("eryx") is None:
+    if not installed("eryx"):
         return None
     import eryx
 
@@ -96,7 +97,7 @@ async def speed(report, parts, quick):
         for count, rounds in parts:
             times = {name: [] for name in kinds}
             used = {name: [] for name in kinds}
-            for turn in range((rounds // 4 if quick else rounds) + 1):
+            for turn in range(sized(rounds // 4 if quick else rounds) + 1):
                 for name, kind in kinds.items():
                     before = time.process_time()
                     took = await timed(kind, count)
@@ -136,7 +137,7 @@ async def hold(name):
 
 def memory(report):
     for name in (FRESH, READY, OTHER):
-        if name != OTHER or importlib.util.find_spec("eryx") is not None:
+        if name != OTHER or installed("eryx"):
             done = subprocess.run(
                 [sys.executable, __file__, "--hold", name], stdout=subprocess.PIPE, check=True
             )
@@ -152,7 +153,7 @@ async def neighbours(report, quick):
 
     hostile = [source for kind in ("cpu", "memory", "output", "deadline") for source in SNIPPETS[kind]]
     limits = wetware.Limits(memory="64MiB", cpu="300ms", deadline="1s", output="20kB")
-    turns = (EACH_RUNS // 4 if quick else EACH_RUNS) // 2
+    turns = sized((EACH_RUNS // 4 if quick else EACH_RUNS) // 2)
 
     async with wetware.Node() as node:
         run = on(node)
@@ -242,7 +243,7 @@ SETUP
 found = {}
 for name, code in operations.items():
     code, best = compile(code, name, "eval"), 1e9
-    for _ in range(9):
+    for _ in range(rounds):
         began = time.process_time()
         eval(code)
         best = min(best, time.process_time() - began)
@@ -269,7 +270,7 @@ async def packages(report, quick):
             except LocalError as error:  # pandas comes with wetware-data
                 print(f"{name} is skipped: {error}", file=sys.stderr)
                 continue
-            for _ in range(5 if quick else 20):
+            for _ in range(sized(5 if quick else 20)):
                 began = time.perf_counter()
                 own["CPU time"].append((await node.run(source, **needs)).cpu * 1000)
                 own["wall-clock time"].append((time.perf_counter() - began) * 1000)
@@ -283,7 +284,10 @@ async def packages(report, quick):
                 report.add(f"{name}, {what}", median(values), "ms")
                 ratio = median(values) / median(native[what])
                 report.add(f"{name}, {what} / python -I", ratio, "×", "<= 0.1")
-            source, values = MEASURE.replace("SETUP", SETUPS[name]), {"operations": OPERATIONS[name]}
+            source, values = (
+                MEASURE.replace("SETUP", SETUPS[name]),
+                {"operations": OPERATIONS[name], "rounds": sized(9)},
+            )
             result = await node.run(source, packages=[name], values=values, limits=limits)
             assert result.ok, result.stderr
             for operation, took in native_python.run(source, values).items():

@@ -27,6 +27,7 @@ from pathlib import Path
 
 from report import Report, median, options
 from services_baselines import echo, nats, redis, web
+from sizes import sized
 from wetware import RemoteNode, connect
 from wetware.bench.measuring import children, cpu_time, ratio, run_interleaved_async
 from wetware.cluster.keys.key_file import ephemeral_key
@@ -161,7 +162,7 @@ async def of_http(measure, there, get):
 
 async def main():
     chosen = options(__doc__.partition("\n")[0], ["store", "calls", "channels", "http"])
-    count, rounds = (100, 1) if chosen.quick else (300, 9)
+    count, rounds = (sized(100, 4), 1) if chosen.quick else (300, 9)
     report = Report("services")
     async with contextlib.AsyncExitStack() as stack:
         folder = stack.enter_context(tempfile.TemporaryDirectory())

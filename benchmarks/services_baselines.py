@@ -13,6 +13,7 @@ from pathlib import Path
 
 import httpcore
 
+from peer_tools import report_skipped
 from wetware.cluster.keys.identity import PeerId
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.tls import Tls
@@ -80,6 +81,7 @@ async def served(library, command):
         port = free.getsockname()[1]
     words = command(str(port))
     if words[0] is None or importlib.util.find_spec(library) is None:
+        report_skipped(library, "its server or its client library is not installed")
         yield None
         return
     quiet = asyncio.subprocess.DEVNULL

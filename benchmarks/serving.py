@@ -13,8 +13,10 @@ import tempfile
 import time
 from pathlib import Path
 
+from peer_tools import installed
 from report import Report, median, percentile
 from report import options as parse
+from sizes import sized
 
 HERE = Path(__file__).parent
 APP = HERE / "programs" / "served.py"
@@ -109,15 +111,17 @@ def ask(port, path, connections, seconds):
 
 
 def compare(report, title, servers, path, connections, quick):
+    if UVICORN in servers and not installed(UVICORN):
+        servers = {name: command for name, command in servers.items() if name != UVICORN}
     rates = {name: [] for name in servers}
     slowest = {name: [] for name in servers}
     with contextlib.ExitStack() as running:
         ports = {name: running.enter_context(server(command)) for name, command in servers.items()}
-        for port in ports.values():
+        for port in sized(ports.values(), ()):
             ask(port, path, connections, 0.5)
-        for _ in range(2 if quick else ROUNDS):
+        for _ in range(sized(2 if quick else ROUNDS)):
             for name, port in ports.items():
-                rate, slow = ask(port, path, connections, SECONDS / 2 if quick else SECONDS)
+                rate, slow = ask(port, path, connections, sized(SECONDS / 2 if quick else SECONDS, 0))
                 rates[name].append(rate)
                 slowest[name].append(slow)
     for name in servers:
@@ -142,10 +146,10 @@ def main():
             "2 processes": [*WW, "--processes", "2", str(APP)],
         }
         if "bare" in options.parts:
-            for connections in (1, 64):
+            for connections in sized((1, 64), (1,)):
                 compare(report, "minimal", servers, "/", connections, options.quick)
         if "busy" in options.parts:
-            compare(report, "CPU-bound", servers, "/busy", 64, options.quick)
+            compare(report, "CPU-bound", servers, "/busy", sized(64, 2), options.quick)
         if "starlette" in options.parts:
             built = str(Path(scratch, "app.pyz"))
             subprocess.run(
@@ -158,7 +162,7 @@ def main():
                 "1 process": [*WW, built],
                 "2 processes": [*WW, "--processes", "2", built],
             }
-            for connections in (1, 64):
+            for connections in sized((1, 64), (1,)):
                 compare(report, "Starlette", servers, "/hello", connections, options.quick)
         if "fresh" in options.parts:
             compare(report, "--fresh", {"8 at a time": [*WW, "--fresh", str(APP)]}, "/", 8, options.quick)

@@ -8,7 +8,6 @@ background. CPU time covers the whole program, and is the better measure on a bu
 """
 
 import asyncio
-import importlib.util
 import json
 import os
 import subprocess
@@ -18,8 +17,10 @@ import time
 from pathlib import Path
 
 import wetware
+from peer_tools import installed
 from report import Report, median
 from report import options as parse
+from sizes import sized
 
 STATE = (
     "table = [str(number) for number in range({0}, {0} + 100_000)]; index = dict.fromkeys(range(20_000), 'x')"
@@ -28,8 +29,8 @@ KINDS = (
     *("save", "save, CPU time", "save until written", "fork", "fork, CPU time"),
     *("resume", "resume, CPU time", "resume by name", "resume by name, CPU time"),
 )
-FORKS = 20
-FORKS_FOR_MEMORY = 200
+FORKS = sized(20)
+FORKS_FOR_MEMORY = sized(200)
 ROUNDS = 15
 
 ERYX = """
@@ -108,7 +109,7 @@ def proportional_memory_mb():
 
 def pickled(rounds):
     """Measure the same variables with `dill`. Return None if it is not installed."""
-    if importlib.util.find_spec("dill") is None:
+    if not installed("dill"):
         return None
     import dill
 
@@ -128,7 +129,7 @@ def pickled(rounds):
 
 def eryx(rounds):
     """Measure the same with pyeryx. Return None if it is not installed."""
-    python = os.environ.get("ERYX_PYTHON") or (sys.executable if importlib.util.find_spec("eryx") else "")
+    python = os.environ.get("ERYX_PYTHON") or (sys.executable if installed("eryx") else "")
     if not python:
         return None
     done = subprocess.run([python, "-c", ERYX, STATE, str(rounds)], stdout=subprocess.PIPE, check=True)
@@ -138,7 +139,7 @@ def eryx(rounds):
 def main():
     options = parse(__doc__, ["sessions"])
     report = Report("sessions")
-    rounds = ROUNDS // 4 if options.quick else ROUNDS
+    rounds = sized(ROUNDS // 4 if options.quick else ROUNDS)
     targets = {"save": "<= 20", "fork, CPU time": "<= 5", "resume": "<= 20"}
     measured, (idle_mb, used_mb) = asyncio.run(in_wetware(rounds))
     for kind, values in measured.items():

@@ -29,6 +29,7 @@ sys.path[:0] = [str(PACKAGE), str(ROOT / "benchmarks")]
 
 from etcd import BINARY, Etcd
 from peer_tools import go_client, report_skipped
+from sizes import sized
 from wetware.bench.measuring import cpu_time, ratio, run_interleaved_async
 from wetware.capnp.rpc.vat import Vat
 from wetware.errors import WetwareError
@@ -124,7 +125,7 @@ async def ask(pids, seconds, *command):
 
 async def compare_with_etcd(report, quick):
     """Send each kind of request to the leaders of both groups alternately."""
-    rounds, seconds = (3, 0.7) if quick else (9, 1.0)
+    rounds, seconds = sized((3, 0.7), (1, 0.2)) if quick else (9, 1.0)
     client = await asyncio.to_thread(go_client)
     if client is None:
         return
@@ -167,7 +168,7 @@ async def failover(report, quick):
     """Measure the time from the leader's exit to the first write that another node acknowledges."""
     times = []
     async with nodes() as started, Vat() as vat:
-        for _ in range(3 if quick else 10):
+        for _ in range(sized(3 if quick else 10)):
             leader = await started.leader()
             other = next(name for name in started.processes if name != leader)
             for name in started.processes:  # wait until all nodes have reconnected
@@ -191,7 +192,7 @@ async def failover(report, quick):
 
 async def large(report, quick):
     """Measure start-up, memory and a snapshot of a store with a million keys (a tenth if `quick`)."""
-    count = 100_000 if quick else 1_000_000
+    count = sized(100_000 if quick else 1_000_000, 100)
     with tempfile.TemporaryDirectory(dir=ROOT / "build") as name:
         making = multiprocessing.get_context("fork").Process(target=fill, args=(Path(name), count))
         making.start()  # in a subprocess, so that its memory is not counted
@@ -207,6 +208,8 @@ async def large(report, quick):
         )
         size, most = memory()
         report.add(f"{count:,} keys: memory", size, "MiB", note=f"{most:,.0f} MiB at peak")
+        # A snapshot that adds no entry to the last one is abandoned, and the loop below would not end.
+        await engine.commit(Transaction(puts={"key": b"value"}))
         engine.node.member.log.record_applied_bytes(1 << 40)
         before, began, waits = log.snapshot_index, time.perf_counter(), []
         while log.snapshot_index == before:

@@ -21,6 +21,7 @@ import everything_capnp as ours
 
 import capnp
 from report import Report, median, options
+from sizes import sized
 from wetware.bench.measuring import ratio, run_interleaved
 from wetware.capnp.generate.compiler import standard_imports
 from wetware.capnp.standard import rpc_capnp
@@ -213,8 +214,8 @@ def main():
     report = Report("messages")
     for name, in_wetware, in_pycapnp, count in CASES:
         ways = {"wetware": in_wetware} | ({} if in_pycapnp is None else {"pycapnp": in_pycapnp})
-        seconds = {one: partial(timeit.timeit, way, number=count) for one, way in ways.items()}
-        found = run_interleaved(seconds, 3 if chosen.quick else 9)
+        seconds = {one: partial(timeit.timeit, way, number=sized(count)) for one, way in ways.items()}
+        found = run_interleaved(seconds, sized(3 if chosen.quick else 9))
         faster = ratio(found["pycapnp"], found["wetware"]) if in_pycapnp is not None else None
         note = f"{faster:.2f} times as fast as pycapnp" if faster else ""
         report.add(name, median(found["wetware"]) / count * 1e6, "µs", note=note, ratio=faster)

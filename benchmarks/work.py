@@ -2,7 +2,7 @@
 
     python benchmarks/work.py [rate] [store] [loss] [--quick]
 
-It needs the extra `bench`, and Debian's redis-server.
+Celery is included if the extra `bench` and Debian's redis-server are installed.
 
 Each job doubles a number. Each wetware job has its own sandbox. Celery's tasks run either directly in its
 worker processes or, for isolation, in one subprocess each. The variants alternate on the same CPUs with the
@@ -21,6 +21,7 @@ import contextlib
 import json
 import logging
 import os
+import shutil
 import signal
 import socket
 import subprocess
@@ -34,6 +35,8 @@ from report import options as parse
 
 # isort: split
 import wetware
+from peer_tools import installed, report_skipped
+from sizes import sized
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 
 START = "from wetware.cli.main import main; main()"
@@ -133,6 +136,13 @@ class Celery:
         ended(self.redis)
 
 
+def start_celery(folder):
+    """Start Celery and Redis. Return None if either is not installed."""
+    if shutil.which("redis-server") is None:
+        return report_skipped("Celery", "redis-server is not on PATH")
+    return Celery(folder) if installed("celery") else None
+
+
 def node(folder, name, *options):
     """Start a node with a data directory, as a subprocess."""
     env = {**os.environ, "WW_RUNTIME": str(folder), "WW_DATA": f"{folder}/data", "WW_NS": "benchmark"}
@@ -205,16 +215,18 @@ async def rates_of(client, local, celery, nodes, count, rounds, report):
         DURABLE: lambda numbers: jobs_done(jobs, numbers),
         LOCAL_POOL: lambda numbers: runs_done(local_pool, numbers),
         REMOTE_POOL: lambda numbers: runs_done(remote_pool, numbers),
-        SUBPROCESS: lambda numbers: asyncio.to_thread(celery.run, celery.tasks.apart, numbers),
-        PLAIN: lambda numbers: asyncio.to_thread(celery.run, celery.tasks.plain, numbers),
     }
+    processes = [*nodes]
+    if celery is not None:
+        kinds[SUBPROCESS] = lambda numbers: asyncio.to_thread(celery.run, celery.tasks.apart, numbers)
+        kinds[PLAIN] = lambda numbers: asyncio.to_thread(celery.run, celery.tasks.plain, numbers)
+        processes += [celery.worker, celery.redis]
     rates, costs, loop_costs = ({name: [] for name in kinds} for _ in range(3))
     hosts = {DURABLE: nodes[0].pid, REMOTE_POOL: nodes[0].pid, LOCAL_POOL: os.getpid()}
-    processes = [*nodes, celery.worker, celery.redis]
     for turn in range(rounds + 1):
         for name, do in kinds.items():
             # The first round is a warm-up. Subprocesses are so slow that a few give their rate.
-            numbers = range(20 if not turn else count // 5 if name == SUBPROCESS else count)
+            numbers = range(sized(20) if not turn else count // 5 if name == SUBPROCESS else count)
             host = hosts.get(name, os.getpid())
             used, looped, began = cpu_time(processes), event_loop_time(host), time.perf_counter()
             assert sorted(await do(numbers)) == [2 * number for number in numbers]
@@ -228,6 +240,8 @@ async def rates_of(client, local, celery, nodes, count, rounds, report):
         if name in hosts:
             report.add(f"{name}: event loop time", median(loop_costs[name]), "ms per job")
     for name, target in TARGETS.items():
+        if name not in rates:
+            continue
         ratios = [mine / other for mine, other in zip(rates[DURABLE], rates[name], strict=True)]
         report.add(f"{DURABLE} / {name}", median(ratios), "times", target)
 
@@ -246,7 +260,7 @@ async def store_costs(folder, count, rounds, report):
             await until_all_vote(client, nodes)
             logging.getLogger("wetware.jobs").setLevel(logging.ERROR)  # the refusals are intended
             costs = []
-            for numbers in (range(20), *[range(count)] * rounds):
+            for numbers in (range(sized(20)), *[range(count)] * rounds):
                 before = [event_loop_time(process.pid) for process in nodes]
                 assert len(await jobs_done(jobs, numbers, limits={"memory": "128MiB"})) == len(numbers)
                 after = [event_loop_time(process.pid) for process in nodes]
@@ -260,7 +274,7 @@ async def store_costs(folder, count, rounds, report):
 
 async def compare_with_celery(folder, parts, count, rounds, report):
     """Measure the parts that compare jobs with Celery."""
-    celery, nodes = Celery(folder), [node(folder, "one")]
+    celery, nodes = start_celery(folder), [node(folder, "one")]
     try:
         async with wetware.connect(ns="benchmark", runtime=RuntimeDirectory(folder)) as client:
             if "rate" in parts:
@@ -273,6 +287,7 @@ async def compare_with_celery(folder, parts, count, rounds, report):
                 report.add(
                     f"time until work restarts: {DURABLE}", await after_a_killed_node(client, nodes), "s"
                 )
+            if "loss" in parts and celery is not None:
                 taken = await asyncio.to_thread(after_a_killed_worker, celery, folder)
                 note = "timed out" if taken >= TIMEOUT_SECONDS else ""
                 report.add(
@@ -282,14 +297,15 @@ async def compare_with_celery(folder, parts, count, rounds, report):
                     note=note,
                 )
     finally:
-        celery.close()
+        if celery is not None:
+            celery.close()
         for process in nodes:
             ended(process)
 
 
 async def main():
     chosen = parse(__doc__, ["rate", "store", "loss"])
-    count, rounds = (200, 3) if chosen.quick else (JOBS, ROUNDS)
+    count, rounds = sized((200, 3), (5, 1)) if chosen.quick else (JOBS, ROUNDS)
     report = Report("durable jobs")
     with tempfile.TemporaryDirectory() as place:
         if {"rate", "loss"} & set(chosen.parts):

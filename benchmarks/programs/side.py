@@ -19,6 +19,7 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "benchmarks"))
 
 from package import PACKAGE
+from sizes import sized
 
 sys.path[:0] = [str(PACKAGE), str(ROOT / "tests" / "support")]
 
@@ -51,7 +52,7 @@ def own_memory(pid="self"):
 async def lines():
     while line := await asyncio.to_thread(sys.stdin.readline):
         what, count = line.split()
-        yield what, int(count)
+        yield what, sized(int(count), 20)
 
 
 async def timed(count, one):
