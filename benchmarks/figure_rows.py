@@ -179,6 +179,7 @@ ISOLATION = {  # the label, and its row in the report without the isolation mode
         "event loop round trip, busy / idle"
     ),
     "median time from spawn to exit": "spawn to exit, median",
+    "CPU time of a fresh Python run, relative to `python -I -c pass`": "fresh Python run / python -I",
 }
 SESSIONS = {  # the label, and its row in the report
     "saving, until the session has run its next snippet": "save",

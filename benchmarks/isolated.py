@@ -206,7 +206,7 @@ def cpu_seconds_of_command(*command):
 
 async def fresh_python(report, quick):
     """Compare the whole CPU time of an isolated run with that of starting an unconfined Python."""
-    count, ours, theirs = 30, [], []
+    count, ours, theirs = sized(30), [], []
 
     async def run_batch():
         for _ in range(count):
@@ -219,7 +219,7 @@ async def fresh_python(report, quick):
         async with Node() as node:
             await run_batch()
             server = node._parts[2].workers._server._process.pid
-            for _ in range(3 if quick else 9):
+            for _ in range(sized(3 if quick else 9)):
                 before = cpu_seconds_by_role(server)
                 await run_batch()
                 ours.append({role: now - before[role] for role, now in cpu_seconds_by_role(server).items()})
