@@ -22,7 +22,7 @@ from wetware.wasm.python import runner, unpacking
 from wetware.wasm.python.bundle import BundleError, create_archive
 
 TINY = b'(module (func (export "_start")))'
-LARGE = b'(module (memory 2) (data (i32.const 0) "%s") (func (export "_start")))' % (b"x" * 70_000)
+LARGE = b'(module (func (export "%s") (export "_start")))' % (b"x" * 70_000)
 
 
 @pytest.fixture
@@ -50,6 +50,13 @@ async def test_text_modules_and_components_are_parsed_outside_the_node(node, mon
     assert await (await node.spawn(LARGE)).wait() == 0
     with pytest.raises(NotRunnableError, match="missing export: wasi:cli/run"):
         await node.load(wat_to_wasm(b"(component)"))
+
+
+def test_module_is_parsed_in_the_node_only_if_it_has_few_declarations_and_sections():
+    module = wat_to_wasm(b'(module (data "%s"))' % (b"x" * 70_000))
+    assert inspection.is_cheap_to_inspect(module)
+    assert not inspection.is_cheap_to_inspect(module + b"\0\1\0" * 100)
+    assert not inspection.is_cheap_to_inspect(module[:-1])
 
 
 async def test_compressed_and_crowded_archives_are_unpacked_outside_the_node(node, monkeypatch):

@@ -1,16 +1,19 @@
 """Reduces an untrusted program to what the loader needs to know about it.
 
-The program controls the cost of these functions, so they run in the compiler process unless it is tiny.
+The program controls the cost of these functions, so they run in the compiler process unless that cost is low.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+import contextlib
+from typing import TYPE_CHECKING, Final
 
 from wetware.base.records import record
 from wetware.base.text import decode_text
+from wetware.errors import LocalError
 from wetware.wasm.engine import wat_to_wasm
-from wetware.wasm.loading.module import read_module
+from wetware.wasm.loading.binary import Cursor
+from wetware.wasm.loading.module import ModuleKind, kind_of, read_module
 from wetware.wasm.loading.output_buffering import can_buffer_output
 from wetware.wasm.loading.preparation import is_start_function_deferred
 from wetware.wasm.loading.runnable import PROVIDED_IMPORTS, check_runnable, module_requirements
@@ -18,11 +21,20 @@ from wetware.wasm.memory_budget import instance_bytes
 from wetware.wasm.program import CoreModuleProperties
 
 if TYPE_CHECKING:
-    from wetware.errors import LocalError
     from wetware.wasm.component.reader import ComponentInfo
     from wetware.wasm.loading.types import MemoryType, TableType
 
-__all__ = ["CoreModuleSummary", "assemble_text", "inspect_component", "inspect_core_module"]
+__all__ = [
+    "CoreModuleSummary",
+    "assemble_text",
+    "inspect_component",
+    "inspect_core_module",
+    "is_cheap_to_inspect",
+]
+
+MAX_INLINE_DECLARATION_BYTES: Final = 64 << 10
+_MAX_INLINE_SECTIONS: Final = 64
+_SKIPPED_SECTIONS: Final = (0, 10, 11)  # `read_module` reads only the start of custom, code and data sections
 
 
 @record(frozen=True, slots=True)
@@ -40,6 +52,21 @@ def assemble_text(source: bytes) -> bytes:
     """Convert a program from the text format. Raises `NotTextError` or `InvalidModuleError`."""
     decode_text(source, "it")  # raises, naming the line that is not UTF-8
     return wat_to_wasm(source)
+
+
+def is_cheap_to_inspect(source: bytes) -> bool:
+    """Return whether `inspect_core_module` has so little to parse that the node can call it itself."""
+    if len(source) <= MAX_INLINE_DECLARATION_BYTES or kind_of(source) is not ModuleKind.CORE:
+        return True
+    cursor, declared = Cursor(source, 8, len(source)), 0
+    with contextlib.suppress(LocalError):  # the inspection reports it
+        for _ in range(_MAX_INLINE_SECTIONS):
+            number, size = cursor.read_byte(), cursor.read_unsigned()
+            cursor.skip(size)
+            declared += 0 if number in _SKIPPED_SECTIONS else size
+            if cursor.pos == cursor.end:
+                return declared <= MAX_INLINE_DECLARATION_BYTES
+    return False
 
 
 def inspect_core_module(source: bytes) -> CoreModuleSummary | list[LocalError]:

@@ -32,12 +32,13 @@ from wetware.wasm.engine import Engine, InvalidModuleError, Module
 from wetware.wasm.linkage import Linkage
 from wetware.wasm.loading.bytecode import BytecodeCache
 from wetware.wasm.loading.cid import Cid
-from wetware.wasm.loading.compiler import MAX_INLINE_CODE_BYTES, MAX_INLINE_MODULE_BYTES, Compiler
+from wetware.wasm.loading.compiler import Compiler
 from wetware.wasm.loading.inspection import (
     CoreModuleSummary,
     assemble_text,
     inspect_component,
     inspect_core_module,
+    is_cheap_to_inspect,
 )
 from wetware.wasm.loading.module import (
     DEFAULT_MAX_MODULE_BYTES,
@@ -68,8 +69,8 @@ MAX_IDLE_PROGRAM_BYTES: Final = 256 * 1024 * 1024
 """The maximum number and total size of unused programs that stay compiled and cached."""
 SMALL_PROGRAM_BYTES: Final = 4096
 """The size up to which a loaded program is looked up by its content, without hashing."""
-MAX_INLINE_SOURCE_BYTES: Final = MAX_INLINE_CODE_BYTES + MAX_INLINE_MODULE_BYTES
-"""The size up to which a core module or a text is parsed in this process."""
+MAX_INLINE_TEXT_BYTES: Final = 64 << 10
+"""The size up to which a program in the text format is converted in this process."""
 PROGRESS_NOTICE_DELAY_SECONDS: Final = 0.5
 """How long compilation may take before the user is told that it is in progress."""
 
@@ -280,9 +281,7 @@ class Loader:
         return program
 
     async def _load_core_module(self, cid: Cid, source: bytes) -> Program:
-        # For anything but a module, only the first bytes are read.
-        inline = len(source) <= MAX_INLINE_SOURCE_BYTES or kind_of(source) is not ModuleKind.CORE
-        info = await self._inspect(inspect_core_module, cid, source, inline=inline)
+        info = await self._inspect(inspect_core_module, cid, source, inline=is_cheap_to_inspect(source))
         module = await self.compiler.compile(cid, source, info)
         return self._create_core_program(cid, len(source), info, module)
 
@@ -498,7 +497,7 @@ async def program_bytes(source: Source, compiler: Compiler | None = None) -> byt
     if kind_of(source) is ModuleKind.TEXT:
         try:
             call = partial(assemble_text, source)
-            if compiler is None or len(source) <= MAX_INLINE_SOURCE_BYTES:
+            if compiler is None or len(source) <= MAX_INLINE_TEXT_BYTES:
                 return await asyncio.to_thread(call)
             cid = await _cid_of(source)
             return await compiler.turns.run(lambda: compiler.call(call, cache_as=cid), len(source))
