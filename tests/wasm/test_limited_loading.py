@@ -125,6 +125,15 @@ async def test_all_requests_of_one_load_are_limited_together(node, monkeypatch):
         await on_behalf_of("ada", own.turns.run(load))
 
 
+async def test_address_space_for_untrusted_programs_does_not_depend_on_the_cpu_count(node, monkeypatch):
+    names = "MALLOC_ARENA_MAX", "RAYON_NUM_THREADS"
+    monkeypatch.setattr(os, "cpu_count", lambda: 64)
+    for name in names:
+        monkeypatch.delenv(name, raising=False)
+    for name in names:
+        assert await on_behalf_of("ada", node._parts[3].compiler.call(partial(os.getenv, name))) == "8"
+
+
 def test_oversized_result_stays_in_the_compiler_process(tmp_path, monkeypatch):
     monkeypatch.setattr(child_calls, "MAX_RESULT_BYTES", 1000)
     (tmp_path / "result").write_bytes(child_calls.run_call(child_calls.encode_call(partial(bytes, 1000))))

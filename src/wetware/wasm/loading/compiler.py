@@ -55,8 +55,8 @@ VERIFY_IN_THREAD_MIN_BYTES: Final = 4 * 1024 * 1024
 INTERPRETER_TIMEOUT_SECONDS: Final = 3600.0
 """The timeout for compiling the Python interpreter, which takes 10 s, or minutes on a busy machine."""
 
-SESSION_TIMEOUT_SECONDS: Final = 600.0
-"""The least timeout for compiling the interpreter of an account's saved session."""
+SESSION_CPU_SECONDS: Final = 300
+"""The least CPU limit for compiling the interpreter of an account's saved session."""
 MAX_TIMEOUTS_PER_LOAD: Final = 10
 """The total time for loading a program from elsewhere, as a multiple of the timeout for one module."""
 MAX_OUTPUT_BYTES_PER_LOAD: Final = 1 << 30
@@ -376,15 +376,17 @@ class Compiler:
     def _limits(self, turn: Turn | None) -> CompileLimits:
         from dataclasses import replace
 
-        from wetware.wasm.loading.compiling import UNTRUSTED_PROGRAM_LIMITS, trusted_limits, untrusted_limits
+        from wetware.wasm.loading.compiling import trusted_limits, untrusted_limits
 
         if not from_elsewhere.get():
             return trusted_limits(self._own_seconds)
         limits = untrusted_limits(*self._untrusted_limits)
         if turn is None or not turn.is_session:
             return limits
-        cpu_seconds = max(limits.cpu_seconds, UNTRUSTED_PROGRAM_LIMITS.cpu_seconds)
-        return replace(limits, seconds=max(limits.seconds, SESSION_TIMEOUT_SECONDS), cpu_seconds=cpu_seconds)
+        cpu_seconds = max(limits.cpu_seconds, SESSION_CPU_SECONDS)
+        return replace(
+            limits, seconds=max(limits.seconds, INTERPRETER_TIMEOUT_SECONDS), cpu_seconds=cpu_seconds
+        )
 
 
 def _charge(turn: Turn, seconds: float, output: Path, allowance: CompileLimits) -> None:
@@ -392,7 +394,12 @@ def _charge(turn: Turn, seconds: float, output: Path, allowance: CompileLimits) 
     turn.seconds += seconds
     turn.output_bytes += output.stat().st_size
     for limit, unit, used, allowed in (
-        ("compile-seconds", "seconds", turn.seconds, MAX_TIMEOUTS_PER_LOAD * allowance.seconds),
+        (
+            "compile-seconds",
+            "seconds",
+            turn.seconds,
+            allowance.seconds * (1 if turn.is_session else MAX_TIMEOUTS_PER_LOAD),
+        ),
         ("compile-output", "bytes", turn.output_bytes, MAX_OUTPUT_BYTES_PER_LOAD),
     ):
         if used > allowed:

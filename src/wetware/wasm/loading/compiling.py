@@ -71,6 +71,9 @@ _COMPILE_SECONDS_PER_BYTE: Final = 2e-6
 _MAX_REPORTED_PROGRESS: Final = 0.95
 """The highest progress that is reported."""
 
+_MAX_LOW_PRIORITY_THREADS: Final = 8
+"""With this many threads, compiling the Python interpreter takes 1.4 GiB of address space."""
+
 _PIPE_CHUNK_BYTES: Final = 1024 * 1024
 
 
@@ -268,6 +271,11 @@ class _Child:
     async def start(cls, *, low_priority: bool) -> _Child:
         check_installation_unchanged()
         environment = {**os.environ, "PYTHONPATH": os.pathsep.join(path for path in sys.path if path)}
+        if low_priority:
+            # glibc reserves 64 MiB for each thread, so 32 CPUs would use up the lower limit on address space.
+            environment.setdefault("MALLOC_ARENA_MAX", str(_MAX_LOW_PRIORITY_THREADS))
+            if (os.cpu_count() or 1) > _MAX_LOW_PRIORITY_THREADS:
+                environment.setdefault("RAYON_NUM_THREADS", str(_MAX_LOW_PRIORITY_THREADS))
         with contextlib.ExitStack() as cleanup:
             try:
                 # Send stderr to a file: an unread pipe would fill up and block the child.
