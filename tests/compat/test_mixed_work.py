@@ -140,7 +140,7 @@ async def test_isolation_cannot_be_required_while_an_old_node_could_claim_the_wo
         new.event("policy")  # without another change of the file
 
         # An old node does not start with this policy. If it joins with another one, it gets no new work.
-        ww(old_env, "start", *LOOPBACK, "--policy", policy, code=125)
+        ww(old_env, "start", *LOOPBACK, "--policy", policy, code=1)
         with NodeProcess(old_env, *LOOPBACK, "--blobs", tmp_path / "blobs") as late:
             new.event("joined", peer=late.peer)
             async with client_of(new, tmp_path) as client:

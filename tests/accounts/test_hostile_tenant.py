@@ -1,0 +1,114 @@
+"""One tenant runs greedy programs in a loop, on a node with little memory, while another one runs jobs."""
+
+import asyncio
+import itertools
+import os
+import statistics
+import time
+from collections import defaultdict
+from pathlib import Path
+
+import greedy_programs
+import pytest
+from guests_fixtures import NEEDS_PYTHON_GUESTS
+
+from wetware import WetwareError, connect
+from wetware.cluster.keys.key_file import ephemeral_key
+from wetware.cluster.net.runtime_directory import RuntimeDirectory
+
+SECONDS = float(os.environ.get("WW_TEST_SOAK", "120"))
+MAX_NODE_MEMORY = 384 << 20
+QUIET_JOBS = 300
+LIMITS = {"memory": "64MiB", "deadline": "20s", "output": "1MiB"}
+POLICY = """
+[login]
+policy = "allow"
+grant = ["tenant", "tcp"]
+isolation = "{isolation}"
+
+[accounts."{hostile}"]
+limits = {{ processes = 4, memory = "64MiB", cpu = "1s", deadline = "20s", output = "4MiB" }}
+"""
+
+
+def memory_of(node, field):
+    lines = Path(f"/proc/{node.process.pid}/status").read_text().splitlines()
+    return next(int(line.split()[1]) << 10 for line in lines if line.startswith(field))
+
+
+async def job_latency(jobs, number):
+    started = time.monotonic()
+    await jobs.add({str(number): number})
+    [result] = [each async for each in jobs.results()]
+    latency = time.monotonic() - started
+    assert (result.value, result.begun) == (number + 1, 1), result
+    await jobs.remove(str(number))
+    return latency
+
+
+async def repeat(start, inputs, outcomes):
+    """Try all inputs in turn, at least twice, until the time is over."""
+    end = time.monotonic() + SECONDS
+    for attempt, name in enumerate(itertools.cycle(inputs)):
+        if attempt >= 2 * len(inputs) and time.monotonic() > end:
+            return
+        try:
+            outcomes[name].append(str(await start(inputs[name])))
+        except WetwareError as error:
+            outcomes[name].append(f"refused: {error}")
+
+
+@pytest.mark.nightly
+@NEEDS_PYTHON_GUESTS
+@pytest.mark.parametrize("isolation", ["shared", "process"])
+async def test_jobs_finish_and_the_node_stays_small_beside_a_hostile_tenant(fleet, isolation, capsys):
+    hostile, ordinary, policy = ephemeral_key(), ephemeral_key(), fleet.folder / "policy.toml"
+    policy.write_text(POLICY.format(isolation=isolation, hostile=hostile.peer))
+    programs = greedy_programs.programs()
+    fleet.patch(f"import wetware.host.executor as e; e.default_node_memory_limit = lambda: {MAX_NODE_MEMORY}")
+    options = ["--compile-time", "5s", "--compile-memory", "512MiB", "--connect", "unused.test:1=127.0.0.1:1"]
+    node = fleet.start("--data", str(fleet.folder / "node"), "--policy", str(policy), *options)
+
+    def login(key):
+        return connect([node.address], key=key, runtime=RuntimeDirectory(fleet.folder / "run"), timeout=60)
+
+    async with login(hostile) as attacker, login(ordinary) as customer:
+        target, jobs, numbers = await attacker.at(node.peer), await customer.jobs("add"), itertools.count()
+
+        async def run(source):
+            result = await target.run(source, capabilities=target.network, limits=LIMITS)
+            return f"{result.reason} {result.stderr[-80:]!r}"
+
+        async def spawn(program):
+            return await (await target.spawn(program, executor=True)).monitor()
+
+        await jobs.use("item + 1")
+        await job_latency(jobs, next(numbers))  # loads the interpreter
+        quiet = [await job_latency(jobs, next(numbers)) for _ in range(QUIET_JOBS)]
+        before, busy, outcomes = memory_of(node, "VmRSS"), [], defaultdict(list)
+        Path(f"/proc/{node.process.pid}/clear_refs").write_text("5")  # noqa: ASYNC240 - resets the peak
+        async with asyncio.TaskGroup() as tasks:
+            loops = [
+                tasks.create_task(repeat(run, greedy_programs.SNIPPETS, outcomes)),
+                tasks.create_task(repeat(spawn, programs, outcomes)),
+            ]
+            while not all(loop.done() for loop in loops):
+                busy.append(await job_latency(jobs, next(numbers)))
+                await asyncio.sleep(0.05)
+        growth, left = memory_of(node, "VmHWM") - before, await target.ps()
+
+    with capsys.disabled():
+        print(f"\n{isolation}: the node's peak grew by {growth >> 20} MiB")
+        for name, times in (("quiet", quiet), ("beside the hostile tenant", busy)):
+            p50, p99 = (1000 * statistics.quantiles(times, n=100)[index] for index in (49, 98))
+            print(f"  {name}: {len(times)} jobs, median {p50:.0f} ms, p99 {p99:.0f} ms")
+        for name, seen in outcomes.items():
+            print(f"  {name}, {len(seen)} times: {seen[-1][:160]}")
+    assert growth < MAX_NODE_MEMORY
+    assert not left
+    # A snippet that was refused would have tested nothing.
+    assert not [seen for name in greedy_programs.SNIPPETS for seen in outcomes[name] if "refused:" in seen]
+    assert node.stop() == 0
+    node.close()
+    for sign in ("internal error", "Traceback (most"):
+        assert sign not in f"{outcomes}{node.told('warning')}{node.events}{node.errors}"
