@@ -59,7 +59,7 @@ class IdleNode:
         )
         self.guests.executor_for_account = self._tenant
 
-    def _tenant(self, account, limits):
+    def _tenant(self, account, limits, **_):
         return ExecutorFacade(self.guests, None, client_session=ClientSession(account))
 
     async def drain(self):
