@@ -123,13 +123,13 @@ async def test_request_is_refused_if_a_granted_host_name_resolves_to_a_private_a
 async def test_redirect_is_followed_only_to_a_granted_destination_and_at_most_ten_times(web, http):
     web.answers |= {
         "/near": (302, {"Location": "/"}, b""),
-        "/far": (302, {"Location": "http://169.254.169.254/latest/"}, b""),
+        "/far": (302, {"Location": f"http://{web.at}/"}, b""),
         "/round": (302, {"Location": "/round"}, b""),
         "/file": (302, {"Location": "file:///etc/passwd"}, b""),
     }
     response = (await http.get(url="http://site.test/near")).response
     assert (bytes(response.body), response.url) == (b"hello", "http://site.test/")
-    with pytest.raises(WetwareError, match=r"169\.254\.169\.254:80 was not granted"):
+    with pytest.raises(WetwareError, match=f"{web.at} was not granted"):
         await http.get(url="http://site.test/far")
     with pytest.raises(WetwareError, match="invalid URL"):
         await http.get(url="http://site.test/file")
