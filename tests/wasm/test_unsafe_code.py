@@ -265,9 +265,12 @@ def test_trusted_code_is_no_larger_than_documented():
     assert set(UNSAFE.glob("*.py")) - listed == {UNSAFE / "__init__.py"}
 
 
-def test_every_invariant_names_tests_that_exist():
+def test_every_invariant_and_guarantee_names_tests_that_exist():
     sources = "".join(path.read_text(encoding="utf-8") for path in (ROOT / "tests").rglob("test_*.py"))
-    for invariant, cell in auditors_table("Invariants"):
+    text = (ROOT / "SECURITY.md").read_text(encoding="utf-8").partition("are not guaranteed")[0]
+    guarantees = re.findall(r"(?m)^- (.*)\n((?:  .*\n)*)", text)
+    assert guarantees
+    for invariant, cell in [*auditors_table("Invariants"), *guarantees]:
         names = re.findall(r"`(test_\w+)`", cell)
         assert names, invariant
         assert [name for name in names if f"def {name}(" not in sources] == []
