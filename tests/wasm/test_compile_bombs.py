@@ -11,8 +11,8 @@ from compile_bombs import loops_over_many_variables, nested_loops
 from wetware import Node
 from wetware.wasm.loading import compiler as compiler_module
 from wetware.wasm.loading import compiling
-from wetware.wasm.loading.compiler import MAX_INLINE_CODE_BYTES, MAX_INLINE_MODULE_BYTES
 from wetware.wasm.loading.compiling import CompileLimitError, CompileLimits
+from wetware.wasm.loading.inspection import MAX_INLINE_CODE_BYTES, MAX_INLINE_MODULE_BYTES
 from wetware.wasm.loading.loader import NotRunnableError
 
 BOMB = loops_over_many_variables(64 * 1024)

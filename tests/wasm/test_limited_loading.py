@@ -3,8 +3,10 @@
 import asyncio
 import io
 import os
+import threading
 import zipfile
 from functools import partial
+from types import SimpleNamespace
 
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
@@ -12,6 +14,7 @@ from guests_fixtures import NEEDS_PYTHON_GUESTS
 from wetware import Node
 from wetware.errors import LimitError
 from wetware.wasm.engine import wat_to_wasm
+from wetware.wasm.isolation import code as worker_code
 from wetware.wasm.loading import child_calls, compiler, inspection, loader, turns
 from wetware.wasm.loading.binary import leb, name_bytes
 from wetware.wasm.loading.cid import Cid
@@ -57,6 +60,77 @@ def test_module_is_parsed_in_the_node_only_if_it_has_few_declarations_and_sectio
     assert inspection.is_cheap_to_inspect(module)
     assert not inspection.is_cheap_to_inspect(module + b"\0\1\0" * 100)
     assert not inspection.is_cheap_to_inspect(module[:-1])
+
+
+COSTLY_DECLARATIONS = {
+    "memories": b"(memory 300) (memory 300)",
+    "table": b"(table 1000000 funcref)",
+    "signature": b"(func (param%s))" % (b" i32" * 100),
+    "locals": b"(func (local%s))" % (b" i32" * 3000) * 2,
+    "globals": b"(global i32 (i32.const 0))" * 1000,
+    "segments": b'(data "")' * 1000,
+}
+
+
+@pytest.mark.parametrize("kind", COSTLY_DECLARATIONS)
+async def test_small_module_with_costly_declarations_is_compiled_outside_the_node(node, monkeypatch, kind):
+    async def refuse(*_arguments, **_options):
+        raise NotRunnableError([ValueError("in the child")])
+
+    monkeypatch.setattr(CompilerProcessPool, "compile", refuse)
+    with pytest.raises(NotRunnableError, match="in the child"):
+        await node.load(wat_to_wasm(TINY[:-1] + COSTLY_DECLARATIONS[kind] + b")"))
+
+
+async def test_cached_code_of_a_short_program_is_verified_off_the_event_loop(node, monkeypatch):
+    own = node._parts[3].compiler
+    monkeypatch.setattr(type(own.cache), "load", lambda *_: threading.get_ident())
+    assert await own.compile(Cid.of(TINY), TINY) != threading.get_ident()
+
+
+async def test_native_code_counts_towards_the_size_of_loaded_programs(node, monkeypatch):
+    monkeypatch.setattr(loader, "MAX_IDLE_PROGRAM_BYTES", 900_000)
+    sparse = TINY[:-1] + b'(memory 16) (data (i32.const 0) "a") (data (i32.const 1000000) "b"))'
+    for _ in ("compiled", "cached"):
+        program = await node.load(sparse)
+        await node.load(TINY)
+        assert node._parts[3].get_if_loaded(program.cid) is None
+
+
+async def test_compilation_for_workers_belongs_to_one_account_and_ends_with_its_spawns(node, monkeypatch):
+    async def endless(*_arguments, **_options):
+        started.put_nowait(asyncio.current_task())
+        await asyncio.Future()
+
+    started, codes, program = asyncio.Queue(), node._parts[3].worker_code_cache, await node.load(TINY)
+    monkeypatch.setattr(CompilerProcessPool, "compile", endless)
+    spawns = [asyncio.create_task(on_behalf_of(name, codes.get_or_compile(program))) for name in "ab"]
+    async with asyncio.timeout(30):
+        for spawn, compilation in [(spawn, await started.get()) for spawn in spawns]:
+            assert not compilation.done()
+            spawn.cancel()
+            await asyncio.wait([spawn, compilation])
+
+
+async def test_few_interpreters_wait_for_background_compilation(node):
+    codes = node._parts[3].worker_code_cache
+    for name in range(10):
+        codes._compile_in_background(SimpleNamespace(cid=name, parts=SimpleNamespace(code=name)))
+    cancelled = [task.cancel() for task in codes._background_compilations.values()]
+    assert len(cancelled) == worker_code.MAX_BACKGROUND_COMPILATIONS
+
+
+@NEEDS_PYTHON_GUESTS
+async def test_files_that_are_kept_for_workers_are_limited(monkeypatch):
+    monkeypatch.setattr(worker_code, "MAX_KEPT_SOURCE_BYTES", 2500)
+    monkeypatch.setattr(worker_code.WorkerCodeCache, "_compile_in_background", lambda *_: None)
+    async with Node(runners=1) as node:
+        codes = node._parts[3].worker_code_cache
+        for name in "abc":
+            await codes.get_or_compile(
+                await node.load(create_archive({"__main__.py": b"", name: bytes(1000)}))
+            )
+        assert len(codes._code_by_cid) == 2
 
 
 async def test_compressed_and_crowded_archives_are_unpacked_outside_the_node(node, monkeypatch):

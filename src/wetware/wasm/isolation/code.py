@@ -10,6 +10,7 @@ from collections import OrderedDict
 from dataclasses import replace
 from typing import IO, TYPE_CHECKING, Any, Final, cast
 
+from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import LocalError, WetwareError
 from wetware.wasm.engine import Module
 from wetware.wasm.isolation.recipes import (
@@ -19,6 +20,7 @@ from wetware.wasm.isolation.recipes import (
     PythonRecipe,
     ResumedProgramRecipe,
 )
+from wetware.wasm.loading.shared_loads import SharedLoads
 from wetware.wasm.memory_image import MemoryImage
 from wetware.wasm.program import CoreModuleProgram
 
@@ -41,6 +43,10 @@ _log = logging.getLogger(__name__)
 
 MAX_OPEN_PROGRAMS: Final = 64
 """The maximum number of programs whose code files stay open."""
+MAX_KEPT_SOURCE_BYTES: Final = 256 << 20
+"""The maximum total size of those programs' Python files, which stay in memory with the code."""
+MAX_BACKGROUND_COMPILATIONS: Final = 4
+"""The maximum number of interpreters that wait to be compiled. Each holds tens of megabytes meanwhile."""
 
 
 class WorkerCode:
@@ -55,10 +61,11 @@ class WorkerCode:
 
     Attributes:
         files: The descriptors of the code, image and modules, open for this object's lifetime.
+        source_bytes: The size of the Python files that `recipe` holds.
         standard_interpreter: The recipe for `files` if they are the node's standard interpreter, else None.
     """
 
-    __slots__ = ("_owner", "files", "recipe", "standard_interpreter")
+    __slots__ = ("_owner", "files", "recipe", "source_bytes", "standard_interpreter")
 
     def __init__(
         self,
@@ -76,6 +83,7 @@ class WorkerCode:
             with module:
                 self.files.append(os.dup(module.fileno()))
         self.recipe = recipe
+        self.source_bytes = 0
         self.standard_interpreter: InterpreterRecipe | None = None
 
     def with_recipe(self, recipe: Callable[[int], Recipe]) -> WorkerCode:
@@ -104,7 +112,7 @@ class WorkerCodeCache:
         self._compiler = compiler
         self._bytecode = bytecode
         self._code_by_cid: OrderedDict[tuple[Cid, Cid | None], WorkerCode] = OrderedDict()
-        self._compilations: dict[tuple[Cid, Cid | None], asyncio.Future[WorkerCode]] = {}
+        self._compilations: SharedLoads[WorkerCode] = SharedLoads()
         self._background_compilations: dict[Cid, asyncio.Task[None]] = {}
         self._standard_cid: Cid | None = None
 
@@ -123,11 +131,8 @@ class WorkerCodeCache:
         if made is not None:
             self._code_by_cid.move_to_end(key)
         else:
-            making = self._compilations.get(key)
-            if making is None:
-                making = self._compilations[key] = asyncio.ensure_future(self._compile_and_cache(program))
-                making.add_done_callback(lambda _: self._compilations.pop(key))
-            made = await asyncio.shield(making)
+            with self._compilations.join(key, lambda: self._compile_and_cache(program)) as task:
+                made = await asyncio.shield(task)
         # Also for cached code: a reloaded program is a new object, whose compiler would run in the node.
         modules: ModuleBytecodeCache | None = getattr(program, "modules", None)
         if modules is not None and (modules.isolated is None or modules.isolated.files is not made.files):
@@ -138,10 +143,13 @@ class WorkerCodeCache:
         made = await (
             self._core_module_worker_code(program)
             if isinstance(program, CoreModuleProgram)
-            else self._component_worker_code(program)
+            else uninterrupted(self._component_worker_code(program))  # it only opens files, which would leak
         )
         self._code_by_cid[_cache_key(program)] = made
-        while len(self._code_by_cid) > MAX_OPEN_PROGRAMS:
+        kept = self._code_by_cid.values()
+        while len(kept) > MAX_OPEN_PROGRAMS or (
+            len(kept) > 1 and sum(code.source_bytes for code in kept) > MAX_KEPT_SOURCE_BYTES
+        ):
             self._code_by_cid.popitem(last=False)
         return made
 
@@ -181,6 +189,7 @@ class WorkerCodeCache:
             )
             python = PythonRecipe(interpreter, program.encoded)
             made = WorkerCode(file, lambda _memory: python, image, modules)
+            made.source_bytes = sum(len(name) + len(content) for name, content in program.encoded)
             if runner.cid == self._standard_cid:  # a hash, which an interpreter from a user cannot match
                 made.standard_interpreter = interpreter
             return made
@@ -209,6 +218,9 @@ class WorkerCodeCache:
         cid = runner.parts.code
         if self._compiler.cache is None or cid in self._background_compilations:
             return
+        pending = sum(not task.done() for task in self._background_compilations.values())
+        if pending >= MAX_BACKGROUND_COMPILATIONS and runner.cid != self._standard_cid:
+            return  # each one that finishes empties the cache, so a later spawn tries again
 
         async def compile_() -> None:
             try:
@@ -227,10 +239,8 @@ class WorkerCodeCache:
 
     async def close(self) -> None:
         """Cancel every compilation."""
-        making: list[asyncio.Future[Any]] = [
-            *self._compilations.values(),
-            *self._background_compilations.values(),
-        ]
+        await self._compilations.close()  # first, because these start the others
+        making = list(self._background_compilations.values())
         for future in making:
             future.cancel()
         await asyncio.gather(*making, return_exceptions=True)

@@ -6,9 +6,9 @@ Invariants:
    this machine. Cached code is mapped without preparing or compiling anything again.
 2. Compilation never blocks the event loop or uses unbounded resources in this process, where it could not be
    stopped or limited. The module controls how long it takes: 4 KB of nested loops over many variables take 3
-   s, and 8 KB take minutes (`test_compile_bombs.py`). So only modules with at most `MAX_INLINE_CODE_BYTES` of
-   code, 0.1 s in the worst known case, are compiled in a thread. Others go to a child process with limits and
-   a deadline.
+   s, and 8 KB take minutes (`test_compile_bombs.py`). So only tiny modules (`inspection.py`), a fraction of a
+   second in the worst known case, are compiled in a thread. Others go to a child process with limits and a
+   deadline.
 3. Without a usable cache directory everything still works, but is compiled every time.
 4. A cancelled call returns only once its thread has stopped using the engine, which may be closed next.
 5. Unpacking, parsing, linking and rewriting use the same child process (`call`). Accounts take turns there
@@ -20,6 +20,7 @@ from __future__ import annotations
 
 import asyncio
 import fcntl
+import io
 import logging
 import os
 from functools import partial
@@ -31,6 +32,7 @@ from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import LimitError
 from wetware.wasm.engine import WASMTIME_VERSION, Component, Engine, InvalidModuleError, Module, configuration
 from wetware.wasm.loading.compiled_cache import CompiledCache, entry_key
+from wetware.wasm.loading.inspection import CoreModuleSummary
 from wetware.wasm.loading.output_buffering import OUTPUT_BUFFERING_VERSION
 from wetware.wasm.loading.preparation import REWRITE_VERSION, UNROLLING_VERSION, prepare
 from wetware.wasm.loading.turns import Turn, Turns, current_turn, from_elsewhere
@@ -40,17 +42,9 @@ if TYPE_CHECKING:
 
     from wetware.wasm.loading.cid import Cid
     from wetware.wasm.loading.compiling import CompileLimits, CompilerProcessPool
-    from wetware.wasm.loading.inspection import CoreModuleSummary
     from wetware.wasm.loading.module import ModuleInfo
 
 __all__ = ["Compiler", "open_cache"]
-
-MAX_INLINE_CODE_BYTES: Final = 2 * 1024
-"""The maximum code size of a core module that is compiled in this process."""
-MAX_INLINE_MODULE_BYTES: Final = 64 * 1024
-"""The maximum size of such a module's other sections, which cost almost nothing to compile."""
-VERIFY_IN_THREAD_MIN_BYTES: Final = 4 * 1024 * 1024
-"""Cached code is verified in a thread for programs of at least this size."""
 
 INTERPRETER_TIMEOUT_SECONDS: Final = 3600.0
 """The timeout for compiling the Python interpreter, which takes 10 s, or minutes on a busy machine."""
@@ -162,7 +156,7 @@ class Compiler:
     async def compile(
         self, cid: Cid, source: bytes, info: ModuleInfo | CoreModuleSummary | None = None
     ) -> Module:
-        """Return the native code of a module. Without `info`, even a tiny one goes to the child process.
+        """Return the native code of a module. Without a summary, even a tiny one goes to the child process.
 
         Raises:
             InvalidModuleError: The engine rejects it.
@@ -173,11 +167,7 @@ class Compiler:
             return self._engine.compile(prepare(source))
 
         size = len(source) if info is None else info.code_bytes
-        tiny = (
-            info is not None
-            and size <= MAX_INLINE_CODE_BYTES
-            and len(source) - size <= MAX_INLINE_MODULE_BYTES
-        )
+        tiny = isinstance(info, CoreModuleSummary) and info.is_cheap_to_compile
         return await self._load_or_compile(
             cid, source, self._engine.load, compile_in_process if tiny else None, core=True, code_bytes=size
         )
@@ -291,9 +281,9 @@ class Compiler:
         code_bytes: int = 0,
         background: bool = False,
     ) -> _Code:
-        key = self._cache_key(cid, core=core, worker=worker)
+        key, load = self._cache_key(cid, core=core, worker=worker), partial(_load_and_measure, load)
         if self.cache is not None:
-            if len(source) < VERIFY_IN_THREAD_MIN_BYTES:
+            if here is not None:  # any other program, however short, can have 500 MB of code to verify
                 kept = self.cache.load(key, load)
             else:
                 kept = await _to_thread_uninterrupted(self.cache.load, key, load)
@@ -310,8 +300,11 @@ class Compiler:
 
     def _compile_in_process(self, key: str, here: Callable[[], _Code]) -> _Code:
         code = here()
-        if self.cache is not None and not isinstance(code, IO):
-            self.cache.store(key, code.serialize())
+        if isinstance(code, Module):
+            native = code.serialize()
+            code.native_bytes = len(native)
+            if self.cache is not None:
+                self.cache.store(key, native)
         return code
 
     async def _compile_in_child(
@@ -389,6 +382,13 @@ class Compiler:
         )
 
 
+def _load_and_measure(load: Callable[[Path], _Code], path: Path) -> _Code:
+    size, code = path.stat().st_size, load(path)
+    if isinstance(code, Module | Component):
+        code.native_bytes = size
+    return code
+
+
 def _charge(turn: Turn, seconds: float, output: Path, allowance: CompileLimits) -> None:
     """Add a finished request to the totals of its load. Raises `LimitError` if they are too high."""
     turn.seconds += seconds
@@ -436,5 +436,5 @@ def _open_binary(path: Path) -> IO[bytes]:
 
 
 def _close_native_code(code: object) -> None:
-    if isinstance(code, Module | Component):
+    if isinstance(code, Module | Component | io.IOBase):
         code.close()

@@ -22,7 +22,7 @@ from collections import OrderedDict
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
+from typing import TYPE_CHECKING, Final, TypeVar, cast
 
 from wetware.base.host_paths import open_host_path
 from wetware.base.text import NotTextError, strip_bom
@@ -46,7 +46,8 @@ from wetware.wasm.loading.module import (
     ModuleTooLargeError,
     kind_of,
 )
-from wetware.wasm.loading.turns import current_account, on_behalf_of
+from wetware.wasm.loading.shared_loads import SharedLoads
+from wetware.wasm.loading.turns import on_behalf_of
 from wetware.wasm.memory_budget import memory_budget
 from wetware.wasm.memory_maps import memory_map_count
 from wetware.wasm.program import CoreModuleProgram, Program
@@ -67,6 +68,7 @@ __all__ = ["Loader", "NotFoundError", "NotRunnableError", "program_bytes"]
 MAX_IDLE_PROGRAMS: Final = 256
 MAX_IDLE_PROGRAM_BYTES: Final = 256 * 1024 * 1024
 """The maximum number and total size of unused programs that stay compiled and cached."""
+_ORDINARY_CODE_GROWTH: Final = 4
 SMALL_PROGRAM_BYTES: Final = 4096
 """The size up to which a loaded program is looked up by its content, without hashing."""
 MAX_INLINE_TEXT_BYTES: Final = 64 << 10
@@ -78,8 +80,6 @@ MTIME_GRANULARITY_SECONDS: Final = 2.0
 """The coarsest resolution of file system timestamps."""
 
 Source = str | os.PathLike[str] | bytes
-_LoadKey = tuple[Cid, str | None]
-"""A program and an account. If accounts shared a load, one could make it wait at the end of a long queue."""
 _T = TypeVar("_T")
 
 
@@ -107,16 +107,6 @@ class UnreadableError(NotRunnableError):
         super().__init__([LocalError(f"{path} cannot be read: {error.strerror}")])
 
 
-class _PendingLoad:
-    """A program that is being loaded, with the number of callers waiting for it."""
-
-    __slots__ = ("task", "waiting")
-
-    def __init__(self, task: asyncio.Task[Program]) -> None:
-        self.task = task
-        self.waiting = 0
-
-
 class Loader:
     """Loads and caches the programs of one engine. Programs are found by CID, by file or by content."""
 
@@ -130,8 +120,7 @@ class Loader:
         self._by_content: OrderedDict[Source, Cid] = OrderedDict()  # of short programs
         self._loaded_bytes = 0
         self._charged_bytes: dict[Cid, int] = {}
-        self._pending_loads: dict[_LoadKey, _PendingLoad] = {}
-        self._cancelled_loads: set[asyncio.Task[Program]] = set()
+        self._loads: SharedLoads[Program] = SharedLoads()
         self._component_linkage: ComponentLinkage | None = None
         self._worker_codes: WorkerCodeCache | None = None
         self._interpreters: Interpreters | None = None
@@ -222,49 +211,24 @@ class Loader:
         if program is not None:
             self._programs.move_to_end(cid)
             return program
-        key = cid, current_account()
-        making = self._pending_loads.get(key)
-        if making is None:
-            loading = self.compiler.turns.run(partial(self._make_program, cid, source), len(source))
-            making = self._pending_loads[key] = _PendingLoad(asyncio.ensure_future(loading))
-            making.task.add_done_callback(partial(self._on_load_done, key))
-        making.waiting += 1
-        try:
+        make = partial(self._make_program, cid, source)
+        with self._loads.join(cid, lambda: self.compiler.turns.run(make, len(source))) as task:
             if on_slow is not None:
-                done, _ = await asyncio.wait([making.task], timeout=PROGRESS_NOTICE_DELAY_SECONDS)
+                done, _ = await asyncio.wait([task], timeout=PROGRESS_NOTICE_DELAY_SECONDS)
                 if not done:
                     on_slow()
-            return await asyncio.shield(making.task)
-        finally:
-            making.waiting -= 1
-            if not making.waiting and self._pending_loads.get(key) is making and not making.task.done():
-                self._cancel_load(key, making)
-
-    def _cancel_load(self, key: _LoadKey, making: _PendingLoad) -> None:
-        """Cancel a load that no caller is waiting for. The next caller starts over."""
-        del self._pending_loads[key]
-        self._cancelled_loads.add(making.task)
-        making.task.cancel()
-
-    def _on_load_done(self, key: _LoadKey, task: asyncio.Task[Program]) -> None:
-        self._cancelled_loads.discard(task)
-        making = self._pending_loads.get(key)
-        if making is not None and making.task is task:
-            del self._pending_loads[key]
-        if not task.cancelled():
-            task.exception()  # marks the error as seen: all callers may be gone, and asyncio would log it
+            return await asyncio.shield(task)
 
     async def _make_program(self, cid: Cid, source: bytes) -> Program:
         if cid in self._programs:  # another account's turn came first
             return self._programs[cid]
-        size = len(source)
         try:
             if is_bundle(source):
                 program, size = await self._load_python_program(cid, source)
             elif kind_of(source) is ModuleKind.COMPONENT:
-                program = await self._load_component(cid, source)
+                program, size = await self._load_component(cid, source)
             else:
-                program = await self._load_core_module(cid, source)
+                program, size = await self._load_core_module(cid, source)
         except InvalidModuleError as error:
             raise NotRunnableError([error]) from None
         if self._programs.setdefault(cid, program) is not program:
@@ -280,10 +244,12 @@ class Loader:
         self._evict_idle_programs()
         return program
 
-    async def _load_core_module(self, cid: Cid, source: bytes) -> Program:
+    async def _load_core_module(self, cid: Cid, source: bytes) -> tuple[Program, int]:
         info = await self._inspect(inspect_core_module, cid, source, inline=is_cheap_to_inspect(source))
         module = await self.compiler.compile(cid, source, info)
-        return self._create_core_program(cid, len(source), info, module)
+        return self._create_core_program(cid, len(source), info, module), _kept_bytes(
+            source, module.native_bytes
+        )
 
     async def _inspect(
         self,
@@ -303,7 +269,7 @@ class Loader:
             raise NotRunnableError([*found])
         return found
 
-    async def _load_component(self, cid: Cid, source: bytes) -> Program:
+    async def _load_component(self, cid: Cid, source: bytes) -> tuple[Program, int]:
         from wetware.wasm.component.linkage import check_import_types
         from wetware.wasm.component.program import ComponentProgram
 
@@ -314,7 +280,8 @@ class Loader:
         if problems:
             raise NotRunnableError([*problems])
         linkage = self._linkage_of_components()
-        return ComponentProgram(self._engine, linkage, self._bytecode, component, cid, len(source), info)
+        program = ComponentProgram(self._engine, linkage, self._bytecode, component, cid, len(source), info)
+        return program, _kept_bytes(source, component.native_bytes)
 
     def _linkage_of_components(self) -> ComponentLinkage:
         from wetware.wasm.component.linkage import ComponentLinkage
@@ -455,13 +422,7 @@ class Loader:
 
     async def close(self) -> None:
         """Drop every program, and cancel the loads in progress."""
-        under_way: list[asyncio.Future[Any]] = [
-            *self._cancelled_loads,
-            *(m.task for m in self._pending_loads.values()),
-        ]
-        for task in under_way:
-            task.cancel()
-        await asyncio.gather(*under_way, return_exceptions=True)
+        await self._loads.close()
         for code in list(self._module_code):
             await code.close()
         if self._worker_codes is not None:
@@ -472,6 +433,12 @@ class Loader:
         for program in self._programs.values():
             program.mark_evicted()
         self._programs.clear()
+
+
+def _kept_bytes(source: bytes, native_bytes: int) -> int:
+    """Return the bytes that a module or component counts for while it stays loaded."""
+    # Native code includes images of memories and tables, which a tiny program can make huge.
+    return max(len(source), native_bytes - _ORDINARY_CODE_GROWTH * len(source))
 
 
 async def _cid_of(source: bytes) -> Cid:

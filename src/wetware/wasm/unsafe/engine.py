@@ -280,10 +280,11 @@ class _Code:
     """Compiled code. It is freed with this object, or by `close` if no process has used it."""
 
     _functions: ClassVar[capi.CodeFunctions]
-    __slots__ = ("_handle",)
+    __slots__ = ("_handle", "native_bytes")
 
     def __init__(self) -> None:
         self._handle = 0
+        self.native_bytes = 0  # the serialized size, if `Compiler` has measured it
 
     @classmethod
     def _create(cls, function: Callable[..., int], engine: NativeEngine, *arguments: bytes | int) -> Self:
