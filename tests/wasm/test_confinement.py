@@ -156,7 +156,7 @@ import wetware
 from wetware.wasm.isolation import system_calls as calls
 
 # This filter, which workers inherit, makes one system call fail.
-number = 446 if sys.argv[1] == "Landlock" else calls._SECCOMP_SYSCALL[calls.MACHINE == "aarch64"]
+number = int(sys.argv[1]) or calls._SECCOMP_SYSCALL[calls.MACHINE == "aarch64"]
 code = calls._assemble([calls._LOAD_NUMBER, *calls._if_any([number], calls._REFUSE), calls._ALLOW])
 calls.build_seccomp_filter = lambda *_, **__: code
 ctypes.CDLL(None).prctl(38, 1, 0, 0, 0)
@@ -172,9 +172,9 @@ asyncio.run(main())
 
 @pytest.mark.slow
 @pytest.mark.skipif(not landlock_version(), reason="this kernel has no Landlock")
-@pytest.mark.parametrize("layer", ["Landlock", "seccomp"])
-def test_guest_does_not_run_if_the_kernel_refuses_a_layer(layer):
-    reason = subprocess.check_output([sys.executable, "-c", REFUSED, layer], text=True)
+@pytest.mark.parametrize(("layer", "call"), [("Landlock", "444"), ("Landlock", "446"), ("seccomp", "0")])
+def test_guest_does_not_run_if_the_kernel_refuses_a_layer(layer, call):
+    reason = subprocess.check_output([sys.executable, "-c", REFUSED, call], text=True)
     assert f"was not started, because its worker could not be confined: applying {layer} failed" in reason
 
 

@@ -103,9 +103,8 @@ def confine(task: Task, make_threads: Callable[[], object] = lambda: None) -> No
         _set_rlimits(task)
         _check(_prctl(_PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0))
     # The order matters: earlier threads would keep their privileges, and later none can be created.
-    if landlock_version():
-        with _step("applying Landlock"):
-            restrict_files(task.directories)
+    with _step("applying Landlock"):
+        restrict_files(task.directories)
     with _step("dropping its Linux capabilities"):
         _drop_capabilities(files=files, writable=writable)
     make_threads()

@@ -8,7 +8,9 @@ Invariants:
 
 from __future__ import annotations
 
+import errno
 import os
+import re
 import struct
 from functools import cache
 from typing import TYPE_CHECKING, Final
@@ -24,6 +26,7 @@ __all__ = ["landlock_version", "restrict_files"]
 
 _CREATE, _ADD, _RESTRICT = 444, 445, 446  # the system call numbers, on every architecture
 _CREATE_RULESET_VERSION_FLAG: Final = 1
+_FIRST_LINUX_RELEASE: Final = (5, 13)
 _RULE_PATH_BENEATH: Final = 1
 
 # File access rights, by bit.
@@ -41,10 +44,22 @@ _SCOPE_FLAGS: Final = 0b11  # abstract sockets and signals, from version 6 on
 
 
 @cache
-def landlock_version() -> int:
-    """Return this kernel's Landlock ABI version, or 0 if it has none."""
+def _query_version() -> int:
+    """Return the Landlock ABI version, or 0 if the kernel has none. Raises `OSError` if it refuses to say."""
     try:
         return syscall(_CREATE, 0, 0, _CREATE_RULESET_VERSION_FLAG)
+    except OSError as error:
+        # Old container runtimes also refuse the calls that their kernel does not have.
+        release = tuple(map(int, re.findall(r"\d+", os.uname().release)))
+        if error.errno in {errno.ENOSYS, errno.EOPNOTSUPP} or release < _FIRST_LINUX_RELEASE:
+            return 0
+        raise
+
+
+def landlock_version() -> int:
+    """Return this kernel's Landlock ABI version, or 0 if it has none or refuses it."""
+    try:
+        return _query_version()
     except OSError:
         return 0
 
@@ -53,9 +68,10 @@ def restrict_files(directories: Sequence[Directory]) -> None:
     """Restrict this thread, and the threads that it starts later, to the given directories.
 
     The process must have set `no_new_privs` first, or else the kernel rejects the restriction. Raises
-    `OSError` for a missing directory, or if the kernel refuses.
+    `OSError` for a missing directory, or if the kernel refuses. Does nothing if it has no Landlock.
     """
-    version = landlock_version()
+    if not (version := _query_version()):
+        return
     handled = (1 << _ACCESS_BITS_BY_VERSION.get(version, 16)) - 1
     rules = struct.pack("<QQQ", handled, _NETWORK_RIGHTS * (version >= 4), _SCOPE_FLAGS * (version >= 6))
     size = 8 if version < 4 else 16 if version < 6 else 24
