@@ -11,6 +11,7 @@ from wetware.base.plain_data import encode
 from wetware.cluster.core.policy import Policy
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.errors import LocalError, RemoteError
+from wetware.host import account_sessions
 from wetware.host.executor import Executor
 from wetware.host.required_isolation import ISOLATION_META_ENTRY, check_nodes_enforce_isolation
 from wetware.wasm.isolation import confinement
@@ -110,6 +111,16 @@ async def test_new_requirement_ends_the_accounts_shared_processes(tmp_path, star
         await until(lambda: [row.name for row in cluster.nodes[0].ps()] == ["bob"])
         await (await cluster.login("ada")).node.spawn(SLEEPER)
         assert started == [False, False, True]
+
+
+async def test_new_requirement_reaches_an_unlisted_account_after_a_flood_of_logins(tmp_path, monkeypatch):
+    monkeypatch.setattr(account_sessions, "MAX_TRACKED_ACCOUNTS", 1)
+    async with tenant_cluster(tmp_path) as cluster:
+        sessions, before, revoked = cluster.clusters[0]._sessions, policy(TENANT), []
+        sessions.use_policy(before, lambda *_: None)
+        _held = [sessions.make(account, before.decide(account)) for account in (BOB, ADA)]
+        sessions.use_policy(policy(ISOLATED), lambda account, _: revoked.append(account))
+        assert BOB in revoked
 
 
 async def test_node_without_both_layers_starts_nothing_for_a_confined_account(tmp_path, monkeypatch, started):

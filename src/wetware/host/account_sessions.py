@@ -41,7 +41,7 @@ log: Final = logging.getLogger("wetware.cluster")
 MAX_TRACKED_ACCOUNTS: Final = 100_000
 """The maximum number of recently active accounts that are tracked so that a policy change can revoke them.
 
-Accounts that the policy lists can always be revoked.
+Accounts that the policy lists, or that have an executor or a process, can always be revoked.
 """
 
 
@@ -135,7 +135,7 @@ class AccountSessions:
     def use_policy(self, policy: Policy, disconnect: Callable[[PeerId, str], None]) -> None:
         """Switch to another login policy, and revoke and disconnect every account that loses a capability."""
         self.check_policy(policy)  # first, because a revocation cannot be undone
-        for account in {*self._active, *self._policy.accounts}:
+        for account in {*self._active, *self._policy.accounts, *self._guests().process_counts()}:
             old, new = self._policy.grant_of(account), policy.grant_of(account)
             if old is not None and (new is None or not new.covers(old)):
                 why = f"the policy of this node has changed, and grants less to the account {account}"
