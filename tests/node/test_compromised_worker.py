@@ -156,6 +156,15 @@ async def test_connection_that_never_drains_is_closed_after_its_guest(monkeypatc
         await until(lambda: not worker.connections)
 
 
+async def test_guest_that_sleeps_just_below_its_cpu_limit_is_checked_rarely():
+    async with running() as (guest, _):
+        timers = []
+        guest._call_later = lambda _, seconds, call: timers.append((seconds, call))
+        guest._enforce_cpu_limit(0.0001)
+        timers[0][1]()
+        assert [seconds for seconds, _ in timers] == [0.001, 0.05]
+
+
 def mutated_messages(rng):
     report = dict(rng.choice(REPORTS))
     if rng.random() < 0.8:

@@ -9,8 +9,8 @@ Invariants:
    receives a task, and never instantiates the interpreter that it preloads: that would also seed wasmtime's
    random generator, whose state all workers would then share.
 2. Each byte received is one request (`records.py`). The response to a request for a worker is a
-   `WORKER_STATUS_RECORD` with two descriptors: the node's end of the worker's socket, and a pidfd. Another
-   record reports each worker's exit.
+   `WORKER_STATUS_RECORD` with two descriptors: the node's end of the worker's socket, and a pidfd. If no
+   worker could be forked, it has no descriptors. Another record reports each worker's exit.
 3. When the node closes its socket, the server kills its workers and exits. If the server itself is killed,
    the kernel kills them.
 """
@@ -85,26 +85,37 @@ def main() -> None:
                 _freeze_heap()
                 complete = True
             count += 1
-            theirs, own = socket.socketpair()
-            server = os.getpid()
-            pid = os.fork()
-            if not pid:
-                for ours in (node.detach(), theirs.detach(), reads, writes):
-                    os.close(ours)
-                _become_worker(engines, own, server)
-            own.close()
-            numbers[pid] = count
-            with contextlib.suppress(OSError), theirs:
-                process = pidfd_open(pid)
-                socket.send_fds(
-                    node, [WORKER_STATUS_RECORD.pack(count, pid, STILL_RUNNING)], [theirs.fileno(), process]
-                )
-                os.close(process)
+            try:
+                _fork_worker(engines, node, (reads, writes), count, numbers)
+            except OSError:  # exiting instead would end every running guest
+                with contextlib.suppress(OSError):
+                    node.send(WORKER_STATUS_RECORD.pack(count, 0, STILL_RUNNING))
     for pid in numbers:
         os.kill(pid, signal.SIGKILL)
     for pid in numbers:
         os.waitpid(pid, 0)
     os._exit(0)  # skip interpreter shutdown, which is slow and has nothing to close
+
+
+def _fork_worker(
+    engines: Engines, node: socket.socket, pipe: tuple[int, int], number: int, numbers: dict[int, int]
+) -> None:
+    """Fork a worker, add it to `numbers`, and send it to the node. Raises `OSError`."""
+    theirs, own = socket.socketpair()
+    server = os.getpid()
+    with theirs, own:  # a worker that the node never receives exits at the end of its socket
+        pid = os.fork()
+        if not pid:
+            for ours in (node.detach(), theirs.detach(), *pipe):
+                os.close(ours)
+            _become_worker(engines, own, server)
+        numbers[pid] = number
+        process = pidfd_open(pid)
+        try:
+            record = WORKER_STATUS_RECORD.pack(number, pid, STILL_RUNNING)
+            socket.send_fds(node, [record], [theirs.fileno(), process])
+        finally:
+            os.close(process)
 
 
 def _warm_up() -> None:

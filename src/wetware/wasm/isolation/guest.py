@@ -70,6 +70,7 @@ KILL_TIMEOUT_SECONDS: Final = 2.0
 """How long the node waits for a killed worker's last output. A hung file system can delay its death."""
 MEMORY_SLACK_BYTES: Final = 16 * 1024 * 1024
 """How much a worker's resident memory may grow without being charged to its guest."""
+_IDLE_CPU_CHECK_SECONDS: Final = 0.05
 _MAX_DEADLINE_SECONDS: Final = 1e9
 """The cap on deadlines, which is longer than any node runs."""
 
@@ -347,7 +348,7 @@ class IsolatedGuest:
     def _call_later(self, what: str, seconds: float, call: Callable[[], None]) -> None:
         self._timers[what] = asyncio.get_running_loop().call_later(seconds, call)
 
-    def _enforce_cpu_limit(self, allowed: float) -> None:
+    def _enforce_cpu_limit(self, allowed: float, left_before: float | None = None) -> None:
         """End the guest if its CPU time is used up, or else schedule the next check.
 
         A single thread cannot use CPU time faster than real time, so the next check is due only when the
@@ -357,7 +358,9 @@ class IsolatedGuest:
         if left < 0:
             self.end(Limit("cpu", self.cpu_ns / 1e9, allowed))
         else:
-            self._call_later("cpu", max(left, 0.001), partial(self._enforce_cpu_limit, allowed))
+            # Otherwise guests that sleep just below their limits would keep the event loop busy.
+            least = _IDLE_CPU_CHECK_SECONDS if left == left_before else 0.001
+            self._call_later("cpu", max(left, least), partial(self._enforce_cpu_limit, allowed, left))
 
     def end(self, reason: ExitReason) -> None:
         """Kill the guest. If this is called more than once, the first exit reason is kept."""

@@ -7,6 +7,7 @@ pair. The node relays the bytes between the other end and the real connection.
 from __future__ import annotations
 
 import json
+import os
 import select
 import socket
 from functools import partial
@@ -81,10 +82,14 @@ class NodeNetwork:
     def connect(self, address: str, port: int) -> _ConnectionAttempt:
         self._count += 1
         number = U32.pack(self._count)
-        connecting = _ConnectionAttempt(partial(self._send_request, messages.CONNECTION_CLOSED, number))
+        connecting = _ConnectionAttempt(partial(self._hang_up, self._count))
         self._connecting[self._count] = connecting
         self._send_request(messages.CONNECT_REQUEST, number + U32.pack(port) + address.encode())
         return connecting
+
+    def _hang_up(self, number: int) -> None:
+        self._connecting.pop(number, None)
+        self._send_request(messages.CONNECTION_CLOSED, U32.pack(number))
 
     def poll_activity(self, _waker: Waker) -> bool:
         has_activity, self.has_activity = self.has_activity, False
@@ -101,7 +106,12 @@ class NodeNetwork:
             self._lookup_responses.append(json.loads(content))
             return
         self.has_activity = True
-        connecting = self._connecting.pop(U32.unpack_from(content)[0])
-        connecting.problem = content[U32.size :].decode()
-        if not connecting.problem:
+        connecting = self._connecting.pop(U32.unpack_from(content)[0], None)
+        problem = content[U32.size :].decode()
+        if connecting is None:  # the guest has given up; the node counts the connection until it is closed
+            if not problem:
+                os.close(files.pop(0))
+        elif problem:
+            connecting.problem = problem
+        else:
             connecting.channel = self._make_channel(socket_from_descriptor(files.pop(0)))

@@ -160,8 +160,24 @@ class Workers:
                     worker.close()
             return
         self._requested_count -= 1
+        if len(files) < 2:  # the fork has failed, or the node has no room for the descriptors
+            for descriptor in files:
+                os.close(descriptor)
+            self._on_worker_refused()
+            return
         self._idle.append(Worker(number, pid, socket.socket(fileno=files[0]), files[1]))
         self._assign_workers()
+
+    def _on_worker_refused(self) -> None:
+        """End the guest that is left without a worker. Asking again at once would be a busy loop."""
+        self._waiting = deque(guest for guest in self._waiting if guest.ending is None)
+        if len(self._waiting) > self._requested_count + len(self._idle):
+            self._waiting.pop().end(
+                Trapped(
+                    "no worker could be started for it, because the node is out of processes, memory or "
+                    "descriptors; end some processes, or raise `ulimit -u`, `ulimit -n` or cgroup limits"
+                )
+            )
 
     def _on_fork_server_lost(self) -> None:
         self._server = None
@@ -176,16 +192,20 @@ class Workers:
 
     def _on_guest_ended(self, guest: IsolatedGuest, reason: ExitReason) -> None:
         self._running.pop(guest.number, None)
+        self._charge_cpu(guest)  # or guests that end between two samples would compute for free
         self._loop.call_soon(self._on_end, guest, reason)
 
     # --- accounting ---
+    def _charge_cpu(self, guest: IsolatedGuest) -> ExitReason | None:
+        """Charge a guest's budgets for its new CPU time. Return the limit that is exceeded, if any."""
+        more = max(0, guest.cpu_ns - guest.charged)
+        guest.charged += more
+        return self._memory.charge(guest.budgets, more) if guest.budgets else None
+
     def _sample_usage(self) -> None:
         self._sample_timer = None
         for guest in list(self._running.values()):
-            used = guest.cpu_ns
-            over = self._memory.charge(guest.budgets, used - guest.charged) if guest.budgets else None
-            guest.charged = used
-            over = over or self._memory.charge_memory_growth(guest)
+            over = self._charge_cpu(guest) or self._memory.charge_memory_growth(guest)
             if over is not None:
                 guest.end(over)
         if self._running:
