@@ -182,6 +182,25 @@ def test_stalled_reader_is_disconnected():
     assert talk.transport.end == "aborted"
 
 
+def test_reading_pauses_while_a_complete_request_is_queued():
+    talk = ScriptedConnection()
+    talk.says(GET, GET)
+    assert not talk.transport.reading
+    talk.answer()
+    assert talk.transport.reading
+
+
+def test_reading_pauses_while_a_finished_response_is_unread():
+    talk = ScriptedConnection()
+    talk.says(GET)
+    talk.connection.pause_writing()
+    talk.answer()
+    talk.waits(2)
+    assert not talk.transport.reading
+    talk.connection.resume_writing()
+    assert talk.transport.reading
+
+
 def test_pipelining_client_that_never_reads_is_disconnected():
     talk = ScriptedConnection(idle=3)
     talk.says(GET)

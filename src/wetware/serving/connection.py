@@ -189,6 +189,7 @@ class HttpConnection:
                 self.set_read_deadline()
             elif receiving is self._active_request:
                 self._dispatch_request(receiving)
+        if receiving is not None or self._waiting:
             self.update_flow_control()
 
     def _feed(self, data: bytes) -> None:
@@ -325,9 +326,10 @@ class HttpConnection:
         self.deadline = self.site.now + self.site.settings.idle
 
     def update_flow_control(self) -> None:
-        """Apply backpressure: pause reading while requests or body data are queued, otherwise resume."""
+        """Apply backpressure: pause reading while requests, body data or whole responses are queued."""
         receiving, paused = self._incoming_request, self._paused
-        self.pause(pause=len(self._waiting) > 0 or (receiving is not None and receiving.should_pause_reading))
+        is_queued = len(self._waiting) > 0 or (self.slow and self._active_request is None)
+        self.pause(pause=is_queued or (receiving is not None and receiving.should_pause_reading))
         if paused and not self._paused:
             self.set_read_deadline()
 
@@ -353,7 +355,9 @@ class HttpConnection:
         if not request.complete:
             request.discard_body()
         self._active_request = None
-        if not self.slow:
+        if self.slow:
+            self.update_flow_control()  # each further request would add a response to the write buffer
+        else:
             self._start_next_request()
 
     def _start_next_request(self) -> None:
@@ -367,6 +371,8 @@ class HttpConnection:
         elif self.site.draining or self._half_closed:
             self.close_when_done()
         else:
+            if self._paused:
+                self.update_flow_control()
             self.deadline = self.site.now + (
                 HEADER_TIMEOUT_SECONDS if self._url or self._header_bytes > 0 else self.site.settings.idle
             )
