@@ -83,3 +83,19 @@ def test_embargoes_that_the_peer_never_lifts_are_limited():
     connection = peer_with(imports=2).connection
     imposed = [connection.embargoes.impose((0, None), promise(connection.agenda)) for _ in range(3)]
     assert [each.is_promise for each in imposed] == [True, True, False]
+
+
+@pytest.mark.parametrize("finished", [False, True])
+@pytest.mark.parametrize(("count", "size", "surviving"), [(2, 100, 2), (2, 1 << 20, 0), (100, 100, 0)])
+def test_only_a_few_small_calls_with_held_promises_outlive_their_connection(count, size, surviving, finished):
+    peer = peer_with()
+    answers = peer.connection.answers
+    target = peer.connection.exports.describe(promise(peer.agenda))[1], None
+    for number in range(count):
+        answers.on_call(number, target, 1, 0, MessageBuilder(), (), 0, CALLER, size)
+        answers.pipelined_capability(number, (0,))
+        if finished:
+            answers.on_finish(number, release_results=True, after_delivery=False)
+    assert answers.running == count
+    peer.end()
+    assert answers.running == surviving

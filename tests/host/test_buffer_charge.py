@@ -10,7 +10,7 @@ from wetware import Http, Limits, Node
 from wetware.capnp.rpc.core.encode import Encoder
 from wetware.capnp.rpc.core.wire import CALLER, RECEIVER_ANSWER, YOURSELF
 from wetware.capnp.wire.message import MessageBuilder
-from wetware.host import buffer_charge
+from wetware.host import buffer_charge, guest_connection
 from wetware.host.guest_connection import Bootstrap
 from wetware.services.outbound.dialer import Dialer
 
@@ -116,6 +116,18 @@ async def test_process_is_ended_if_its_buffers_exceed_a_limit(limit, monkeypatch
         reason = await process.monitor()
         assert (reason.which.replace("-", "_"), reason.allowed) == (limit, 4 * MIB)
         assert process.executor.memory.committed == 0
+
+
+async def test_call_that_runs_only_for_its_promise_ends_soon_after_its_process(monkeypatch):
+    monkeypatch.setattr(guest_connection, "SURVIVING_CALL_SECONDS", 0)
+    async with Node() as node:
+        process = await node.spawn(RELAY, stdin="pipe", executor=True)
+        await process.stdin.write(calls(2, WAIT, promises=1))
+        await until(lambda: process.usage.calls == 2)
+        answers = process.connection._pipe.peer.connection.answers
+        process.kill()
+        await until(lambda: not answers.running)
+        assert answers.bytes_in == 0
 
 
 async def test_last_calls_of_a_guest_are_handled_even_if_they_take_several_turns():

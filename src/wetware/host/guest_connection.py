@@ -76,6 +76,9 @@ _UNCOUNTED_INTERFACES: Final = frozenset({Terminal._id, ProcessInit._id, Request
 PAUSE_GRACE_SECONDS = 1.0
 """The time that a guest's own handler has to pause the guest."""
 
+SURVIVING_CALL_SECONDS = 30.0
+"""How long a call may outlive its guest's connection, if the guest has passed on a promise of its results."""
+
 SEND_MARGIN_BYTES = 1 << 20
 """How far the unsent bytes may exceed `send_bytes`, so that the last admitted response still fits."""
 
@@ -258,6 +261,9 @@ class GuestConnection:
         self.process.offer.set_capability(None)
         self.unregister_event_handler()
         if self._connection is not None:
+            answers = self._connection.link.peer.connection.answers
+            if answers.surviving:
+                asyncio.get_running_loop().call_later(SURVIVING_CALL_SECONDS, answers.cancel_surviving_calls)
             error = self._connection.link.peer.connection.exceeded
             if error is not None:
                 self._kill_for_limit(Limit(error.limit, error.used, error.allowed))

@@ -475,6 +475,9 @@ class _ForwardedAnswer(Answer):
             self._forwarded_answer.cancel(after_delivery=after_delivery)
         return None
 
+    def _abandon(self) -> Answer | None:
+        return self._forwarded_answer
+
 
 class _PendingCheckAnswer(QueuedAnswer):
     """The answer to a call whose check is still being awaited."""

@@ -13,6 +13,8 @@ Invariants:
    (`release_finished`).
 6. A call pipelined on an unknown answer fails, and the connection stays open.
 7. Whatever an entry keeps alive counts in `bytes_in` until the call settles, and then in `bytes_kept`.
+8. A call whose pipelined promise was passed on survives its cancellation, but only a few small ones survive
+   their connection.
 """
 
 from __future__ import annotations
@@ -47,6 +49,8 @@ if TYPE_CHECKING:
 __all__ = ["AnswerEntry", "Answers"]
 
 _OVERLOADED_KIND = 1
+_MAX_SURVIVING_CALLS = 32
+_MAX_SURVIVING_BYTES = 256 << 10
 _CAPABILITY_BYTES = 512
 """The memory of one capability in params, or of one pipelined promise. Its encoding is far smaller."""
 
@@ -133,6 +137,7 @@ class AnswerEntry:
         answers.running -= 1
         answers.bytes_in -= self.size
         if self.returned or connection.error is not None:
+            answers.surviving.pop(self, None)
             return
         self.returned = True
         self._send_return()
@@ -212,10 +217,20 @@ class Answers:
         bytes_in: the total size of the parameters of those calls.
         bytes_kept: the total size of the results that wait for a `Finish`.
         finished: removed entries whose result capabilities are still to be released.
+        surviving: the cancelled calls that are still in progress, by their removed entries.
         watch: an optional callback that receives the interface id and method id of each accepted call.
     """
 
-    __slots__ = ("_connection", "bytes_in", "bytes_kept", "entries", "finished", "running", "watch")
+    __slots__ = (
+        "_connection",
+        "bytes_in",
+        "bytes_kept",
+        "entries",
+        "finished",
+        "running",
+        "surviving",
+        "watch",
+    )
 
     def __init__(self, connection: Connection) -> None:
         self._connection = connection
@@ -224,6 +239,7 @@ class Answers:
         self.bytes_in = 0
         self.bytes_kept = 0
         self.finished: list[AnswerEntry] = []
+        self.surviving: dict[AnswerEntry, Answer] = {}
         self.watch: Callable[[int, int], None] | None = None
 
     def on_call(
@@ -315,15 +331,20 @@ class Answers:
                 self.finished.append(entry)
             if entry.tail is not None:
                 connection.questions.finish_tail_call(entry.tail)
-            if entry.results_kept_here and not entry.taken and entry.answer is not None:
-                entry.answer.cancel()
+            if entry.results_kept_here:
+                self._cancel(entry)
             return
         entry.returned = True
         connection.wire.return_without_results(
             number, RESULTS_SENT_ELSEWHERE if entry.results_kept_here else CANCELED, 0
         )
+        self._cancel(entry, after_delivery=after_delivery)
+
+    def _cancel(self, entry: AnswerEntry, *, after_delivery: bool = False) -> None:
         if not entry.taken and entry.answer is not None:
             entry.answer.cancel(after_delivery=after_delivery)
+            if not entry.answer.done:
+                self.surviving[entry] = entry.answer
 
     def release_finished(self) -> None:
         """Release the capabilities in the results of the calls for which the peer has sent a `Finish`."""
@@ -380,8 +401,15 @@ class Answers:
         entries, self.entries = self.entries, {}
         self.finished.clear()
         for entry in entries.values():
-            if entry.answer is not None and not entry.answer.done and not entry.taken:
-                entry.answer.cancel()
+            self._cancel(entry)
+        if len(self.surviving) > _MAX_SURVIVING_CALLS or self.bytes_in > _MAX_SURVIVING_BYTES:
+            self.cancel_surviving_calls()
+
+    def cancel_surviving_calls(self) -> None:
+        """Cancel the calls that run only for their pipelined promises."""
+        surviving, self.surviving = self.surviving, {}
+        for answer in surviving.values():
+            answer.force_cancel()
 
     def results_limit_error(self, caps: int) -> str | None:
         """Return why results with this many capabilities would exceed a limit, or None."""

@@ -135,6 +135,16 @@ class Answer(hooks.Answer):
         while answer is not None:
             answer = None if answer.done else answer._try_cancel(after_delivery=after_delivery)
 
+    def force_cancel(self) -> None:
+        """Cancel the call even if its local pipelined promises are in use. Those promises break."""
+        answer: Answer | None = self
+        while answer is not None:
+            answer = None if answer.done else answer._abandon()
+
+    def _abandon(self) -> Answer | None:
+        """Mark this answer as cancelled, or return the inner answer that must be cancelled instead."""
+        return self._try_cancel(after_delivery=False)
+
     def _existing_pipelined_cap(self, path: Path) -> Cap | None:  # noqa: ARG002 - for subclasses that keep what they made
         """Return the existing promise for `path`, if any."""
         return None

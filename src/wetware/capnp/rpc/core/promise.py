@@ -190,7 +190,6 @@ class QueuedAnswer(Answer):
         return self._abandon()
 
     def _abandon(self) -> Answer | None:
-        """Mark this answer as cancelled, or return the inner answer that must be cancelled instead."""
         if self._inner is None:
             self.settle(None, CallCancelledError("the call was cancelled"))
         return self._inner
