@@ -5,7 +5,7 @@ import json
 import socket
 import sys
 import threading
-from unittest.mock import Mock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
@@ -16,12 +16,18 @@ from wetware.cluster.keys.identity import NodeKey
 from wetware.errors import LimitError, LocalError, RemoteError
 from wetware.sandbox.replies import exceeded_limit
 from wetware.schema.channel_capnp import Chan, Selectable_Case
+from wetware.schema.pubsub_capnp import Topic_Consumer, Topic_Consumer_Server
+from wetware.services.blobs import fetch
+from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.server import NodeBlobs
+from wetware.services.blobs.source_server import SourceServer
 from wetware.services.blobs.store import BlobStore
 from wetware.services.capstore.server import NodeCapStore
 from wetware.services.channels.core.channel import BLOCKED_CALLS_QUOTA, BYTES_QUOTA
 from wetware.services.channels.server import new_channel
 from wetware.services.outbound import dialer
+from wetware.services.outbound.grants import AccountNetwork
+from wetware.services.pubsub import capabilities as pubsub
 from wetware.services.pubsub.capabilities import PubSub
 from wetware.services.pubsub.packed_messages import unpack_messages
 from wetware.serving import websocket
@@ -117,3 +123,82 @@ def test_empty_websocket_messages_to_a_slow_client_are_limited(monkeypatch):
         assert stream.open
         stream.handle_record(BODY_CHUNK, b"")
     assert not stream.open
+
+
+async def test_host_calls_wait_in_order_while_decoded_arguments_are_large(monkeypatch):
+    monkeypatch.setattr(host_objects, "MAX_DECODED_BYTES", 500_000)
+    started, gate = [], asyncio.Event()
+
+    async def hold(number, _value):
+        started.append(number)
+        await gate.wait()
+
+    server = host_objects.exported(hold)
+    values = ["x" * 600_000, *[[[]] * 2000] * 3, None]
+    calls = asyncio.gather(
+        *[server.invoke("", plain_data.encode([each, {}]), "") for each in enumerate(values)]
+    )
+    await asyncio.sleep(0)
+    assert started == [0, 1, 2]
+    gate.set()
+    assert await calls == [{"result": b"null"}] * 5
+    assert started == [0, 1, 2, 3, 4]
+
+
+async def test_logins_of_an_account_share_one_network_quota(monkeypatch):
+    monkeypatch.setattr("wetware.services.outbound.scope.MAX_HELD_BYTES", 1024)
+    login = AccountNetwork("site.test", None).factories()["http"]
+    held = [await login(account).narrowed(hosts=[], methods=[], context=None) for account in "ab"]
+    with pytest.raises(LimitError, match="used up"):
+        held.append(await login("a").narrowed(hosts=[], methods=[], context=None))
+
+
+async def test_cancelled_blob_reads_do_not_stay_queued():
+    reads, done = SourceServer(None)._reads, []
+    calls = [asyncio.ensure_future(reads.run(lambda: done.append(1))) for _ in range(100)]
+    await asyncio.sleep(0)
+    for call in calls:
+        call.cancel()
+    await reads.run(int)
+    assert len(done) < 10
+
+
+async def test_shared_fetch_keeps_a_limited_number_of_cancelled_senders(monkeypatch):
+    monkeypatch.setattr(fetch, "MAX_CANCELLED_SENDERS", 2)
+    monkeypatch.setattr(asyncio, "to_thread", AsyncMock(return_value=False))
+    fetcher, calls = fetch.BlobFetcher(None), []
+    for number in range(9):
+        calls.append(
+            asyncio.ensure_future(fetcher.fetch(BlobCid.of(b""), Mock(), slots=asyncio.Semaphore(0)))
+        )
+        await asyncio.sleep(0)
+        if number:
+            calls[-1].cancel()
+    (shared,) = fetcher._in_progress.values()
+    assert len(shared._holders) == 3
+    await fetcher.close()
+    await asyncio.gather(*calls, return_exceptions=True)
+
+
+async def test_delivery_to_consumers_yields_the_event_loop(monkeypatch):
+    monkeypatch.setattr(pubsub, "MAX_CONSUMER_CALLS_PER_TURN", 4)
+    received = asyncio.Queue()
+
+    class Consumer(Topic_Consumer_Server):
+        lost = None
+
+        async def consume(self, *, msg, context):
+            received.put_nowait(bytes(msg))
+
+    me = NodeKey(bytes(32)).peer
+    topic = (await PubSub(me).router(me).join(name="news", context=None))["topic"]
+    consumer = Topic_Consumer(hook_of(Consumer()))
+    subscribed = asyncio.ensure_future(topic.subscribe(consumer=consumer, buf=99, context=None))
+    await asyncio.sleep(0)
+    messages = [bytes([number]) for number in range(20)]
+    topic.publish_locally(messages)
+    await asyncio.sleep(0)
+    assert [len(mailbox) for mailbox in topic._hold.topic.mailboxes] == [16]
+    assert [await received.get() for _ in messages] == messages
+    subscribed.cancel()
+    await asyncio.wait([subscribed])

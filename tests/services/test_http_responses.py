@@ -12,7 +12,7 @@ from web_server import WebServer, certificate
 
 import wetware.capnp.rpc.vat  # noqa: F401 - without RPC, no server becomes a capability
 from wetware.capnp.client import hook_of
-from wetware.errors import BrokenError, WetwareError
+from wetware.errors import BrokenError, LimitError, WetwareError
 from wetware.schema.http_capnp import Requester
 from wetware.schema.tcp_capnp import ByteSource_Server
 from wetware.services.http.capability import Http
@@ -140,14 +140,15 @@ def test_header_size_is_limited(monkeypatch, begin, more):
 class Talk:
     """A server that sends scripted responses in order. A tuple marks the last on its connection."""
 
-    def __init__(self, *answers):
+    def __init__(self, *answers, requests=None):
+        self._requests = requests
         self.answers = list(answers)
         self.asked = []
         self.connections = 0
 
     async def __aenter__(self):
         self._server = stream_server(self._serve)
-        self.http = Http(f"site.test=127.0.0.1:{await self._server.__aenter__()}")
+        self.http = Http(f"site.test=127.0.0.1:{await self._server.__aenter__()}", requests=self._requests)
         return self
 
     async def __aexit__(self, *error):
@@ -179,6 +180,14 @@ async def test_request_on_a_stale_connection_is_retried_only_if_its_method_is_id
         with pytest.raises(BrokenError):
             await server.get()
         assert len(server.asked) == 5, "nor what a new connection was lost with"
+
+
+async def test_retry_on_a_stale_connection_counts_towards_the_request_limit():
+    async with Talk(LENGTH, (), LENGTH, requests=2) as server:
+        await server.get()
+        with pytest.raises(LimitError, match="all 2 requests"):
+            await server.get()
+        assert len(server.asked) == 2
 
 
 async def test_truncated_response_raises():

@@ -25,7 +25,9 @@ class Quota:
         within: the quota of the whole node, if this quota belongs to an account.
     """
 
-    __slots__ = ("_limits", "_parent", "used")
+    __slots__ = ("__weakref__", "_limits", "_parent", "used")
+
+    _weakrefs: object
 
     def __init__(self, limits: Mapping[str, int], within: Quota | None = None) -> None:
         self._limits = limits
@@ -38,6 +40,11 @@ class Quota:
         return self.used[kind] + amount <= self._limits[kind] and (
             within is None or within.fits(kind, amount)
         )
+
+    def available(self, kind: str) -> int:
+        """Return the largest amount that fits. It is negative if the usage exceeds the limit."""
+        own = self._limits[kind] - self.used[kind]
+        return own if self._parent is None else min(own, self._parent.available(kind))
 
     def acquire(self, kind: str, amount: int = 1) -> None:
         """Increase the usage by `amount`.

@@ -12,7 +12,8 @@ Invariants:
 4. `max_calls` is enforced on the host, across all holders of the object. A call counts as soon as its
    arguments are valid, even if the function then fails.
 5. At most `MAX_CONCURRENT_CALLS` calls per object run at a time; the others wait. The arguments of a call are
-   limited to `MAX_ARGUMENT_BYTES` bytes.
+   limited to `MAX_ARGUMENT_BYTES` bytes. Calls also wait while the decoded arguments of the running ones
+   exceed `MAX_DECODED_BYTES`.
 """
 
 from __future__ import annotations
@@ -50,6 +51,8 @@ __all__ = [
 MAX_CONCURRENT_CALLS: Final = 64
 MAX_ARGUMENT_BYTES: Final = 4 << 20
 """The maximum size in bytes of one call's arguments, encoded as plain data."""
+MAX_DECODED_BYTES: Final = 64 << 20
+_UNMEASURED_ARGUMENT_BYTES: Final = 4 << 10
 _REPORTED_ERRORS: Final = (ValueError, LookupError, PermissionError)
 
 _log = logging.getLogger(__name__)
@@ -146,10 +149,40 @@ def exported_method_names(held: Client | Server) -> Collection[str] | None:
     return held.functions.keys() if isinstance(held, _ExportedObject) else None
 
 
+def _decoded_size(encoded: bytes) -> int:
+    """Estimate the memory of decoded plain data, without its text, which is charged with the message."""
+    return 96 * encoded.count(b"[") + 192 * encoded.count(b"{") + 48 * encoded.count(b",")
+
+
+class _DecodedArguments:
+    """Counts the Python objects in the arguments of an object's running calls, and delays further calls."""
+
+    __slots__ = ("_bytes", "_queue", "_released")
+
+    def __init__(self) -> None:
+        self._bytes = 0
+        self._queue = asyncio.Lock()  # keeps the calls in order
+        self._released = asyncio.Event()
+
+    async def wait_for_space(self) -> None:
+        async with self._queue:
+            while self._bytes > MAX_DECODED_BYTES:
+                self._released.clear()
+                await self._released.wait()
+
+    async def count_during(self, call: Awaitable[object], size: int) -> object:
+        self._bytes += size
+        try:
+            return await call
+        finally:
+            self._bytes -= size
+            self._released.set()
+
+
 class _ExportedObject(HostObject_Server):
     """The RPC server for an exported object or function. A function is served as a method named ""."""
 
-    __slots__ = ("_allowance", "_context", "_methods", "_semaphore")
+    __slots__ = ("_allowance", "_context", "_decoded", "_methods", "_semaphore")
 
     HANDOFF = True
 
@@ -158,6 +191,7 @@ class _ExportedObject(HostObject_Server):
         self._allowance = allowance
         self._context = copy_context()
         self._semaphore = asyncio.Semaphore(MAX_CONCURRENT_CALLS)
+        self._decoded: _DecodedArguments | None = None  # most objects never get a large call
 
     @property
     def functions(self) -> Mapping[str, Callable[..., Any]]:
@@ -182,10 +216,11 @@ class _ExportedObject(HostObject_Server):
             return _error_reply(AttributeError(f"there is no method {method[:80]!r}; there are: {known}"))
         if len(arguments) > (limit := getattr(function, "max_argument_bytes", MAX_ARGUMENT_BYTES)):
             return _error_reply(ValueError(f"the arguments are larger than {limit} bytes"))
-        await (
-            self._semaphore.acquire()
-        )  # before decoding, which can multiply the size of a waiting call by 20
+        # Wait before decoding, which can multiply the size of a call by 40.
+        await self._semaphore.acquire()
         try:
+            if self._decoded is not None:
+                await self._decoded.wait_for_space()
             try:
                 positional, named = plain_data.decode(bytes(arguments))
                 args, kwargs = convert_arguments(function, positional, named)
@@ -198,6 +233,9 @@ class _ExportedObject(HostObject_Server):
                 _idempotency_key.set(number)
             result = function(*args, **kwargs)
             if inspect.isawaitable(result):
+                if len(arguments) > _UNMEASURED_ARGUMENT_BYTES:
+                    self._decoded = self._decoded or _DecodedArguments()
+                    result = self._decoded.count_during(result, _decoded_size(bytes(arguments)))
                 result = await result
             return {"result": plain_data.encode(result)}
         except _REPORTED_ERRORS as error:

@@ -7,6 +7,7 @@ while the thread is working are queued, and then run together in one round trip.
 from __future__ import annotations
 
 import asyncio
+from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 if TYPE_CHECKING:
@@ -21,27 +22,36 @@ MAX_BATCH_CALLS: Final = 8
 
 
 class BatchedThreadRunner:
-    """Runs blocking calls in submission order."""
+    """Runs blocking calls in submission order.
 
-    def __init__(self) -> None:
-        self._waiting: list[tuple[Callable[[], Any], asyncio.Future[Any]]] = []
+    Args:
+        drop_cancelled: whether a queued call is dropped if its caller is cancelled. By default it still runs.
+    """
+
+    def __init__(self, *, drop_cancelled: bool = False) -> None:
+        self._drop_cancelled = drop_cancelled
+        self._waiting: dict[asyncio.Future[Any], Callable[[], Any]] = {}
         self._batch_task: asyncio.Task[None] | None = None
 
     async def run(self, call: Callable[[], T]) -> T:
-        """Run a call, and return its result or raise its error. It still runs if the caller is cancelled."""
+        """Run a call, and return its result or raise its error."""
         loop = asyncio.get_running_loop()
         future: asyncio.Future[T] = loop.create_future()
-        self._waiting.append((call, future))
+        self._waiting[future] = call
         if self._batch_task is None:
             self._batch_task = loop.create_task(self._run_batches(), name="blocking calls")
-        return await future
+        try:
+            return await future
+        finally:
+            if self._drop_cancelled:
+                self._waiting.pop(future, None)
 
     async def _run_batches(self) -> None:
         try:
             while self._waiting:
-                calls, self._waiting = self._waiting[:MAX_BATCH_CALLS], self._waiting[MAX_BATCH_CALLS:]
-                outcomes = await asyncio.to_thread(_run_batch, [call for call, _ in calls])
-                for (_, future), (result, error) in zip(calls, outcomes, strict=True):
+                futures = list(islice(self._waiting, MAX_BATCH_CALLS))
+                outcomes = await asyncio.to_thread(_run_batch, [self._waiting.pop(each) for each in futures])
+                for future, (result, error) in zip(futures, outcomes, strict=True):
                     if future.done():
                         continue
                     if error is None:
@@ -50,7 +60,7 @@ class BatchedThreadRunner:
                         future.set_exception(error)
         finally:
             self._batch_task = None
-            for _, future in self._waiting:  # only if this task was cancelled, at loop shutdown
+            for future in self._waiting:  # only if this task was cancelled, at loop shutdown
                 future.cancel()
 
 

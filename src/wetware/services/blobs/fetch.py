@@ -47,6 +47,8 @@ QUERY_TIMEOUT_SECONDS: Final = 15.0
 """The time that a node has to report which pieces it has."""
 POLL_INTERVAL_SECONDS: Final = 0.5
 """How often to poll other nodes for new pieces, or a local process that fetches the same blob."""
+MAX_CANCELLED_SENDERS: Final = 1024
+"""How many sources of cancelled callers a shared transfer keeps, before it ignores new sources."""
 MAX_HOLDERS_IN_ERROR: Final = 8
 """The maximum number of holders that an error message lists."""
 
@@ -172,7 +174,8 @@ class BlobFetcher:
             fetch = self._in_progress[key] = _Fetch(
                 cid, self, slots or asyncio.Semaphore(), viewer, private=private
             )
-        if source is not None:
+        if source is not None and fetch.senders - fetch.waiting < MAX_CANCELLED_SENDERS:
+            fetch.senders += 1
             fetch.add_peer(BlobProvider("the sender", source))
         if on_progress is not None:
             fetch.progress_callbacks.append(on_progress)
@@ -220,6 +223,7 @@ class _Fetch:
         self.cid = cid
         self._private = private
         self.waiting = 0
+        self.senders = 0
         self.progress_callbacks: list[Callable[[int, int], None]] = []
         self._fetcher = fetcher
         self._slots = slots

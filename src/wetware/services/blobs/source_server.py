@@ -27,7 +27,7 @@ class SourceServer(BlobSource_Server):
 
     def __init__(self, blobs: NodeBlobs[Any]) -> None:
         self._blobs = blobs
-        self._reads = BatchedThreadRunner()
+        self._reads = BatchedThreadRunner(drop_cancelled=True)  # no limit counts cancelled calls
 
     @property
     def _principal(self) -> Principal:

@@ -73,6 +73,11 @@ class RequesterServer(Requester_Server):
         self._sender = sender
         self._permission = permission
 
+    @property
+    def scope(self) -> NetworkScope:
+        """The destinations and the quota of this capability."""
+        return self._permission.scope
+
     def revoke(self, why: str = "the capability was revoked") -> None:
         """Revoke this capability and all capabilities narrowed from it, and cancel their pending requests."""
         self._permission.scope.revoke(why)

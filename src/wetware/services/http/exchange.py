@@ -2,7 +2,7 @@
 
 Invariants:
 
-1. Every request is checked and counted before it is sent, including each redirect
+1. Every request is checked and counted before it is sent, including each redirect and retry
    (test_redirect_is_followed_only_to_a_granted_destination_and_at_most_ten_times).
 2. The response size limit applies to the decompressed body (test_decompression_bomb_hits_the_limit).
 3. The server is read no faster than the program consumes the response: `ByteBuffer` applies backpressure.
@@ -78,7 +78,7 @@ class Exchange:
         pool: the pool of connections.
         request: the request.
         permission: the requests that the holder may send.
-        allowance: counts the redirects that are followed. The caller has counted the first request.
+        allowance: counts redirects and retries. The caller has counted the first request.
         redirects: the maximum number of redirects to follow; with 0, a redirect is returned as the response.
         bounds: the limits of the request.
         source: the source of the request's body, if it is streamed.
@@ -191,6 +191,7 @@ class Exchange:
                     raise
             finally:
                 self._pool.release(connection, request.url)
+            self._allowance.consume()  # the server may have received the first attempt
 
     async def _deliver_response(
         self, connection: Connection, request: Request, redirects: int, *, decompress: bool

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, Protocol, TypeVar
 from wetware.spawn.spec import capability_of
 
 if TYPE_CHECKING:
+    from wetware.base.quota import Quota
     from wetware.capnp.client import Client
     from wetware.capnp.runtime import Server
     from wetware.services.http.capability import Http
@@ -116,6 +117,7 @@ class AccountNetwork(Generic[K]):
     def __init__(self, http: HttpGrant, tcp: TcpGrant, **others: CopyableCapability) -> None:
         self._granted: dict[str, Any] = {**with_network_capabilities(None, http, tcp), **others}
         self._account_by_capability: weakref.WeakKeyDictionary[Any, K] = weakref.WeakKeyDictionary()
+        self._quotas: weakref.WeakValueDictionary[K, Quota] = weakref.WeakValueDictionary()
 
     def factories(self) -> dict[str, Callable[[K], Server]]:
         """Return, by capability name, a function that creates that network capability for an account."""
@@ -123,6 +125,8 @@ class AccountNetwork(Generic[K]):
 
     def _revocable_copy_for(self, server: CopyableCapability, account: K) -> Server:
         lent: Server = server.lent()
+        if (scope := getattr(lent, "scope", None)) is not None:  # or each login would bring a new quota
+            scope.quota = self._quotas.setdefault(account, scope.quota)
         self._account_by_capability[lent] = account
         return lent
 

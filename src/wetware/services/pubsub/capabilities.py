@@ -48,6 +48,8 @@ _ACCOUNT_LIMITS: Final = {"topics": 1024, "subscriptions": 1024, "waiting bytes"
 MAX_BUFFERED_MESSAGES: Final = 65_535
 MAX_DELIVERIES_PER_CALL: Final = 1 << 17
 """The maximum of messages times local subscribers, for a call with more than `MAX_BATCH_MESSAGES`."""
+MAX_CONSUMER_CALLS_PER_TURN: Final = 8192
+"""The maximum number of calls to all consumers of a topic in one iteration of the event loop."""
 CONSUMER_WINDOW_BYTES: Final = 64 << 10
 """The maximum bytes in flight to a consumer. It is small because sent messages can no longer be dropped."""
 ANNOUNCE_WAIT_SECONDS: Final = 1.0
@@ -238,6 +240,7 @@ class TopicServer(Topic_Server):
     async def subscribe(self, *, consumer: Topic_Consumer, buf: int, context: Any) -> Any:
         set_window(consumer, CONSUMER_WINDOW_BYTES)
         reports_losses = True
+        calls = 0
         with self.subscription(buf) as subscription:
             while True:
                 await subscription.wait_for_message()
@@ -249,6 +252,10 @@ class TopicServer(Topic_Server):
                 if subscription.mailbox.is_empty:
                     # otherwise a failed delivery would surface only with the next message
                     await drained(consumer)
+                    calls = 0
+                elif (calls := calls + 1) * len(self._hold.topic.mailboxes) >= MAX_CONSUMER_CALLS_PER_TURN:
+                    await asyncio.sleep(0)  # a streaming call does not yield until its window is full
+                    calls = 0
 
     async def follow(self, *, reader: Topic_Reader, buffer: int, context: Any) -> Any:
         with self.subscription(buffer) as subscription:

@@ -177,6 +177,11 @@ class DialerServer(Dialer_Server):
         self._dialer = dialer
         self._open = opened
 
+    @property
+    def scope(self) -> NetworkScope:
+        """The destinations and the quota of this capability."""
+        return self._scope
+
     def revoke(self, why: str = "the capability was revoked") -> None:
         """Revoke this dialer and all dialers narrowed from it, and close their open connections."""
         self._scope.revoke(why)

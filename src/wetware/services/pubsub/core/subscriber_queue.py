@@ -80,43 +80,22 @@ class Mailbox:
 
     def put(self, message: Message) -> None:
         """Add a message."""
-        was_empty = self.is_empty
-        size = len(message.content) + _MESSAGE_OVERHEAD_BYTES
-        while self._waiting and (
-            len(self._waiting) >= self._capacity
-            or self._bytes + size > self._max_bytes
-            or not self._quota.fits("waiting bytes", size)
-        ):
-            self._drop_oldest()
-        if size > self._max_bytes or not self._quota.fits("waiting bytes", size):
-            self._gap += 1
-            self.dropped += 1
-        else:
-            self._waiting.append((self._gap, message))
-            self._gap = 0
-            self._charge_bytes(size)
-        if was_empty:
-            self._wake()
+        self.put_all((message,), len(message.content))
 
     def put_all(self, messages: Sequence[Message], size: int) -> None:
         """Add messages in order. `size` is the total size of their contents."""
-        size += _MESSAGE_OVERHEAD_BYTES * len(messages)
-        fits = (
-            len(self._waiting) + len(messages) <= self._capacity
-            and self._bytes + size <= self._max_bytes
-            and self._quota.fits("waiting bytes", size)
-        )
-        if not fits:
-            for message in messages:
-                self.put(message)
-        elif messages:
-            was_empty = self.is_empty
-            self._waiting.append((self._gap, messages[0]))
-            self._waiting.extend(zip(repeat(0), messages[1:], strict=False))
-            self._gap = 0
-            self._charge_bytes(size)
-            if was_empty:
-                self._wake()
+        if not messages:
+            return
+        was_empty = self.is_empty
+        self._waiting.append((self._gap, messages[0]))
+        self._waiting.extend(zip(repeat(0), messages[1:], strict=False))
+        self._gap = 0
+        self._charge_bytes(size + _MESSAGE_OVERHEAD_BYTES * len(messages))
+        excess_bytes = max(self._bytes - self._max_bytes, -self._quota.available("waiting bytes"))
+        if excess_bytes > 0 or len(self._waiting) > self._capacity:
+            self._drop_oldest(len(self._waiting) - self._capacity, excess_bytes)
+        if was_empty:
+            self._wake()
 
     def record_lost_messages(self, count: int) -> None:
         """Record that `count` messages were lost in transit."""
@@ -128,11 +107,18 @@ class Mailbox:
         if was_empty:
             self._wake()
 
-    def _drop_oldest(self) -> None:
-        gap, message = self._waiting.popleft()
-        self._charge_bytes(-len(message.content) - _MESSAGE_OVERHEAD_BYTES)
-        self.dropped += 1
-        gap += 1
+    def _drop_oldest(self, min_count: int, min_bytes: int) -> None:
+        """Drop messages in one step, because a publish repeats this for every subscriber without yielding."""
+        waiting = self._waiting
+        count = size = gap = 0
+        while waiting and (count < min_count or size < min_bytes):
+            before, message = waiting.popleft()
+            gap += before
+            count += 1
+            size += len(message.content) + _MESSAGE_OVERHEAD_BYTES
+        self._charge_bytes(-size)
+        self.dropped += count
+        gap += count
         if self._waiting:
             before, first = self._waiting[0]
             self._waiting[0] = before + gap, first
