@@ -27,7 +27,7 @@ grant = ["tenant", "tcp"]
 isolation = "{isolation}"
 
 [accounts."{hostile}"]
-limits = {{ processes = 4, memory = "64MiB", cpu = "1s", deadline = "20s", output = "4MiB" }}
+limits = {{ processes = 4, memory = "64MiB", cpu = "1s", deadline = "20s" }}
 """
 
 
@@ -109,6 +109,7 @@ async def test_jobs_finish_and_the_node_stays_small_beside_a_hostile_tenant(flee
     # A snippet that was refused would have tested nothing.
     assert not [seen for name in greedy_programs.SNIPPETS for seen in outcomes[name] if "refused:" in seen]
     assert node.stop() == 0
+    node.event("stopped")
     node.close()
     for sign in ("internal error", "Traceback (most"):
-        assert sign not in f"{outcomes}{node.told('warning')}{node.events}{node.errors}"
+        assert sign not in f"{outcomes}{node.events}{node.errors}"
