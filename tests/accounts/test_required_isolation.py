@@ -103,13 +103,16 @@ async def test_policy_isolates_every_spawn_of_an_account_whatever_it_requests(tm
         assert started == [False, True, True, True, True]
 
 
-async def test_new_requirement_ends_the_accounts_shared_processes(tmp_path, started):
+async def test_new_requirement_ends_the_accounts_shared_processes(tmp_path, started, caplog):
     async with tenant_cluster(tmp_path, ada=TENANT, bob=TENANT) as cluster:
         for name in cluster.keys:
             await (await cluster.login(name)).node.spawn(SLEEPER, name=name, detached=True)
         cluster.clusters[0].use_policy(cluster.policy(ada=ISOLATED))
         await until(lambda: [row.name for row in cluster.nodes[0].ps()] == ["bob"])
-        await (await cluster.login("ada")).node.spawn(SLEEPER)
+        ada = await cluster.login("ada")
+        assert f"{ada.id}: ending its processes (1)" in caplog.text
+        assert (await ada.accounts.whoami()).account.isolation == "process"
+        await ada.node.spawn(SLEEPER)
         assert started == [False, False, True]
 
 

@@ -106,6 +106,7 @@ class AccountsServer(Accounts_Server):
             "name": next((name for name, peer in self._policy.names.items() if peer == account), ""),
             "admitted": grant is not None,
             "grants": [] if grant is None else ["all"] if grant.everything else sorted(grant.names),
+            "isolation": "" if grant is None else grant.isolation,
             "usage": [
                 {"resource": resource, "used": used[resource], "limit": -1 if limit is None else limit}
                 for resource, limit in allowed.items()

@@ -48,6 +48,7 @@ def _account_fields(entry: Account) -> dict[str, Any]:
         "name": entry.name,
         "admitted": entry.admitted,
         "grants": [*entry.grants],
+        "isolation": entry.isolation or "shared",
         "usage": usage,
     }
 
@@ -58,7 +59,8 @@ def _usage_text(entry: Mapping[str, Any], resource: str) -> str:
 
 
 def _grants_text(entry: Mapping[str, Any]) -> str:
-    return (", ".join(entry["grants"]) or "none") if entry["admitted"] else "denied"
+    required = "" if entry["isolation"] == "shared" else f" (isolation: {entry['isolation']})"
+    return (", ".join(entry["grants"]) or "none") + required if entry["admitted"] else "denied"
 
 
 @dataclass(frozen=True, slots=True)

@@ -135,10 +135,13 @@ class AccountSessions:
     def use_policy(self, policy: Policy, disconnect: Callable[[PeerId, str], None]) -> None:
         """Switch to another login policy, and revoke and disconnect every account that loses a capability."""
         self.check_policy(policy)  # first, because a revocation cannot be undone
-        for account in {*self._active, *self._policy.accounts, *self._guests().process_counts()}:
+        counts = self._guests().process_counts()
+        for account in {*self._active, *self._policy.accounts, *counts}:
             old, new = self._policy.grant_of(account), policy.grant_of(account)
             if old is not None and (new is None or not new.covers(old)):
                 why = f"the policy of this node has changed, and grants less to the account {account}"
+                if counts.get(account):
+                    log.warning("%s: ending its processes (%d)", why, counts[account])
                 self._guests().revoke(account, why)
                 disconnect(account, why)
         previous = copy.copy(self._policy)

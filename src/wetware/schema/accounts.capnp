@@ -48,6 +48,8 @@ struct Account {
   # Whether this node's policy allows the account to log in.
   grants @3 :List(Text);
   usage @4 :List(Usage);
+  isolation @5 :Text;
+  # The least isolation that this node's policy requires. Empty means "shared".
 
   struct Usage {
     resource @0 :Text;

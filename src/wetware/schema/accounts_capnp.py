@@ -299,7 +299,7 @@ class Account_Usage(_rt.StructReader, size=(2, 1), id=0xf7aa4d170128edbb):
 class Account_Usage_Builder(Account_Usage, _rt.StructBuilder): __slots__ = ()
 class Account_Usage_Promise(_rt.PendingCall[Account_Usage]): __slots__ = ()
 
-class Account(_rt.StructReader, size=(1, 4), id=0x942422ab3a00b894):
+class Account(_rt.StructReader, size=(1, 5), id=0x942422ab3a00b894):
     __slots__ = ()
     Usage: _rt.TypeAlias = "Account_Usage"
     Builder: _rt.TypeAlias = "Account_Builder"
@@ -308,6 +308,7 @@ class Account(_rt.StructReader, size=(1, 4), id=0x942422ab3a00b894):
     admitted: _rt.Bool = _rt.at(0, doc="""Whether this node's policy allows the account to log in.""")
     grants: _rt.TextList = _rt.at(2)
     usage: _rt.StructList[Account_Usage, Account_Usage_Builder, Account_Usage_Fields] = _rt.at(3)
+    isolation: _rt.Text = _rt.at(4, doc="""The least isolation that this node's policy requires. Empty means "shared".""")
     @staticmethod
     def new(**fields: _rt.Unpack[Account_Fields]) -> Account_Builder:
         return _rt.new_message(Account_Builder, fields)
@@ -362,5 +363,5 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Account_Fields = _rt.TypedDict("Account_Fields", {
         "id": "str", "name": "str", "admitted": "bool", "grants": "_rt.Iterable[str]",
-        "usage": "_rt.Iterable[Account_Usage | Account_Usage_Fields]",
+        "usage": "_rt.Iterable[Account_Usage | Account_Usage_Fields]", "isolation": "str",
     }, total=False)
