@@ -52,11 +52,18 @@ class _OutputFile(click.File):
         if not isinstance(value, str) or value == "-" or ctx is None:
             return super().convert(value, param, ctx)
         try:
-            return ctx.with_resource(open(value, "w", encoding="utf-8", opener=open_host_path))
+            file = open(value, "w", encoding="utf-8", opener=open_host_path)  # noqa: SIM115 - see below
         except OSError as error:
             self.fail(f"{value!r}: {error.strerror}", param, ctx)
         except LocalError as error:
             self.fail(str(error), param, ctx)
+
+        @ctx.call_on_close
+        def close() -> None:
+            with contextlib.suppress(OSError):  # it would hide the error that `write_summary` has raised
+                file.close()
+
+        return file
 
 
 @click.command(
