@@ -12,19 +12,23 @@ import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
 
 from wetware import Node
+from wetware.base.linux import memfd_create
 from wetware.errors import LimitError
+from wetware.wasm.dirty_pages import OwnedFile
 from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.isolation import code as worker_code
 from wetware.wasm.loading import child_calls, compiler, inspection, loader, turns
 from wetware.wasm.loading.binary import leb, name_bytes
 from wetware.wasm.loading.cid import Cid
-from wetware.wasm.loading.compiling import CompilerProcessPool
+from wetware.wasm.loading.compiling import BACKGROUND_LIMITS, UNTRUSTED_PROGRAM_LIMITS, CompilerProcessPool
 from wetware.wasm.loading.loader import NotRunnableError
 from wetware.wasm.loading.turns import Turns, current_turn, on_behalf_of
-from wetware.wasm.python import runner, unpacking
+from wetware.wasm.memory_image import MemoryImage
+from wetware.wasm.python import linked_interpreter, preloading, runner, unpacking
 from wetware.wasm.python.bundle import BundleError, create_archive
 
 TINY = b'(module (func (export "_start")))'
+SPARSE = TINY[:-1] + b'(memory 16) (memory 1) (data (i32.const 0) "a") (data (i32.const 1000000) "b"))'
 LARGE = b'(module (func (export "%s") (export "_start")))' % (b"x" * 70_000)
 
 
@@ -110,6 +114,104 @@ async def test_compilation_for_workers_belongs_to_one_account_and_ends_with_its_
             assert not compilation.done()
             spawn.cancel()
             await asyncio.wait([spawn, compilation])
+
+
+async def test_native_code_of_a_sent_program_is_limited_by_its_size(node, monkeypatch):
+    monkeypatch.setattr(compiler, "EXTRA_CODE_BYTES", 500_000)
+    with pytest.raises(LimitError, match="compiles to") as caught:
+        await on_behalf_of("ada", node.load(SPARSE))
+    assert caught.value.limit == "compile-output"
+    assert not node._parts[3].compiler.cache.total_bytes
+    await on_behalf_of("ada", node.load(SPARSE.replace(b'"a"', b'"%s"' % (b"a" * 60_000))))
+
+
+async def test_native_modules_count_by_their_compiled_size(node, monkeypatch):
+    monkeypatch.setattr(linked_interpreter, "_ORDINARY_CODE_BYTES", 0)
+    program = await node.load(SPARSE.replace(b"(memory 1)", b""))
+    interpreter = SimpleNamespace(
+        component=SimpleNamespace(native_bytes=0),
+        modules={"a": await node._parts[3].compiler.cached_module(program.cid)},
+        parts=SimpleNamespace(image=SimpleNamespace(size=0)),
+    )
+    assert linked_interpreter.linked_bytes(interpreter, 0) > 1_000_000
+    assert linked_interpreter.linked_bytes(interpreter, 200_000) < 100_000
+
+
+@pytest.mark.parametrize(
+    ("total", "memory", "left"), [(3 << 16, 1 << 30, "bcd"), (1 << 30, 8 << 16, "cd"), (0, 0, "d")]
+)
+def test_total_size_of_preloaded_images_is_limited(monkeypatch, total, memory, left):
+    def set_image(name, _process, image):
+        images[name] = image
+
+    monkeypatch.setattr(preloading, "MAX_KEPT_BYTES", total)
+    programs, images = preloading.PreloadedPrograms(None, forbidden, memory), {}
+    file = OwnedFile(memfd_create("image"))
+    os.ftruncate(file.descriptor, 1 << 16)
+    for name in "abcd":
+        programs._keep(
+            SimpleNamespace(encoded=[], set_start_image=partial(set_image, name)), MemoryImage(file)
+        )
+    assert "".join(name for name in images if images[name]) == left
+
+
+@pytest.mark.parametrize("source", [TINY, b"\0asm\1\0\0\0" + bytes(1 << 20)], ids=["text", "hash"])
+async def test_account_identifies_programs_in_one_thread_even_if_it_cancels(node, monkeypatch, source):
+    async def in_thread(*_arguments):
+        started.append(turns.current_account())
+        await finish.wait()
+        raise NotRunnableError([ValueError("enough seen")])
+
+    started, finish = [], asyncio.Event()
+    with monkeypatch.context() as patch:
+        patch.setattr(asyncio, "to_thread", in_thread)
+        loads = [asyncio.create_task(on_behalf_of(name, node.load(source))) for name in "aaab"]
+        for _ in range(10):
+            await asyncio.sleep(0)
+            loads[0].cancel()
+        at_once = "".join(started)
+        finish.set()
+        await asyncio.gather(*loads, return_exceptions=True)
+    assert (at_once, len(started)) == ("ab", 4)
+
+
+@pytest.mark.parametrize(
+    ("folder", "limits"), [("runners", BACKGROUND_LIMITS), ("linked", UNTRUSTED_PROGRAM_LIMITS)]
+)
+async def test_background_compilation_trusts_only_the_standard_interpreter(
+    node, monkeypatch, tmp_path, folder, limits
+):
+    async def refuse(_pool, _source, _output, allowance, **options):
+        asked.append((allowance.memory_bytes, allowance.cpu_seconds, options["max_bytes"] > 0))
+        raise NotRunnableError([ValueError("enough seen")])
+
+    async def spawn():
+        codes._compile_in_background(SimpleNamespace(cid=cid, parts=SimpleNamespace(code=cid)))
+        await codes._background_compilations[cid]
+
+    asked, cid, codes = [], Cid.of(TINY), node._parts[3].worker_code_cache
+    codes._standard_cid = cid if folder == "runners" else None
+    (tmp_path / folder).mkdir()
+    (tmp_path / folder / f"{cid}.wasm").touch()
+    monkeypatch.setattr(runner, "cache_root", lambda: tmp_path)
+    monkeypatch.setattr(runner, "read_compilation_units", lambda _: SimpleNamespace(component=b""))
+    monkeypatch.setattr(compiler.Compiler, "call", lambda _, call: asyncio.to_thread(call))
+    monkeypatch.setattr(CompilerProcessPool, "compile", refuse)
+    await on_behalf_of("ada", spawn())
+    assert asked == [(limits.memory_bytes, limits.cpu_seconds, folder == "linked")]
+
+
+async def test_background_compilation_leaves_no_lock_of_a_removed_interpreter(monkeypatch, tmp_path):
+    monkeypatch.setattr(runner, "cache_root", lambda: tmp_path)
+    monkeypatch.setattr(runner, "read_compilation_units", str)
+    for folder in ("runners", "linked"):
+        (tmp_path / folder).mkdir()
+    (path := tmp_path / "linked" / "kept.wasm").touch()
+    for name in ("kept", "missing"):
+        async with runner.cached_compilation_units(name):
+            assert len(list(tmp_path.rglob("*.lock"))) == 1
+    linked_interpreter.prune(path.parent, path, ".wasm", 0)
+    assert not list(tmp_path.rglob("*.lock"))
 
 
 async def test_few_interpreters_wait_for_background_compilation(node):

@@ -21,6 +21,7 @@ from wetware.wasm.isolation.recipes import (
     ResumedProgramRecipe,
 )
 from wetware.wasm.loading.shared_loads import SharedLoads
+from wetware.wasm.loading.turns import from_elsewhere
 from wetware.wasm.memory_image import MemoryImage
 from wetware.wasm.program import CoreModuleProgram
 
@@ -223,6 +224,8 @@ class WorkerCodeCache:
             return  # each one that finishes empties the cache, so a later spawn tries again
 
         async def compile_() -> None:
+            if runner.cid == self._standard_cid:
+                from_elsewhere.set(False)  # this task compiles our own code, whichever account spawned first
             try:
                 async with cached_compilation_units(runner.cid, self._compiler) as units:
                     if units is not None:
@@ -232,7 +235,7 @@ class WorkerCodeCache:
                                 runner.parts.modules[name], module, core=True
                             )
                 self._code_by_cid.clear()
-            except WetwareError as error:
+            except (WetwareError, OSError) as error:
                 _log.warning("isolated Python programs run on the node's code, which is slower: %s", error)
 
         self._background_compilations[cid] = asyncio.ensure_future(compile_())

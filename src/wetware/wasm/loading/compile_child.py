@@ -2,9 +2,9 @@
 
 Compilation can take minutes and gigabytes and cannot be interrupted, so it runs where it can be killed.
 
-Each request on standard input is a header (`REQUEST_HEADER`: the bytecode's size, the limits on address space
-and CPU seconds with 0 for none, and two lengths), the compiler (`package.module:function`, from bytes to
-bytes), the path of an existing output file, and the bytecode. EOF means that the parent is gone, and this
+Each request on standard input is a header (`REQUEST_HEADER`: the bytecode's size, limits on address space,
+CPU seconds and output with 0 for none, and two lengths), the compiler (`package.module:function`, from bytes
+to bytes), the path of an existing output file, and the bytecode. EOF means that the parent is gone, and this
 process then exits immediately.
 
 Each reply on standard output is a header (`REPLY_HEADER`: a code and a length) and a message. The code is
@@ -37,10 +37,11 @@ __all__ = [
     "STATUS_COMPILE_ERROR",
     "STATUS_NO_COMPILER",
     "STATUS_OUT_OF_MEMORY",
+    "STATUS_TOO_LARGE",
     "main",
 ]
 
-REQUEST_HEADER = struct.Struct("<QQQII")
+REQUEST_HEADER = struct.Struct("<QQQQII")
 REPLY_HEADER = struct.Struct("<BI")
 MAX_MESSAGE_BYTES = 64 * 1024
 """The maximum size of a reply's message."""
@@ -53,8 +54,9 @@ STATUS_COMPILE_ERROR = 1
 STATUS_OUT_OF_MEMORY = 3
 STATUS_PARENT_GONE = 4
 STATUS_NO_COMPILER = 5
+STATUS_TOO_LARGE = 6  # the message is the size
 
-_Request = tuple[int, int, str, str, bytes]
+_Request = tuple[int, int, int, str, str, bytes]
 
 
 def main() -> None:
@@ -73,7 +75,7 @@ def main() -> None:
 
 
 def _handle_request(
-    address_bytes: int, cpu_seconds: int, compiler: str, output: str, bytecode: bytes
+    address_bytes: int, cpu_seconds: int, max_bytes: int, compiler: str, output: str, bytecode: bytes
 ) -> tuple[int, str]:
     _set_rlimits(address_bytes, cpu_seconds)
     try:
@@ -81,7 +83,10 @@ def _handle_request(
     except (ImportError, AttributeError) as error:
         return STATUS_NO_COMPILER, str(error)
     try:
-        Path(output).write_bytes(compile_(bytecode))
+        result = compile_(bytecode)
+        if 0 < max_bytes < len(result):
+            return STATUS_TOO_LARGE, str(len(result))
+        Path(output).write_bytes(result)
     except MemoryError:
         return STATUS_OUT_OF_MEMORY, ""
     except Exception as error:  # noqa: BLE001 - whatever the compiler has against the module
@@ -107,11 +112,11 @@ def _set_rlimits(address_bytes: int, cpu_seconds: int) -> None:
 def _receive(requests: SimpleQueue[_Request]) -> None:
     try:
         while True:
-            size, address_bytes, cpu_seconds, *lengths = REQUEST_HEADER.unpack(
+            size, address_bytes, cpu_seconds, max_bytes, *lengths = REQUEST_HEADER.unpack(
                 _read_exactly(REQUEST_HEADER.size)
             )
             compiler, output = (os.fsdecode(_read_exactly(length)) for length in lengths)
-            requests.put((address_bytes, cpu_seconds, compiler, output, _read_exactly(size)))
+            requests.put((address_bytes, cpu_seconds, max_bytes, compiler, output, _read_exactly(size)))
     except MemoryError:
         os._exit(STATUS_OUT_OF_MEMORY)
     except EOFError:

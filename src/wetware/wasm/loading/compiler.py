@@ -55,6 +55,9 @@ MAX_TIMEOUTS_PER_LOAD: Final = 10
 """The total time for loading a program from elsewhere, as a multiple of the timeout for one module."""
 MAX_OUTPUT_BYTES_PER_LOAD: Final = 1 << 30
 """The maximum total size of the native code and the other results for such a program."""
+MAX_CODE_GROWTH: Final = 16
+EXTRA_CODE_BYTES: Final = 32 << 20
+"""Its modules may compile to `MAX_CODE_GROWTH` times their size plus this, which fits a memory image."""
 
 _F_ADD_SEALS, _ALL_SEALS = 1033, 0b1111
 
@@ -177,7 +180,7 @@ class Compiler:
         if self.cache is None:
             return None
         return await _to_thread_uninterrupted(
-            self.cache.load, self._cache_key(cid), self._engine.load_component
+            self.cache.load, self._cache_key(cid), partial(_load_and_measure, self._engine.load_component)
         )
 
     async def cached_module(self, cid: Cid) -> Module | None:
@@ -185,7 +188,7 @@ class Compiler:
         if self.cache is None:
             return None
         return await _to_thread_uninterrupted(
-            self.cache.load, self._cache_key(cid, core=True), self._engine.load
+            self.cache.load, self._cache_key(cid, core=True), partial(_load_and_measure, self._engine.load)
         )
 
     async def load_module(self, path: Path) -> Module | None:
@@ -291,9 +294,7 @@ class Compiler:
                 return kept
         if here is not None:
             return await _to_thread_uninterrupted(self._compile_in_process, key, here)
-        from wetware.wasm.loading.compiling import BACKGROUND_LIMITS
-
-        allowance = BACKGROUND_LIMITS if background or self._background else None
+        allowance = self._background_limits() if background or self._background else None
         return await self._compile_in_child(
             key, source, load, allowance, worker=worker, code_bytes=code_bytes
         )
@@ -335,7 +336,9 @@ class Compiler:
                 )
                 interpreted = compiling.PULLEY_COMPILE_FUNCTION
             compiler = interpreted if self._engine.interpreted else native
-            await self._run_in_child(source, scratch, compiler, allowance, code_bytes)
+            # The node maps all of the result to authenticate it, so the child must refuse a huge one.
+            max_bytes = MAX_CODE_GROWTH * len(source) + EXTRA_CODE_BYTES if from_elsewhere.get() else 0
+            await self._run_in_child(source, scratch, compiler, allowance, code_bytes, max_bytes=max_bytes)
             kept = (
                 None if self.cache is None else await _to_thread_uninterrupted(self.cache.store, key, scratch)
             )
@@ -352,6 +355,8 @@ class Compiler:
         function: str,
         allowance: CompileLimits | None = None,
         code_bytes: int = 0,
+        *,
+        max_bytes: int = 0,
     ) -> None:
         """Make one request to the child process, by default with the limits of the current load."""
         from wetware.wasm.loading.compiling import CompilerProcessPool
@@ -361,10 +366,21 @@ class Compiler:
         if self._processes is None:
             self._processes = CompilerProcessPool()
         seconds = await self._processes.compile(
-            source, output, allowance, compiler=function, code_bytes=code_bytes
+            source, output, allowance, compiler=function, code_bytes=code_bytes, max_bytes=max_bytes
         )
         if turn is not None:
             _charge(turn, seconds, output, allowance)
+
+    def _background_limits(self) -> CompileLimits:
+        from dataclasses import replace
+
+        from wetware.wasm.loading.compiling import BACKGROUND_LIMITS
+
+        if not from_elsewhere.get():
+            return BACKGROUND_LIMITS
+        # Equal limits share a queue, so with `limits` itself, loads would wait for background work.
+        limits = self._limits(None)
+        return replace(BACKGROUND_LIMITS, memory_bytes=limits.memory_bytes, cpu_seconds=limits.cpu_seconds)
 
     def _limits(self, turn: Turn | None) -> CompileLimits:
         from dataclasses import replace

@@ -41,6 +41,7 @@ from wetware.wasm.loading.compile_child import (
     STATUS_COMPILE_ERROR,
     STATUS_COMPILED,
     STATUS_OUT_OF_MEMORY,
+    STATUS_TOO_LARGE,
 )
 
 __all__ = [
@@ -168,6 +169,7 @@ class CompilerProcessPool:
         *,
         compiler: str = DEFAULT_COMPILE_FUNCTION,
         code_bytes: int = 0,
+        max_bytes: int = 0,
     ) -> float:
         """Compile a module into an existing file, such as one from `CompiledCache.create_scratch_file`.
 
@@ -177,13 +179,15 @@ class CompilerProcessPool:
             allowance: The limits of the compilation.
             compiler: The name (`package.module:function`) of a function from bytecode to native code.
             code_bytes: The module's code size, for `progress`; 0 if unknown.
+            max_bytes: The maximum size of the native code; 0 for none.
 
         Returns:
             The seconds that it took, without the wait for other compilations.
 
         Raises:
             InvalidModuleError: The compiler rejected the module; the error has the compiler's message.
-            CompileLimitError: A limit was reached: "compile-seconds", "compile-memory" or "compile-cpu".
+            CompileLimitError: A limit was reached: "compile-seconds", "compile-memory", "compile-cpu" or
+                "compile-output".
             BrokenError: The child could not start, or exited without a reply.
         """
         async with self._semaphores.setdefault(allowance, asyncio.Semaphore(allowance.concurrency)):
@@ -192,7 +196,7 @@ class CompilerProcessPool:
                 self._estimated_seconds[child] = code_bytes * _COMPILE_SECONDS_PER_BYTE
             try:
                 started = time.monotonic()
-                await child.compile(bytecode, output, allowance, compiler)
+                await child.compile(bytecode, output, allowance, compiler, max_bytes)
                 return time.monotonic() - started
             finally:
                 self._estimated_seconds.pop(child, None)
@@ -315,13 +319,15 @@ class _Child:
             return self._used_before
         return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
-    async def compile(self, bytecode: bytes, output: Path, allowance: CompileLimits, compiler: str) -> None:
+    async def compile(
+        self, bytecode: bytes, output: Path, allowance: CompileLimits, compiler: str, max_bytes: int
+    ) -> None:
         self.usable = False
         self._used_before = self._cpu_seconds()
         try:
             async with asyncio.timeout(allowance.seconds):
                 replied, code, message = await self._send_compile_request(
-                    bytecode, output, allowance, compiler
+                    bytecode, output, allowance, compiler, max_bytes
                 )
         except TimeoutError:
             raise CompileLimitError(
@@ -331,6 +337,14 @@ class _Child:
                 used=allowance.seconds,
                 allowed=allowance.seconds,
             ) from None
+        if replied and code == STATUS_TOO_LARGE:
+            raise CompileLimitError(
+                f"a module of {len(bytecode)} bytes compiles to {message} bytes, but the limit for its size "
+                f"is {max_bytes}; declare fewer or smaller memories and tables",
+                limit="compile-output",
+                used=int(message),
+                allowed=max_bytes,
+            )
         self.usable = replied and code in (STATUS_COMPILED, STATUS_COMPILE_ERROR)
         if not self.usable:
             raise _error_for_failed_child(code, message, allowance)
@@ -338,7 +352,7 @@ class _Child:
             raise InvalidModuleError(f"the program cannot be compiled: {compiler_message(message)}")
 
     async def _send_compile_request(
-        self, bytecode: bytes, output: Path, allowance: CompileLimits, compiler: str
+        self, bytecode: bytes, output: Path, allowance: CompileLimits, compiler: str, max_bytes: int
     ) -> tuple[bool, int, str]:
         """Send a compile request to the child.
 
@@ -349,7 +363,7 @@ class _Child:
             raise BrokenError("the compiler process has no pipes")
         with contextlib.suppress(BrokenPipeError, ConnectionResetError):  # the child's exit code says why
             names = compiler.encode(), os.fsencode(output)
-            limits = allowance.memory_bytes, allowance.cpu_seconds
+            limits = allowance.memory_bytes, allowance.cpu_seconds, max_bytes
             stdin.write(REQUEST_HEADER.pack(len(bytecode), *limits, *map(len, names)) + b"".join(names))
             for start in range(0, len(bytecode), _PIPE_CHUNK_BYTES):
                 stdin.write(bytecode[start : start + _PIPE_CHUNK_BYTES])

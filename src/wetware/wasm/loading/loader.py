@@ -134,6 +134,8 @@ class Loader:
         """
         self.run_alone: IsolatedRunner | None = None
         """Runs the process that preloads modules. If None, each process imports its own modules."""
+        self.max_memory: int | None = None
+        """The node's memory limit, which also bounds preloaded images; None for the default."""
         self._preloading: PreloadedPrograms | None = None
 
     @property
@@ -171,7 +173,7 @@ class Loader:
                     return program
                 settled = max(found.st_mtime, found.st_ctime) + MTIME_GRANULARITY_SECONDS < time.time()
         given, source = source, await program_bytes(source, self.compiler)
-        cid = await _cid_of(source)
+        cid = await _cid_of(source, self.compiler)
         program = await self._load_by_cid(cid, source, on_slow)
         if short:
             self._by_content[given] = cid
@@ -306,7 +308,7 @@ class Loader:
 
         Raises `NotRunnableError`.
         """
-        return (await self._load_python_program(await _cid_of(source), source, runner))[0]
+        return (await self._load_python_program(await _cid_of(source, self.compiler), source, runner))[0]
 
     async def _load_python_program(
         self, cid: Cid, source: bytes, runner: Runner | None = None
@@ -346,7 +348,9 @@ class Loader:
             )
         program = python(cid, len(source), files, module_code)
         program.pending_imports = imports
-        return program, size + (linked_bytes(runner) if libraries else 0)
+        if libraries:
+            size += linked_bytes(runner, sum(map(len, libraries.values())))
+        return program, size
 
     async def prepare_spawn(
         self, program: Program, spawner: Spawner | None, *, isolated: bool
@@ -369,7 +373,7 @@ class Loader:
             from wetware.wasm.python.preloading import PreloadedPrograms
 
             if self._preloading is None:
-                self._preloading = PreloadedPrograms(self._bytecode, self.run_alone)
+                self._preloading = PreloadedPrograms(self._bytecode, self.run_alone, self.max_memory)
             try:
                 await self._preloading.preload(cast("PythonProgram", program), spawner)
             except LocalError as error:
@@ -441,8 +445,10 @@ def _kept_bytes(source: bytes, native_bytes: int) -> int:
     return max(len(source), native_bytes - _ORDINARY_CODE_GROWTH * len(source))
 
 
-async def _cid_of(source: bytes) -> Cid:
-    return await asyncio.to_thread(Cid.of, source) if len(source) > 1 << 20 else Cid.of(source)
+async def _cid_of(source: bytes, compiler: Compiler) -> Cid:
+    return (
+        await compiler.turns.to_thread(partial(Cid.of, source)) if len(source) > 1 << 20 else Cid.of(source)
+    )
 
 
 async def program_bytes(source: Source, compiler: Compiler | None = None) -> bytes:
@@ -464,9 +470,11 @@ async def program_bytes(source: Source, compiler: Compiler | None = None) -> byt
     if kind_of(source) is ModuleKind.TEXT:
         try:
             call = partial(assemble_text, source)
-            if compiler is None or len(source) <= MAX_INLINE_TEXT_BYTES:
+            if compiler is None:
                 return await asyncio.to_thread(call)
-            cid = await _cid_of(source)
+            if len(source) <= MAX_INLINE_TEXT_BYTES:
+                return await compiler.turns.to_thread(call)
+            cid = await _cid_of(source, compiler)
             return await compiler.turns.run(lambda: compiler.call(call, cache_as=cid), len(source))
         except (InvalidModuleError, NotTextError) as error:
             raise NotRunnableError([error]) from None

@@ -18,7 +18,9 @@ from __future__ import annotations
 import asyncio
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Final, TypeVar
+from weakref import WeakValueDictionary
 
+from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import LimitError
 
 if TYPE_CHECKING:
@@ -94,6 +96,16 @@ class Turns:
 
     def __init__(self) -> None:
         self._queues: dict[str, _AccountQueue] = {}
+        self._thread_locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
+
+    async def to_thread(self, call: Callable[[], _T]) -> _T:
+        """Make a short call that identifies a program in a thread, one at a time for each account."""
+        account = current_account()
+        if account is None:
+            return await asyncio.to_thread(call)
+        # With `run`, spawns of a loaded program would wait for other loads, and count as loads themselves.
+        async with self._thread_locks.setdefault(account, asyncio.Lock()):
+            return await uninterrupted(asyncio.to_thread(call))  # or cancelling would free the lock too early
 
     async def run(self, load: Callable[[], Awaitable[_T]], size: int = 0, *, is_session: bool = False) -> _T:
         """Call `load` once or twice for the current account. It holds `size` bytes while waiting.

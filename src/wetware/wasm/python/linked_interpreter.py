@@ -42,6 +42,8 @@ __all__ = ["find_native_modules", "linked_bytes", "load_or_link", "prune"]
 MAX_CACHED_INTERPRETERS: Final = 8
 """The maximum number of interpreters on disk. Each takes 60 MB."""
 _ORDINARY_IMAGE_BYTES: Final = 64 << 20
+_ORDINARY_CODE_BYTES: Final = 64 << 20  # the interpreter's own code takes 46 MB
+_ORDINARY_CODE_GROWTH: Final = 8  # with bounds checks, code grows up to 7 times
 _BYTES_PER_MODULE: Final = 64 << 10
 """The charge for a loaded native module, which holds a descriptor and memory maps however small it is."""
 
@@ -51,10 +53,17 @@ def find_native_modules(files: Mapping[str, bytes]) -> dict[str, bytes]:
     return {name: content for name, content in files.items() if is_library(name, content)}
 
 
-def linked_bytes(interpreter: Runner) -> int:
-    """Return what an interpreter adds to the size of a loaded program, beyond its native modules' files."""
+def linked_bytes(interpreter: Runner, library_bytes: int) -> int:
+    """Return what an interpreter adds to the size of a loaded program, beyond its native modules' files.
+
+    Those files, of `library_bytes` in total, already stand for native code of ordinary size.
+    """
+    code = interpreter.component.native_bytes + sum(
+        each.native_bytes for each in interpreter.modules.values()
+    )
+    extra_code = max(code - _ORDINARY_CODE_BYTES - _ORDINARY_CODE_GROWTH * library_bytes, 0)
     static_data = max(interpreter.parts.image.size - _ORDINARY_IMAGE_BYTES, 0)
-    return static_data + len(interpreter.modules) * _BYTES_PER_MODULE
+    return extra_code + static_data + len(interpreter.modules) * _BYTES_PER_MODULE
 
 
 async def load_or_link(

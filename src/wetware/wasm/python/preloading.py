@@ -5,7 +5,8 @@ Invariants:
 1. The modules are imported by a process without directories, network, input or capabilities. So no data can
    leak between processes, whatever the modules do.
 2. That process's memory is written to a file, which later processes map. A node's latest `MAX_IMAGES`
-   programs have such a file, and as many stay on disk for the same user's later nodes.
+   programs have such a file, and as many stay on disk for the same user's later nodes. Fewer have one
+   if the files exceed `MAX_KEPT_BYTES`, or if those on a tmpfs exceed a quarter of the node's memory limit.
 3. A process with granted directories imports the modules itself, because the image has recorded that there
    are none. So does a process whose memory limit is smaller than the image.
 4. A module that cannot be imported is an error for the caller that named it.
@@ -18,18 +19,20 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import fcntl
 import logging
 import re
 import tempfile
 from collections import deque
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 from weakref import WeakValueDictionary
 
 from wetware.base.private_directory import UnsafeDirectoryError, cache_root, private_directory
 from wetware.errors import LimitError, LocalError
 from wetware.process.reasons import Exited, ExitReason, Limit
 from wetware.wasm.image_memory import MemoryImage, idle_memory_of
+from wetware.wasm.node_memory import default_node_memory_limit
 from wetware.wasm.python.bundle import BundleError
 from wetware.wasm.python.linked_interpreter import prune
 from wetware.wasm.python.module_code import code_cache_key
@@ -62,7 +65,10 @@ PROCESS_NAME: Final = "python"
 MAX_IMPORTS: Final = 200
 MAX_IMAGES: Final = 16
 """The maximum number of images. Each takes 50 to 200 MB."""
+MAX_KEPT_BYTES: Final = 2 << 30
+"""The maximum total size of the images in use, and of their programs' files."""
 
+_F_GET_SEALS: Final = 1034
 _MAX_IMPORTS_FILE_BYTES: Final = 64 << 10
 _MAX_REMEMBERED_FAILURES: Final = 256
 _MODULE_NAME_PATTERN: Final = re.compile(r"[^\W\d]\w*(\.[^\W\d]\w*)*")
@@ -103,18 +109,34 @@ def read_imports_file(content: bytes) -> bytes:
         raise BundleError(f"the archive's {IMPORTS_FILE} file is invalid: {error}") from None
 
 
+class _KeptProgram(NamedTuple):
+    program: PythonProgram
+    total_bytes: int
+    memory_bytes: int
+
+
+def _is_in_memory(image: MemoryImage) -> bool:
+    try:
+        fcntl.fcntl(image.fileno(), _F_GET_SEALS)  # only files on a tmpfs have seals
+    except OSError:
+        return False
+    return True
+
+
 class PreloadedPrograms:
     """The programs of one node that start with preloaded modules.
 
     Args:
         bytecode: The node's cache of program bytes.
         run: Runs the importing process.
+        max_memory: The node's memory limit; None for the default.
     """
 
-    def __init__(self, bytecode: BytecodeCache, run: IsolatedRunner) -> None:
+    def __init__(self, bytecode: BytecodeCache, run: IsolatedRunner, max_memory: int | None) -> None:
+        self._max_memory = default_node_memory_limit() if max_memory is None else max_memory
         self._bytecode = bytecode
         self._run = run
-        self._programs: deque[PythonProgram] = deque()
+        self._programs: deque[_KeptProgram] = deque()
         self._locks: WeakValueDictionary[Hashable, asyncio.Lock] = WeakValueDictionary()
         self._failures: deque[tuple[Cid, Hashable, Limits] | Cid] = deque(maxlen=_MAX_REMEMBERED_FAILURES)
 
@@ -160,18 +182,27 @@ class PreloadedPrograms:
             problem = "" if kept.exists() else await self._import_and_save_memory(program, spawner, kept)
             if not problem:
                 try:
-                    program.set_start_image(PROCESS_NAME, MemoryImage(kept))
+                    self._keep(program, MemoryImage(kept))
                 except OSError as error:
                     problem = f"{error.strerror}"
             if problem:
                 return problem
             program.pending_imports = b""
-            self._programs.append(program)
-            if len(self._programs) > MAX_IMAGES:
-                self._programs.popleft().set_start_image(PROCESS_NAME, None)
             if directory is not None:
                 await asyncio.to_thread(prune, directory, kept, ".image", MAX_IMAGES)
         return ""
+
+    def _keep(self, program: PythonProgram, image: MemoryImage) -> None:
+        """Give a program its image, and drop the oldest others that exceed the limits."""
+        program.set_start_image(PROCESS_NAME, image)
+        kept, files = self._programs, sum(len(name) + len(content) for name, content in program.encoded)
+        kept.append(_KeptProgram(program, image.size + files, image.size if _is_in_memory(image) else 0))
+        while len(kept) > 1 and (
+            len(kept) > MAX_IMAGES
+            or sum(each.total_bytes for each in kept) > MAX_KEPT_BYTES
+            or sum(each.memory_bytes for each in kept) > self._max_memory // 4
+        ):
+            kept.popleft().program.set_start_image(PROCESS_NAME, None)
 
     async def _import_and_save_memory(
         self, program: PythonProgram, spawner: Spawner | None, path: Path

@@ -332,11 +332,14 @@ async def cached_compilation_units(
     user's native modules, so that they are parsed in its child process.
     """
     folders = PACKAGED_INTERPRETER_DIRECTORY, cache_root() / "runners", cache_root() / "linked"
-    async with _build_lock(cache_root() / "runners" / f"{cid}-workers"):
-        found = next((path for folder in folders if (path := folder / f"{cid}.wasm").is_file()), None)
-        if found is None:
-            yield None
-        elif compiler is None or found.parent != folders[-1]:
+    found = next((path for folder in folders if (path := folder / f"{cid}.wasm").is_file()), None)
+    if found is None:
+        yield None
+        return
+    linked = found.parent == folders[-1]
+    # Named like the other files of a linked interpreter, the lock is pruned with them.
+    async with _build_lock(found.with_suffix(".workers.lock") if linked else folders[1] / f"{cid}-workers"):
+        if compiler is None or not linked:
             yield await asyncio.to_thread(read_compilation_units, found)
         else:
             yield await compiler.turns.run(lambda: compiler.call(partial(read_compilation_units, found)))
