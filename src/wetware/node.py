@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final, Literal, Self, Unpack, cast
 
 from wetware.base.records import record
 from wetware.base.renamed import renamed_keywords
-from wetware.cluster.private_paths import keep_private
+from wetware.cluster.private_paths import keep_private, mark_private
 from wetware.errors import ClosedError, LocalError
 from wetware.host.executor import Executor
 from wetware.host.module_compiler import ModuleCompilers
@@ -221,6 +221,8 @@ class Node(WorkMethods):
         self._module_compilers = ModuleCompilers(engine, self._max_memory, executor.memory)
         loader.start_module_compiler = self._module_compilers.start
         loader.run_alone = self._module_compilers.run
+        mark_private(self._data)
+        mark_private(self._blob_dir)
         own = {"compilation cache": self._cache_dir, "data directory": self._data, "blobs": self._blob_dir}
         self._private_paths.enter_context(keep_private(own))
         self._parts = engine, linkage, executor, loader

@@ -3,6 +3,7 @@
 import json
 import os
 import queue
+import shutil
 import signal
 import socket
 import subprocess
@@ -275,3 +276,15 @@ def test_node_reports_its_pid_when_it_starts(start):
     node = start()
     fact = node.event("started")
     assert fact["pid"] == node.process.pid
+
+
+@pytest.mark.slow
+def test_other_commands_cannot_grant_the_files_of_a_running_node(fleet, tmp_path):
+    data, key, program = tmp_path / "above/node", tmp_path / "keys/key", tmp_path / "nothing.wat"
+    program.write_text('(module (func (export "_start")))')
+    key.parent.mkdir(mode=0o700)
+    fleet.ww("cluster", "key", "create", code=0)
+    shutil.move(fleet.env["WW_DATA"] + "/cluster.key", key)
+    fleet.start("--listen", "127.0.0.1:0", "--no-multicast", "--data", data, "--cluster-key", key)
+    for path in (data, data.parent, key.parent):
+        assert "would expose the node" in str(fleet.ww("run", "--dir", f"{path}:/d", program).stderr)

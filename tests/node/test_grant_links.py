@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import tempfile
 from pathlib import Path
 
 import pytest
@@ -13,6 +14,7 @@ from wetware.cli.run import run
 from wetware.cli.work.job import _save_files
 from wetware.cli.work.options import read_input
 from wetware.client.sent_directories import hashed_directories
+from wetware.cluster import private_paths
 from wetware.errors import LocalError
 from wetware.services.blobs.local_files import scan
 from wetware.services.volumes import reserve_volume
@@ -180,3 +182,23 @@ async def test_directories_of_a_node_are_private_while_it_runs(node, work, optio
     async with Node(runners=1, **{option: work / "own"}):
         await assert_cannot_be_granted(node, work, "grant another directory")
     assert await (await node.spawn(NOTHING, dirs=[Dir(work)])).wait() == 0
+
+
+@pytest.mark.parametrize("option", ["data", "blob_dir"])
+async def test_directories_of_a_node_are_private_for_other_processes(node, used, monkeypatch, option):
+    own = used / "new/own"
+    monkeypatch.setattr(private_paths, "_private_paths", list)  # what only the node's process knows
+    async with Node(runners=1, **{option: own}):
+        (own / "inner").mkdir()
+        for path in (used, own.parent, own, own / "inner"):
+            await assert_cannot_be_granted(node, path, "own files")
+        private_paths.check_grantable([used / "input"])
+    for path in (own, own / "inner"):
+        await assert_cannot_be_granted(node, path, "setfattr -x user.wetware.private")
+
+
+async def test_temporary_files_cannot_be_granted(node, work, monkeypatch):
+    monkeypatch.setenv("TMPDIR", str(work))
+    for path in (work.parent, work, Path(tempfile.mkdtemp(prefix="ww-job-", dir=work))):
+        await assert_cannot_be_granted(node, path, "TMPDIR")
+    private_paths.check_grantable([work / "input"])

@@ -216,3 +216,21 @@ async def test_too_deeply_nested_source_is_not_reported_as_exceeding_the_memory_
         assert "nested too deeply" in result.stderr
     (tmp_path / "nested.py").write_text(source)
     assert await (await node.spawn(tmp_path / "nested.py")).monitor() == Exited(1)
+
+
+@pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])
+async def test_disk_usage_of_a_granted_directory(node, tmp_path, isolation):
+    source = "import shutil\nshutil.disk_usage('/data').total"
+    result = await node.run(source, dirs=[Dir(tmp_path, "/data")], isolation=isolation)
+    disk = os.statvfs(tmp_path)
+    assert result.value == pytest.approx(disk.f_blocks * disk.f_frsize, rel=0.01), result.stderr
+
+
+async def test_program_cannot_make_a_directory_private_by_locking_it(node, tmp_path):
+    dirs = [Dir(tmp_path, "/data")]
+    async with node.interpreter(dirs=dirs) as python:
+        result = await python.run(
+            "import fcntl, os\nfcntl.lockf(os.open('/data', os.O_RDONLY), fcntl.LOCK_SH)"
+        )
+        assert "No locks available" in result.stderr
+        assert (await node.run("1", dirs=dirs)).ok

@@ -296,7 +296,7 @@ async def _serve(
         {"data directory": data, "cluster key": key_path, "policy file": policy, "blobs": blobs}
     ):
         check_grantable(directories.values())  # before the node creates any file
-    with _node_key(data) as key:
+    with keep_private({"cluster key": key_path, "policy file": policy}), _node_key(data) as key:
         stop: asyncio.Future[signal.Signals] = asyncio.get_running_loop().create_future()
         with _handle_signals(stop, grace):
             async with (

@@ -2,23 +2,44 @@
 
 Every grant of a host directory passes `check_grantable`: local directories, volumes and uploaded directories.
 `ww run` imports this module, so it must not import the rest of the package.
+
+Other processes, whatever their environment, learn of a node's paths from the directories themselves:
+
+1. While a path is in use, it and its parents have a read lock on one byte, which no crash can leave behind.
+2. Data and blob directories also get an extended attribute, which outlasts the node.
 """
 
 from __future__ import annotations
 
 import contextlib
 import os
+import re
+import struct
+import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.host_paths import trace_links
-from wetware.base.private_directory import cache_root, xdg_directory
+from wetware.base.private_directory import cache_root, private_directory, xdg_directory
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping
 
-__all__ = ["check_grantable", "cluster_key_path", "data_path", "keep_private", "runtime_candidates"]
+__all__ = [
+    "check_grantable",
+    "cluster_key_path",
+    "data_path",
+    "keep_private",
+    "mark_private",
+    "runtime_candidates",
+]
+
+_PRIVATE_MARK: Final = "user.wetware.private"
+_F_OFD_GETLK, _F_OFD_SETLK = 36, 37
+_READ_LOCK, _WRITE_LOCK, _UNLOCKED = range(3)
+_FLOCK_LAYOUT: Final = "@hhqqi4x"
+_SCRATCH_FOLDER: Final = r"/ww-(build|job|optimize|packages|preload|runner)-\w{8}(/|$)"
 
 _in_use: Final[list[tuple[str, Path]]] = []
 """The descriptions and paths that are currently registered with `keep_private`."""
@@ -66,13 +87,59 @@ def runtime_candidates(environment: Mapping[str, str] | None = None) -> list[Pat
     return [*(place / "wetware" for place in found), shared / f"wetware-{user}"]
 
 
+def _temporary_path() -> Path:
+    """Return the directory that `tempfile` prefers, without the cost of importing it and writing a probe."""
+    return Path(next(filter(None, map(os.environ.get, ("TMPDIR", "TEMP", "TMP"))), "/tmp"))  # noqa: S108 - only compared
+
+
+def _lock_request(descriptor: int, command: int, kind: int) -> int:
+    """Set or query the lock on this user's byte of a directory, and return the kind in the reply."""
+    import fcntl
+
+    request = struct.pack(_FLOCK_LAYOUT, kind, os.SEEK_SET, os.geteuid(), 1, 0)
+    return int(struct.unpack(_FLOCK_LAYOUT, fcntl.fcntl(descriptor, command, request))[0])
+
+
+def _lock_with_parents(paths: Iterable[Path], cleanup: contextlib.ExitStack) -> None:
+    places = set[Path]()
+    for real, links in map(trace_links, paths):
+        places.update([Path(real)], *(Path(each).parents for each in (real, *links)))
+    for place in places:
+        with contextlib.suppress(OSError):  # a file, or a directory that is missing or unreadable
+            descriptor = os.open(place, os.O_RDONLY | os.O_DIRECTORY)
+            cleanup.callback(os.close, descriptor)
+            _lock_request(descriptor, _F_OFD_SETLK, _READ_LOCK)
+            # Closing alone would keep the lock while a forked child shares the descriptor.
+            cleanup.callback(_lock_request, descriptor, _F_OFD_SETLK, _UNLOCKED)
+
+
+def _is_locked(directory: str) -> bool:
+    with contextlib.suppress(OSError):
+        descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
+        try:
+            return _lock_request(descriptor, _F_OFD_GETLK, _WRITE_LOCK) != _UNLOCKED
+        finally:
+            os.close(descriptor)
+    return False
+
+
+def mark_private(directory: Path | None) -> None:
+    """Create a node's directory, and make it private for good if its file system has extended attributes."""
+    if directory is not None:
+        with contextlib.suppress(OSError, LocalError):  # an unusable directory is reported at its first use
+            os.setxattr(private_directory(directory, readable=False), _PRIVATE_MARK, b"1")
+
+
 @contextlib.contextmanager
 def keep_private(paths: Mapping[str, Path | None]) -> Iterator[None]:
-    """Add paths, keyed by their descriptions, to the private paths of all nodes in this process."""
+    """Add paths, keyed by their descriptions, to the private paths of all processes of this user."""
     added = [(what, path.absolute()) for what, path in paths.items() if path is not None]
     _in_use.extend(added)
     try:
-        yield
+        with contextlib.ExitStack() as cleanup:
+            if added and sys.platform == "linux":
+                _lock_with_parents([_temporary_path(), *(path for _, path in added)], cleanup)
+            yield
     finally:
         for each in added:
             _in_use.remove(each)
@@ -101,17 +168,48 @@ def _identities(real: str, known: dict[str, list[object]]) -> list[object]:
     return known[real]
 
 
+def _exposure_error(directory: Path, exposed: str | Path, remedy: str) -> LocalError:
+    return LocalError(
+        f"granting {directory} would expose the node's own files: programs could access "
+        f"{exposed}; grant another directory, or {remedy}"
+    )
+
+
+def _check_other_nodes(directory: Path, real: str) -> None:
+    place = real
+    while place:
+        try:
+            os.getxattr(place, _PRIVATE_MARK)
+        except OSError:
+            place = place.rpartition("/")[0]
+        else:
+            remedy = f"run `setfattr -x {_PRIVATE_MARK}` on it if it no longer holds a node's data"
+            raise _exposure_error(directory, place, remedy)
+    if _is_locked(real):
+        exposed = "the keys, data, policy or temporary files that a running node or command has there"
+        raise _exposure_error(directory, exposed, "move those files")
+
+
 def check_grantable(directories: Iterable[Path]) -> None:
     """Raise `LocalError` if a directory contains a private path, even a missing one, or is inside one."""
     known: dict[str, list[object]] = {}
-    grants = [(each, _identities(trace_links(each)[0], known)) for each in directories]
+    resolved = [(each, trace_links(each)[0]) for each in directories]
+    grants = [(each, _identities(real, known)) for each, real in resolved]
     for what, path in _private_paths():
         real, links = trace_links(path)
         for place in (real, *links):  # a program that replaced one of the links would redirect the node
             private = _identities(place, known)
             for directory, granted in grants:
                 if granted[0] in private or private[0] in granted:
-                    raise LocalError(
-                        f"granting {directory} would expose the node's own files: programs could access "
-                        f"{path}; grant another directory, or move the {what}"
-                    )
+                    raise _exposure_error(directory, path, f"move the {what}")
+    temporary, links = trace_links(_temporary_path())
+    # Users have directories of their own in there, so of its content only our folders are refused.
+    above_scratch = [each for place in (temporary, *links) for each in _identities(place, known)]
+    for directory, real in resolved:
+        inside = real.removeprefix(temporary)
+        if known[real][0] in above_scratch or (
+            inside.startswith("/ww-") and re.match(_SCRATCH_FOLDER, inside)
+        ):
+            raise _exposure_error(directory, f"its temporary files in {temporary}", "set TMPDIR")
+        if sys.platform == "linux":  # other systems run only clients
+            _check_other_nodes(directory, real)

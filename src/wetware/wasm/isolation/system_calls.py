@@ -77,6 +77,7 @@ _FILE_SYSCALLS: Final = {
     "openat2": (437, 437),
     "newfstatat": (262, 79),
     "statx": (332, 291),
+    "fstatfs": (138, 44),  # not `statfs`, whose path Landlock does not check
     "readlinkat": (267, 78),
     "getdents64": (217, 61),
     "fsync": (74, 82),

@@ -7,8 +7,8 @@ list of bytes item by item.
 from __future__ import annotations
 
 import json
+import os
 import posixpath
-import shutil
 import time
 from typing import TYPE_CHECKING, Final, NoReturn
 
@@ -326,16 +326,16 @@ def _prepare_snapshot(caller: Caller) -> str:
 def _disk_space(caller: Caller, path: str) -> str:
     inside = f"{path.rstrip('/')}/"
     granted = {
-        place: each.alias
+        place: each.descriptor
         for each in (caller.wasi.directories if caller.wasi is not None else ())
         if inside.startswith(place := f"{posixpath.normpath('/' + each.guest.lstrip('/')).rstrip('/')}/")
     }
     if granted:
         try:
-            usage = shutil.disk_usage(granted[max(granted, key=len)])
-        except OSError:  # an isolated process may not make this system call
+            usage = os.fstatvfs(granted[max(granted, key=len)])
+        except OSError:
             return "null"
-        return json.dumps([usage.total, usage.free])
+        return json.dumps([usage.f_blocks * usage.f_frsize, usage.f_bavail * usage.f_frsize])
     tree = tree_of(caller)
     try:
         space = None if tree is None else tree.storage_space_containing(path)
