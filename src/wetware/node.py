@@ -221,6 +221,7 @@ class Node(WorkMethods):
         self._module_compilers = ModuleCompilers(engine, self._max_memory, executor.memory)
         loader.start_module_compiler = self._module_compilers.start
         loader.run_alone = self._module_compilers.run
+        loader.max_memory = executor.memory.allowed
         mark_private(self._data)
         mark_private(self._blob_dir)
         own = {"compilation cache": self._cache_dir, "data directory": self._data, "blobs": self._blob_dir}

@@ -214,6 +214,11 @@ async def test_background_compilation_leaves_no_lock_of_a_removed_interpreter(mo
     assert not list(tmp_path.rglob("*.lock"))
 
 
+async def test_loader_knows_the_memory_limit_of_its_node():
+    async with Node(runners=1, max_memory=1 << 28) as node:
+        assert node._parts[3].max_memory == 1 << 28
+
+
 async def test_few_interpreters_wait_for_background_compilation(node):
     codes = node._parts[3].worker_code_cache
     for name in range(10):
