@@ -26,6 +26,9 @@ import time
 from typing import TYPE_CHECKING, Any, Final, Protocol, Self
 
 from wetware.capnp.client import hook_of
+from wetware.capnp.rpc.core.limits import NODE_COPIED_POINTERS
+from wetware.capnp.rpc.core.limits import Limits as ConnectionLimits
+from wetware.capnp.rpc.transport import Options
 from wetware.capnp.rpc.vat import Vat
 from wetware.cluster.core.messages import Joined, Left, Superseded
 from wetware.cluster.core.policy import Policy
@@ -87,6 +90,11 @@ __all__ = ["DEFAULT_NAMESPACE", "Cluster"]
 
 _REFRESH_INTERVAL_SECONDS: Final = 5.0
 """The interval at which the node refreshes its entry in the runtime directory, its keys and its addresses."""
+
+_CONNECTION_OPTIONS: Final = Options(
+    limits=ConnectionLimits(copied_pointers=NODE_COPIED_POINTERS), seconds_per_turn=0.1
+)
+"""Keeps one connection from blocking the event loop until other nodes declare this one dead."""
 
 log: Final = logging.getLogger("wetware.cluster")
 
@@ -244,7 +252,7 @@ class Cluster:
             )
             membership = Membership(self.me, signer, ring, self.ns, *datagrams, settings=self._settings)
             tls = Tls(self.key)
-            vat = Vat(self._create_login_server)
+            vat = Vat(self._create_login_server, options=_CONNECTION_OPTIONS)
             stack.push_async_callback(vat.close)
             peers = Peers(vat, self.key, tls, self.server, ring, self.ns, membership)
             stack.push_async_callback(peers.close)

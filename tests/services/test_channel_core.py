@@ -349,3 +349,19 @@ def test_values_arrive_in_order_despite_redeliveries(capacity):
             continue
         approving += [outcome.item for outcome in outcomes if outcome.item is not None]
     assert got == list(range(2000))
+
+
+@pytest.mark.interpreted
+def test_receive_does_not_scan_provisionally_taken_values(monkeypatch):
+    bench, visited = Bench(c=100), []
+    for number in range(100):
+        bench.do(f"s{number}: c!{number}")
+    monkeypatch.setattr(
+        f"{Channel.__module__}._is_available", lambda item: visited.append(item) or not item.taken
+    )
+    for number in range(99):
+        bench.do(f"r{number}: c? on approval")
+    assert len(visited) < 200
+    for number in (7, 3, 5):
+        bench.do(f"return r{number}")
+    assert [bench.do("r: c?") for _ in range(4)] == [f"r got {number}" for number in (3, 5, 7, 99)]

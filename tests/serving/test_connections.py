@@ -290,3 +290,33 @@ def test_responses_are_counted_by_status_class():
     talk.answer()
     talk.says(b"not HTTP\r\n\r\n")
     assert talk.responses == [0, 0, 1, 0, 1, 0]
+
+
+@pytest.mark.interpreted  # compiled code rejects the scripted worker
+@pytest.mark.parametrize("cut", [1, 1000, 30_000])
+def test_burst_of_requests_is_parsed_as_it_is_answered(cut):
+    bodies = [b"%05d" % number for number in range(1500)]
+    burst = b"".join(POST + body for body in bodies)
+    talk = ScriptedConnection()
+    talk.says(burst[:cut], burst[cut:])
+    for body in bodies:
+        assert len(talk.connection._waiting) < 100
+        assert talk.transport.reading == (body is bodies[-1])
+        talk.answer()
+    received = [record[-2] for record in talk.told]
+    for _part, number, body, _more in talk.worker.told:
+        received[number - 1] += body
+    assert received == bodies
+
+
+@pytest.mark.interpreted  # as above
+def test_tiny_body_chunks_are_appended_in_place():
+    talk = ScriptedConnection()
+    talk.says(GET + CHUNKED + b"1\r\na\r\n" * 2)
+    request = talk.connection._incoming_request
+    buffer = request.body
+    talk.says(b"1\r\nb\r\n" * 1000)
+    assert request.body is buffer
+    talk.answer()
+    body = talk.told[1][-2]
+    assert (type(body), body) == (bytes, b"aa" + b"b" * 1000)

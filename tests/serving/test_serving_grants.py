@@ -2,6 +2,8 @@
 
 import asyncio
 import contextlib
+from dataclasses import asdict
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 from cluster_of_nodes import TIMEOUT_SECONDS, NodeFactory
@@ -14,6 +16,8 @@ from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.addresses import parse_address
 from wetware.errors import LocalError, RemoteError
 from wetware.features import grant_names
+from wetware.schema.serve_capnp import Serving
+from wetware.serving.capability import ListenCapability
 from wetware.serving.core.addresses import AddressGrants
 
 APP = b"""
@@ -152,3 +156,11 @@ async def test_revocation_stops_serving(tmp_path):
             await get(url)
         with pytest.raises(RemoteError, match="the account is locked"):
             await there.spawn(tmp_path / "app.py", serve="127.0.0.1:0")
+
+
+async def test_holder_of_a_grant_cannot_choose_any_number_of_connections(monkeypatch):
+    reserve = AsyncMock(return_value=Mock())
+    monkeypatch.setattr("wetware.serving.capability.reserve_address", reserve)
+    how = Serving.new(**asdict(Serve("127.0.0.1:0", connections=10**9)))
+    await ListenCapability.from_grants("127.0.0.1:*", Mock()).reserve(how=how, context=None)
+    assert reserve.call_args.args[0].connections == 10_000

@@ -22,6 +22,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
+from wetware.capnp.rpc.core.limits import NODE_COPIED_POINTERS
 from wetware.capnp.rpc.core.limits import Limits as ConnectionLimits
 from wetware.capnp.rpc.membrane import methods
 from wetware.capnp.rpc.transport import Options
@@ -63,6 +64,7 @@ GUEST_CONNECTION_OPTIONS = Options(
         send_bytes=16 << 20,
         pause_bytes=1 << 20,
         answer_bytes=96 << 20,
+        copied_pointers=NODE_COPIED_POINTERS,
     ),
     seconds_per_turn=0.02,
     keep_alive=0,  # both ends are in one process, so the connection cannot drop

@@ -13,7 +13,7 @@ Invariants:
 3. A call that is refused, or is part of a dry run, never reaches the target.
 4. Records are sanitised: secrets are redacted by name, and large values are truncated (`calls.py`).
 5. A call that needs approval waits, and the wait does not count against time limits (`membrane.deciding`).
-   Any answer other than True refuses it.
+   Any answer other than True refuses it. So do waiting calls whose arguments exceed `MAX_DECODED_BYTES`.
 """
 
 from __future__ import annotations
@@ -22,6 +22,7 @@ import asyncio
 import hashlib
 import inspect
 import logging
+import sys
 import time
 from collections.abc import Mapping
 from functools import cache
@@ -42,7 +43,12 @@ from wetware.leashes.rules import HTTP_METHODS, NeedsApproval, Rules
 from wetware.leashes.visible_leashes import LeashStatus
 from wetware.schema.host_object_capnp import HostObject
 from wetware.schema.http_capnp import Requester
-from wetware.spawn.host_objects import MAX_ARGUMENT_BYTES, as_capability, exported_method_names
+from wetware.spawn.host_objects import (
+    MAX_ARGUMENT_BYTES,
+    MAX_DECODED_BYTES,
+    as_capability,
+    exported_method_names,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection
@@ -191,6 +197,7 @@ class Leash:
             {} if exported_method_names(held) is None else cast("Any", held).functions
         )
         self._in_flight: dict[Crossing, LeashedCall] = {}
+        self._waiting_bytes = 0  # the decoded arguments of the calls that await approval
         self._membrane = Membrane(
             self._check,
             done=None if record is None else self._on_call_finished,
@@ -284,6 +291,14 @@ class Leash:
         """Request approval for a call, and then forward or refuse it."""
         name, (positional, named) = decoded
         who = ask.who if isinstance(ask.who, str) else "the approval callback"
+        if self._waiting_bytes > MAX_DECODED_BYTES:
+            why = (
+                f"the calls that await approval are too large: {self._waiting_bytes} bytes "
+                f"(maximum {MAX_DECODED_BYTES}); call again once they are answered"
+            )
+            return self._forward_or_respond(crossing, info, decoded, why)
+        size = _memory_of(decoded)
+        self._waiting_bytes += size
         try:
             if isinstance(ask.who, str):
                 answer = await local_approval_requests().ask(
@@ -308,6 +323,8 @@ class Leash:
             if self._membrane.revoked is not None:  # the answers are no longer needed
                 local_approval_requests().drop(self)
             raise
+        finally:
+            self._waiting_bytes -= size
         if answer is True:
             return self._forward_or_respond(crossing, info, decoded, "")
         detail = f": {answer}" if isinstance(answer, str) and answer else ""
@@ -400,6 +417,19 @@ def _decode_call(crossing: Crossing, info: MethodInfo | None) -> tuple[str, Argu
     except (WetwareError, ValueError, TypeError):  # the target will refuse it
         return params.method, ([], {})
     return params.method, (positional, named)
+
+
+def _memory_of(decoded: object) -> int:
+    """Estimate the bytes that a decoded call occupies. Counting stops beyond `MAX_DECODED_BYTES`."""
+    size, pending = 0, [decoded]
+    while pending and size <= MAX_DECODED_BYTES:
+        value = pending.pop()
+        size += sys.getsizeof(value)
+        if isinstance(value, (list, tuple, set, frozenset, dict)):
+            pending += value
+            if isinstance(value, dict):
+                pending += value.values()
+    return size
 
 
 def _build_results(info: MethodInfo, fields: dict[str, Any]) -> Content:

@@ -28,6 +28,8 @@ __all__ = ["ListenCapability", "SiteServer", "local_site_of"]
 
 MAX_UNUSED_RESERVATIONS: Final = 64
 """The maximum number of addresses that one holder may have reserved but not used."""
+MAX_GRANTED_CONNECTIONS: Final = 10_000
+"""The cap on a holder's `Serve.connections`: the buffers of a connection are not charged to any process."""
 
 
 class ListenCapability(Addresses_Server):
@@ -80,7 +82,7 @@ class ListenCapability(Addresses_Server):
             certificate=bytes(how.certificate),
             key=bytes(how.key),
             body=how.body,
-            connections=how.connections,
+            connections=min(how.connections, MAX_GRANTED_CONNECTIONS),
             answer=how.answer,
             idle=how.idle,
         )

@@ -44,6 +44,10 @@ __all__ = ["DISCARD_TIMEOUT_SECONDS", "HEADER_TIMEOUT_SECONDS", "HttpConnection"
 HEADER_TIMEOUT_SECONDS: Final = 10.0
 DISCARD_TIMEOUT_SECONDS: Final = 3.0
 """How long a client may be silent while the rest of its request is being discarded."""
+_MAX_QUEUED_REQUESTS: Final = 16
+"""Parsing stops at this many queued requests, which take far more memory than their bytes do."""
+_PARSE_STEP_BYTES: Final = 2048
+"""The parser cannot be paused, so it gets this much at a time, besides a body of known length."""
 _RESET_ON_CLOSE_OPTION: Final = struct.pack("ii", 1, 0)
 _REQUEST_LINE_PATTERN: Final = re.compile(rb"[!#$%&'*+.^_`|~0-9A-Za-z-]+ [^ ]+ HTTP/1\.[0-9]\r?\n")
 
@@ -79,6 +83,7 @@ class HttpConnection:
             "_refusal",
             "_server",
             "_socket",
+            "_unparsed",
             "_url",
             "_waiting",
         ),
@@ -100,6 +105,7 @@ class HttpConnection:
         self._incoming_request: HttpRequest | None = None  # the request whose body is being read
         self._active_request: HttpRequest | None = None  # the request whose response is being written
         self._waiting: deque[HttpRequest] = deque()
+        self._unparsed = b""  # the input after the queued requests; empty if there are none
         self._refusal: RefusedError | None = None  # the rejection to send after the queued requests
         self._paused = False
         self._half_closed = False  # whether the client has half-closed the connection
@@ -125,6 +131,7 @@ class HttpConnection:
             self._abandon(self._active_request)
         self._active_request = None
         self._waiting.clear()
+        self._unparsed = b""
 
     def _abandon(self, request: HttpRequest) -> None:
         if request.worker is not None:
@@ -164,6 +171,9 @@ class HttpConnection:
             if self._discard_until != NO_DEADLINE:
                 self.deadline = min(self.site.now + DISCARD_TIMEOUT_SECONDS, self._discard_until)
             return
+        if self._unparsed or len(self._waiting) >= _MAX_QUEUED_REQUESTS:
+            self._unparsed += data  # reading is paused, but TLS may still deliver what it has read
+            return
         if self._incoming_request is None:
             if self._header_bytes <= 0 and self._active_request is None:
                 self.deadline = self.site.now + HEADER_TIMEOUT_SECONDS
@@ -194,14 +204,22 @@ class HttpConnection:
 
     def _feed(self, data: bytes) -> None:
         """Feed bytes to the parser, and restart it after each request that asks for a protocol upgrade."""
-        rest: bytes | memoryview = data
-        while True:
+        start, size = 0, len(data)
+        while start < size:
+            if len(self._waiting) >= _MAX_QUEUED_REQUESTS:
+                self._unparsed = data[start:]
+                return
+            request = self._incoming_request
+            step = _PARSE_STEP_BYTES + (0 if request is None else max(0, request.length - request.received))
             try:
-                self._parser.feed_data(rest)
+                if start == 0 and size <= step:
+                    self._parser.feed_data(data)
+                else:
+                    self._parser.feed_data(memoryview(data)[start : start + step])
             except httptools.HttpParserUpgrade as upgrade:
-                rest = memoryview(rest)[upgrade.args[0] :]
+                start += upgrade.args[0]
                 if self._socket is not None:
-                    self._socket.start_handshake(bytes(rest))
+                    self._socket.start_handshake(data[start:])
                     return
                 # The upgrade is unsupported, so handle the request as plain HTTP (RFC 9110, 7.8). The parser
                 # has skipped the body, so a new parser is given a synthetic head that describes only the
@@ -210,7 +228,7 @@ class HttpConnection:
                 framing, self._framing = self._framing, b""
                 self._parser.feed_data(framing)
             else:
-                return
+                start += step
 
     # --- httptools' callbacks
     def on_url(self, url: bytes) -> None:
@@ -280,7 +298,7 @@ class HttpConnection:
             raise RefusedError(
                 413, f"the request body is too large (maximum {self.site.settings.body} bytes)"
             )
-        request.body += body
+        request.append_body(body)
 
     def on_message_complete(self) -> None:
         request = self._incoming_request
@@ -365,6 +383,9 @@ class HttpConnection:
         if self._waiting:
             self._active_request = following = self._waiting.popleft()
             self._dispatch_request(following)
+            if self._unparsed and len(self._waiting) == 0:
+                data, self._unparsed = self._unparsed, b""
+                self.data_received(data)
             self.update_flow_control()
         elif self._refusal is not None:
             self.refuse(self._refusal.status, self._refusal.message)
@@ -382,7 +403,8 @@ class HttpConnection:
         self._active_request = None
         self._waiting.clear()
         sends = self._incoming_request is not None or self._header_bytes != 0 or self._socket is not None
-        if sends and not self._half_closed:
+        unparsed, self._unparsed = self._unparsed, b""
+        if (sends or unparsed) and not self._half_closed:
             now = self.site.now
             self._discard_until = now + self.site.settings.idle
             self._socket = None

@@ -105,7 +105,7 @@ class HttpRequest:
         self.worker: Worker | None = None
         self.number = 0
         self.deadline = NO_DEADLINE
-        self.body = b""
+        self.body: bytes | bytearray = b""
         self.received = 0
         self.complete = False
         self.dispatched = False
@@ -114,7 +114,7 @@ class HttpRequest:
 
     # --- called by the worker
     def to_record(self) -> tuple[Any, ...]:
-        body, self.body = self.body, b""
+        body, self.body = bytes(self.body) if self.body else b"", b""
         self._unacknowledged = len(body)
         return (REQUEST, self.number, *self.fields, body, not self.complete)
 
@@ -190,6 +190,15 @@ class HttpRequest:
     def _is_body_nearly_received(self) -> bool:
         return not self.expects_continue and 0 < self.length <= self.received + MAX_DISCARDED_BYTES
 
+    def append_body(self, chunk: bytes) -> None:
+        """Buffer body data. A single chunk is not copied, and many chunks take linear time."""
+        if not self.body:
+            self.body = chunk
+            return
+        if not isinstance(self.body, bytearray):
+            self.body = bytearray(self.body)
+        self.body += chunk
+
     def discard_body(self) -> None:
         """Discard the rest of the body, because the response is complete."""
         self.worker, self.body, self._unacknowledged = None, b"", 0
@@ -197,7 +206,7 @@ class HttpRequest:
     def forward_body(self) -> None:
         """Send the worker process any body data that has arrived since this method was last called."""
         if self.worker is not None and (self.body or self.complete):
-            body, self.body = self.body, b""
+            body, self.body = bytes(self.body), b""
             self._unacknowledged += len(body)
             if not self.answer.started:
                 self.deadline = self.connection.site.now + self.connection.site.settings.answer

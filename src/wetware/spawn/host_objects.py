@@ -41,6 +41,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "MAX_ARGUMENT_BYTES",
+    "MAX_DECODED_BYTES",
     "as_capability",
     "call_number",
     "exported",

@@ -38,12 +38,14 @@ class Arena:
         segment: the first segment.
         more: the other segments; None for a message of one segment.
         caps: the capability table.
+        copied_pointers: the number of pointers copied from messages that limit this number.
     """
 
-    __slots__ = ("budget", "caps", "message_bytes", "more", "room", "segment")
+    __slots__ = ("budget", "caps", "copied_pointers", "message_bytes", "more", "room", "segment")
 
     base = 8  # one word is reserved for the frame header
     nesting = 64
+    max_copied_pointers = 0
 
     def __init__(
         self,
@@ -56,6 +58,7 @@ class Arena:
         self.more: list[bytearray] | None = None
         self.caps: list[Any] = []
         self.budget = 1 << 62
+        self.copied_pointers = 0
         self.message_bytes = message_bytes
         # `allocate` takes its fast path until a segment reaches this length
         self.room = message_bytes if segment_bytes is None else min(segment_bytes, message_bytes)

@@ -8,6 +8,8 @@ Invariants:
    of the pointer that it clears.
 3. A tree that is a whole message of one segment, as every `Person.new(...)` is, is copied as one block of
    bytes, since near pointers are relative and stay valid.
+4. Any other copy takes time for each pointer, and cannot be interrupted, so a source can limit their number.
+   The destination keeps the count, so that a stored value can be sent any number of times.
 """
 
 
@@ -17,7 +19,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from wetware.capnp.errors import refusal
+from wetware.capnp.errors import MessageLimitError, refusal
 from wetware.capnp.wire.arena import Arena
 from wetware.capnp.wire.list_at import COMPOSITE_SIZE_CODE, ListLocation, list_at
 from wetware.capnp.wire.lists import ListReader
@@ -32,6 +34,7 @@ if TYPE_CHECKING:
     from wetware.capnp.wire.struct_builder import StructBuilder
 
 __all__ = [
+    "check_copied_pointers",
     "copy_if_aliased",
     "copy_into_struct",
     "copy_pointer",
@@ -46,6 +49,25 @@ B = TypeVar("B", bound="StructBuilder")
 R = TypeVar("R", bound=StructReader)
 
 _EXTRA_COPY_WORDS = 1 << 13
+
+
+def check_copied_pointers(source: MessageReader | Arena, count: int) -> None:
+    """Raise `MessageLimitError` unless `count` pointers may be copied from `source`."""
+    allowed = source.max_copied_pointers
+    if 0 < allowed < count:
+        raise MessageLimitError(
+            f"the message has too many pointers to be passed on: at least {count} (maximum {allowed}); "
+            "send fewer texts, lists and structs at a time, or pack them into one Data value",
+            limit="copied_pointers",
+            used=count,
+            allowed=allowed,
+        )
+
+
+def _count_pointers(m: Arena, source: MessageReader | Arena, count: int) -> None:
+    if source.max_copied_pointers:
+        m.copied_pointers += count
+        check_copied_pointers(source, m.copied_pointers)
 
 
 def copy_struct(m: Arena, s: bytearray, p: int, value: StructReader) -> None:
@@ -80,7 +102,10 @@ def copy_fields(m: Arena, t: bytearray, o: int, q: int, e: int, value: StructRea
     source, s, p = value._m, value._s, value._p
     n = min(p - value._o, q - o)
     t[o : o + n] = s[value._o : value._o + n]
-    for at in range(0, min(e - q, value._e - p), 8):
+    size = min(e - q, value._e - p)
+    if size:
+        _count_pointers(m, source, size >> 3)
+    for at in range(0, size, 8):
         copy_pointer(m, t, q + at, source, s, p + at, value._d)
 
 
@@ -189,6 +214,8 @@ def copy_list(
 ) -> None:
     """Copy a list, preserving its encoding."""
     s, o, n, step, dw, pw, code = found
+    if pw:
+        _count_pointers(m, source, n * pw >> 3)
     if code == COMPOSITE_SIZE_CODE:
         size = n * step
         t, to = allocate_and_point(m, t, at, size + 8, 1, size & ~7 | 7)

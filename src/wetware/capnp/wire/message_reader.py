@@ -64,7 +64,7 @@ class MessageReader:
         DecodeError: a segment is not made of whole words, or there is none.
     """
 
-    __slots__ = ("_seen", "budget", "caps", "nesting", "segments")
+    __slots__ = ("_seen", "budget", "caps", "max_copied_pointers", "nesting", "segments")
 
     base = 0
 
@@ -84,6 +84,7 @@ class MessageReader:
         self.segments = segments
         self.caps: list[Any] = [] if caps is None else caps
         self.nesting = limits.nesting
+        self.max_copied_pointers = limits.copied_pointers
         budget = limits.traversal_words
         self.budget = budget if budget >= size >> 2 else size >> 2  # noqa: FURB136 - twice as fast as max()
         self._seen: set[tuple[int, int]] | None = None

@@ -53,12 +53,15 @@ class Limits:
         nesting: the maximum pointer depth; at most 200, because readers recurse.
         segments: the maximum number of segments in a message.
         message_bytes: the maximum total size of a message.
+        copied_pointers: the maximum number of pointers, null or not, that may be copied from the message into
+            another one; 0 for no limit.
     """
 
     traversal_words: int = 8 << 20
     nesting: int = 64
     segments: int = 512
     message_bytes: int = 64 << 20
+    copied_pointers: int = 0
 
     def __post_init__(self) -> None:
         if self.nesting > MAX_NESTING:

@@ -24,6 +24,7 @@ from wetware.base.quota import AccountQuotas, Quota
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.exceptions import DisconnectedError, FailedError, UnimplementedError
 from wetware.capnp.rpc.vat import local
+from wetware.capnp.wire.copying import check_copied_pointers
 from wetware.errors import LimitError, LocalError
 from wetware.schema.channel_capnp import (
     Chan_Server,
@@ -348,6 +349,7 @@ class _SelectMixin:
         wanted: list[Case[Any]] = []
         # Cases can point to one shared value, which would be copied for each of them.
         left = _message_bytes(cases[0]) + len(cases) * MIN_VALUE_BYTES
+        pointers = 0
         for case in cases:
             sends = case.channel.which == "send"
             capability = case.channel.send if sends else case.channel.receive
@@ -363,6 +365,9 @@ class _SelectMixin:
             wanted.append(_make_send_case(handle.host, case.value) if sends else Case(handle.host.channel))
             if (copied := wanted[-1].value) is not None and (left := left - _message_bytes(copied)) < 0:
                 raise LocalError("the values of this select overlap in its message: give each case its own")
+            if copied is not None:  # each value is a message of its own, and would get the whole limit
+                pointers += copied._m.copied_pointers  # noqa: SLF001 - of the wire layer
+                check_copied_pointers(case._m, pointers)  # noqa: SLF001 - as above
         outcome = await run_select(*random.sample(wanted, len(wanted)), poll=poll)
         if outcome is None:
             return {"none": True}

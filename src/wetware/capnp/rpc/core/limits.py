@@ -9,7 +9,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-__all__ = ["Limits"]
+__all__ = ["NODE_COPIED_POINTERS", "Limits"]
+
+NODE_COPIED_POINTERS = 1 << 18
+"""A node's `copied_pointers`: about a second of copying, and twice the largest batch of a topic."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,6 +32,8 @@ class Limits:
         send_bytes: the limit on unsent bytes. Above this limit, calls in both directions fail.
         pause_bytes: the number of unsent bytes above which the peer's messages are not handled.
         answer_bytes: the maximum size of the results for which the peer has not sent a `Finish` message yet.
+        copied_pointers: the maximum number of pointers in received content that is forwarded or otherwise
+            copied; 0 for no limit.
     """
 
     message_bytes: int = 64 << 20
@@ -43,3 +48,4 @@ class Limits:
     send_bytes: int = 96 << 20
     pause_bytes: int = 4 << 20
     answer_bytes: int = 128 << 20
+    copied_pointers: int = 0

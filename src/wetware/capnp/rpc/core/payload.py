@@ -41,6 +41,7 @@ class RpcMessage(MessageReader):
         self.segment = segment = segments[0]
         self.size = size = len(segment) if len(segments) == 1 else sum(map(len, segments))
         self.nesting = limits.nesting
+        self.max_copied_pointers = limits.copied_pointers
         budget = limits.traversal_words
         self.budget = budget if budget >= size >> 2 else size >> 2  # noqa: FURB136 - twice as fast as max()
         self._seen = None

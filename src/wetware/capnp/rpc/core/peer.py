@@ -99,6 +99,7 @@ class Peer:
                 traversal_words=limits.message_bytes >> 3,
                 segments=limits.segments,
                 message_bytes=limits.message_bytes,
+                copied_pointers=limits.copied_pointers,
             ),
             RpcMessage,
         )

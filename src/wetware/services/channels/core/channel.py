@@ -18,6 +18,7 @@ Tested in `tests/services/test_channel_core.py`.
 
 from __future__ import annotations
 
+from bisect import bisect_left, insort
 from collections import OrderedDict
 from itertools import count
 from typing import TYPE_CHECKING, Any, Final, Generic, Literal, NamedTuple, TypeVar
@@ -155,6 +156,8 @@ class Channel(Generic[V]):
         self._quota = quota
         self._numbers = count()
         self._items: OrderedDict[int, Item[V]] = OrderedDict()
+        self._untaken: list[int] = []
+        """The sorted numbers of the items that are not taken, so that no receive scans the taken ones."""
         self._blocked: OrderedDict[int, Item[V]] = OrderedDict()
         """The items that do not fit in the buffer."""
         self._receivers: OrderedDict[Case[V], None] = OrderedDict()
@@ -184,8 +187,9 @@ class Channel(Generic[V]):
         """End the channel, because all handles that could receive from it are gone."""
         self._end = self._end or "abandoned"
         self._no_receivers = True
-        for item in [item for item in self._items.values() if item.sender is None and not item.taken]:
-            self._remove_item(item)
+        for number in self._untaken[::-1]:  # from the end, where removal moves nothing
+            if (item := self._items[number]).sender is None:
+                self._remove_item(item)
         return _complete_ready_operations(self)
 
     # --- operations ---
@@ -205,6 +209,7 @@ class Channel(Generic[V]):
             raise
         item = case.item = Item(self, case.value, case.size, next(self._numbers), case)
         self._items[item.number] = self._blocked[item.number] = item
+        self._untaken.append(item.number)
 
     def remove_pending_case(self, case: Case[V]) -> None:
         """Remove a pending send or receive from the channel's wait queue.
@@ -221,6 +226,8 @@ class Channel(Generic[V]):
 
     def _remove_item(self, item: Item[V]) -> None:
         if self._items.pop(item.number, None) is not None:
+            if not item.taken:
+                del self._untaken[bisect_left(self._untaken, item.number)]
             self._quota.add(BYTES_QUOTA, -item.size)
             if self._blocked.pop(item.number, None) is not None:
                 self._quota.add(BLOCKED_CALLS_QUOTA, -1)
@@ -235,6 +242,7 @@ class Channel(Generic[V]):
         while (pair := self._next_receiver_and_item()) is not None:
             case, item = pair
             item.taken = True
+            del self._untaken[bisect_left(self._untaken, item.number)]
             if item.sender is not None:
                 item.sender.operation.reserved = True
             done.add(case, "received", item)
@@ -278,7 +286,8 @@ class Channel(Generic[V]):
 
     def _first_available_item(self, besides: Operation | None = None) -> Item[V] | None:
         """Return the first receivable value. `besides` is an operation whose own values are skipped."""
-        for item in self._items.values():
+        for number in self._untaken:
+            item = self._items[number]
             sender = item.sender
             if _is_available(item) and (sender is None or sender.operation is not besides):
                 return item
@@ -305,6 +314,7 @@ class Channel(Generic[V]):
         if not item.taken or item.number not in self._items:
             return []
         item.taken = False
+        insort(self._untaken, item.number)
         operation = None if item.sender is None else item.sender.operation
         # no receiver is left, or the send was withdrawn
         if self._no_receivers if operation is None else operation.done:
