@@ -25,6 +25,7 @@ import socket
 import time
 from typing import TYPE_CHECKING, Any, Final, Protocol, Self
 
+from wetware.base.private_paths import keep_private
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.core.limits import NODE_COPIED_POINTERS
 from wetware.capnp.rpc.core.limits import Limits as ConnectionLimits
@@ -47,7 +48,6 @@ from wetware.cluster.net.peers import Peers
 from wetware.cluster.net.runtime_directory import Entry, Registration
 from wetware.cluster.net.tls import Tls, channel_of
 from wetware.cluster.net.view import ViewServer
-from wetware.cluster.private_paths import keep_private
 from wetware.errors import BrokenError, ClosedError, LimitError, LocalError
 from wetware.host.account_sessions import AccountSessions
 from wetware.host.cluster_keys import ClusterKeys

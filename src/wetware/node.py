@@ -11,9 +11,9 @@ from pathlib import Path
 from types import TracebackType
 from typing import TYPE_CHECKING, Final, Literal, Self, Unpack, cast
 
+from wetware.base.private_paths import keep_private, mark_private
 from wetware.base.records import record
 from wetware.base.renamed import renamed_keywords
-from wetware.cluster.private_paths import keep_private, mark_private
 from wetware.errors import ClosedError, LocalError
 from wetware.host.executor import Executor
 from wetware.host.module_compiler import ModuleCompilers

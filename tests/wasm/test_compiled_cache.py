@@ -20,7 +20,7 @@ from wetware.base.private_directory import (
     directory_secret,
     private_directory,
 )
-from wetware.cluster.private_paths import check_grantable, keep_private
+from wetware.base.private_paths import check_grantable, keep_private
 from wetware.errors import LocalError
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.compiled_cache import CompiledCache, entry_key

@@ -273,11 +273,11 @@ async def _serve(
     grace: float,
 ) -> StoppedNode:
     from wetware import Node
+    from wetware.base.private_paths import check_grantable, keep_private
     from wetware.cli.loop_errors import LoopErrorHandler, raise_open_file_limit
     from wetware.cli.membership_log import log_membership_events
     from wetware.cli.policy_file import PolicyFile
     from wetware.cluster.keys.key_paths import load_ring
-    from wetware.cluster.private_paths import check_grantable, keep_private
     from wetware.cluster_node import Cluster
     from wetware.wasm.installation import guard_imports
 

@@ -22,8 +22,8 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self
 
+from wetware.base.private_paths import check_grantable
 from wetware.client.blob_distributor import BlobDistributor
-from wetware.cluster.private_paths import check_grantable
 from wetware.errors import LocalError, RemoteError
 from wetware.services.blobs.client import ProgressReceiver, blobs_of
 from wetware.services.blobs.local_files import scan_in_thread

@@ -25,9 +25,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Protocol
 
 from wetware.base.host_paths import open_without_links, resolve_host_path
+from wetware.base.private_paths import check_grantable
 from wetware.capnp.rpc.exceptions import FailedError
 from wetware.capnp.rpc.vat import local
-from wetware.cluster.private_paths import check_grantable
 from wetware.errors import LimitError, LocalError
 from wetware.schema.core_capnp import Volume_Server
 

@@ -123,7 +123,7 @@ async def pop_resource_options(client: ClusterClient, given: dict[str, Any]) -> 
 
     The options are removed from `given`.
     """
-    from wetware.cluster.private_paths import check_grantable
+    from wetware.base.private_paths import check_grantable
     from wetware.services.blobs.client import Blobs
     from wetware.work.access import ClientAccess
 

@@ -32,11 +32,11 @@ from typing import IO, TYPE_CHECKING, Any, Final
 
 from wetware.base.locks import is_locked, lock
 from wetware.base.private_directory import private_directory
+from wetware.base.private_paths import runtime_candidates
 from wetware.base.secret_files import load_or_create_secret, write_private
 from wetware.cluster.keys.cluster_key import ClusterKey
 from wetware.cluster.keys.identity import PeerId
 from wetware.cluster.net.addresses import Address, parse_address
-from wetware.cluster.private_paths import runtime_candidates
 from wetware.errors import LocalError, WetwareError
 
 if TYPE_CHECKING:

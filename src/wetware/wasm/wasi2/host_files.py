@@ -226,7 +226,7 @@ class HostFiles:
     def lock_range(self, descriptor: int, kind: int, start: int, length: int) -> None:
         """Lock or unlock bytes like `F_SETLK`. Length 0 means an unbounded range. Raises `FileError`."""
         file = self._files[descriptor]
-        # Such a lock would make the directory private (`cluster/private_paths.py`), and block others' grants.
+        # Such a lock would make the directory private (`base/private_paths.py`), and block others' grants.
         if kind == READ_LOCK and not file.writes and stat.S_ISDIR(os.fstat(file.descriptor).st_mode):
             raise FileError(ENOLCK)
         holder = self._range_holders.setdefault(file.number, file)

@@ -1,7 +1,6 @@
 """The locations of keys, data, sockets and compiled code, which no program may be granted.
 
 Every grant of a host directory passes `check_grantable`: local directories, volumes and uploaded directories.
-`ww run` imports this module, so it must not import the rest of the package.
 
 Other processes, whatever their environment, learn of a node's paths from the directories themselves:
 
