@@ -9,12 +9,12 @@ import pytest
 from click.testing import CliRunner
 
 from wetware import Dir, Node
+from wetware.base import private_paths
 from wetware.cli.options import read_environment_file
 from wetware.cli.run import run
 from wetware.cli.work.job import _save_files
 from wetware.cli.work.options import read_input
 from wetware.client.sent_directories import hashed_directories
-from wetware.cluster import private_paths
 from wetware.errors import LocalError
 from wetware.services.blobs.local_files import scan
 from wetware.services.volumes import reserve_volume

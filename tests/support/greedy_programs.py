@@ -26,7 +26,7 @@ while True:
     "deep folders": "for n in count(1): os.mkdir('a/' * n)",
     "long names": "for n in count(): open('a', 'w').close(); os.rename('a', f'{n:04000}')",
     "pipes": "for n in count(): held.append(os.pipe()); os.write(held[-1][1], bytes(60_000))",
-    "threads": "import threading, time\nwhile True: threading.Thread(target=time.sleep, args=[60], daemon=True).start()",
+    "threads": "import _thread, time\nwhile True: _thread.start_new_thread(time.sleep, (60,))",
     "heap": "while True: held.append(b'x' * (1 << 20))",
     "output": "while True: print('x' * 100_000)",
     "large value": "['x' * (1 << 20)] * 1000",
