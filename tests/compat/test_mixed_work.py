@@ -58,6 +58,9 @@ async def test_old_and_new_nodes_share_jobs_and_suspended_functions(version, ent
     """Work is submitted through `entry`; `keeper` holds the store, and finishes what it can resume."""
     envs = {"old": environment(checkout_or_skip(version), tmp_path), "new": environment(ROOT, tmp_path)}
     arrivals = {path: {name: threading.Event() for name in envs} for path in ("/jobs", "/functions")}
+    # An old node that builds its interpreter on a busy machine can stall until it is declared dead.
+    (tmp_path / "empty.py").write_text("pass\n")
+    ww(envs["old"], "run", tmp_path / "empty.py")
     with contextlib.ExitStack() as stack:
 
         def start(name, *words):
