@@ -187,6 +187,7 @@ OTHERS = [BlobCid.of(bytes([number])).binary for number in range(8)]
 
 async def test_calls_fail_while_the_store_directory_is_unusable_and_succeed_after_a_repair(tmp_path):
     async with blob_nodes(tmp_path, 1) as world:
+        (tmp_path / "blobs0").rmdir()
         (tmp_path / "blobs0").write_bytes(b"")
         with pytest.raises(WetwareError):
             await world.nodes[0].blobs.list()
