@@ -349,7 +349,9 @@ class _Child:
         if not self.usable:
             raise _error_for_failed_child(code, message, allowance)
         if code == STATUS_COMPILE_ERROR:
-            raise InvalidModuleError(f"the program cannot be compiled: {compiler_message(message)}")
+            if not message.startswith("the program "):  # advice on a disabled feature is already complete
+                message = f"the program cannot be compiled: {compiler_message(message)}"
+            raise InvalidModuleError(message)
 
     async def _send_compile_request(
         self, bytecode: bytes, output: Path, allowance: CompileLimits, compiler: str, max_bytes: int
