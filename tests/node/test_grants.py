@@ -385,10 +385,13 @@ async def test_spawn_fails_if_a_granted_directory_has_been_deleted(node, c_progr
 
 async def test_directory_that_the_engine_cannot_open_ends_only_that_process(files, shared, monkeypatch):
     grant = Dir(shared, "/data")
-    monkeypatch.setattr("wetware.wasm.wasi.setup.OpenDirectory.alias", str(shared / "missing"))
+    monkeypatch.setattr(
+        "wetware.wasm.wasi.setup.open_without_links", lambda path: os.open(path / "file", os.O_PATH)
+    )
     reason, _ = await files("list", "/data", dirs=[grant])
     assert reason.kind == "trapped"
-    assert "/data cannot be opened" in str(reason)
+    # A worker fails earlier, when it makes the Landlock rule for the directory.
+    assert "/data cannot be opened" in str(reason) or "Not a directory" in str(reason)
     monkeypatch.undo()
     assert await files("list", "/data", dirs=[grant]) == (0, "file\n")
 
