@@ -27,7 +27,7 @@ from typing import TYPE_CHECKING, Final, TypeVar, cast
 from wetware.base.host_paths import open_host_path
 from wetware.base.text import NotTextError, strip_bom
 from wetware.base.uninterrupted import uninterrupted
-from wetware.errors import LimitError, LocalError
+from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.wasm.engine import Engine, InvalidModuleError, Module
 from wetware.wasm.linkage import Linkage
 from wetware.wasm.loading.bytecode import BytecodeCache
@@ -215,11 +215,17 @@ class Loader:
             return program
         make = partial(self._make_program, cid, source)
         with self._loads.join(cid, lambda: self.compiler.turns.run(make, len(source))) as task:
-            if on_slow is not None:
-                done, _ = await asyncio.wait([task], timeout=PROGRESS_NOTICE_DELAY_SECONDS)
-                if not done:
-                    on_slow()
-            return await asyncio.shield(task)
+            try:
+                if on_slow is not None:
+                    await asyncio.wait([task], timeout=PROGRESS_NOTICE_DELAY_SECONDS)
+                    if not task.done():
+                        on_slow()
+                return await asyncio.shield(task)
+            except WetwareError as error:
+                _drop_tracebacks(error)
+                raise
+            finally:
+                del task  # its error refers to this frame
 
     async def _make_program(self, cid: Cid, source: bytes) -> Program:
         if cid in self._programs:  # another account's turn came first
@@ -266,7 +272,7 @@ class Loader:
         try:
             found = await (asyncio.to_thread(call) if inline else self.compiler.call(call, cache_as=cid))
         except LocalError as error:
-            found = [error]
+            raise NotRunnableError([error]) from None
         if isinstance(found, list):
             raise NotRunnableError([*found])
         return found
@@ -477,8 +483,15 @@ async def program_bytes(source: Source, compiler: Compiler | None = None) -> byt
             cid = await _cid_of(source, compiler)
             return await compiler.turns.run(lambda: compiler.call(call, cache_as=cid), len(source))
         except (InvalidModuleError, NotTextError) as error:
+            _drop_tracebacks(error)
             raise NotRunnableError([error]) from None
     return source
+
+
+def _drop_tracebacks(error: BaseException | None) -> None:
+    """Break the cycles between an error and its frames, which would keep a refused program in memory."""
+    while error is not None:
+        error = error.with_traceback(None).__context__
 
 
 def _stat(path: str) -> os.stat_result:

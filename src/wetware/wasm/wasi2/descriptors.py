@@ -176,7 +176,7 @@ class _FileInput:
         try:
             return read(self._descriptor.number, limit, self._cursor.offset)
         except FileError as error:
-            self._descriptor.failed = error
+            self._descriptor.failed = error.copy()
             raise
 
     def available(self, _waker: Waker) -> int | None:
@@ -208,7 +208,7 @@ class _FileOutput:
                 return files.append(number, content, as_text=as_text)
             taken = (files.write_text if as_text else files.write)(number, content, self._cursor.offset)
         except FileError as error:
-            self._descriptor.failed = error
+            self._descriptor.failed = error.copy()
             raise
         self._cursor.offset += taken
         return taken

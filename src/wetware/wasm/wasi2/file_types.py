@@ -77,7 +77,16 @@ class FileError(OSError):
 
     def __init__(self, errno: int) -> None:
         self.code = _ERROR_CODE_BY_ERRNO.get(errno, "unsupported")
+        self._number = errno
         super().__init__(0, self.code)
+
+    def copy(self) -> FileError:
+        """Return the same error without a traceback, to store it or to raise it again.
+
+        An error that its own frames can reach would keep their files in memory after the process has ended,
+        until the next full garbage collection.
+        """
+        return FileError(self._number)
 
 
 class Stat:

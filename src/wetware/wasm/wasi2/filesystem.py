@@ -54,7 +54,7 @@ def _retry_in_memory_tree(
     """
     behind = [getattr(each, "behind", None) or each for each in arguments]
     if error.code != "no-entry" or behind == [*arguments]:
-        raise error
+        raise error.copy()
     return attempt(caller, *behind)
 
 
@@ -152,7 +152,7 @@ def _sync_data(_caller: Caller, descriptor: Descriptor) -> None:
 def _sync(_caller: Caller, descriptor: Descriptor) -> None:
     if descriptor.failed is not None:
         error, descriptor.failed = descriptor.failed, None
-        raise error
+        raise error.copy()
     descriptor.files.sync(descriptor.number, data_only=False)
 
 

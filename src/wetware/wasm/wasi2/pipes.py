@@ -95,7 +95,7 @@ class _PipeEndStream:
 
     def error(self, errno: int) -> FileError:
         self.descriptor.failed = error = FileError(errno)
-        return error
+        return error.copy()
 
     def is_ready(self, waker: Waker, *, transfers: bool) -> bool:
         """Return whether a read or write can proceed now.
