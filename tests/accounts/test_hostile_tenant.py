@@ -59,6 +59,7 @@ async def repeat(start, inputs, outcomes):
 
 
 @pytest.mark.nightly
+@pytest.mark.timeout(SECONDS + 900)
 @NEEDS_PYTHON_GUESTS
 @pytest.mark.parametrize("isolation", ["shared", "process"])
 async def test_jobs_finish_and_the_node_stays_small_beside_a_hostile_tenant(fleet, isolation, capsys):
