@@ -126,7 +126,7 @@ def test_empty_websocket_messages_to_a_slow_client_are_limited(monkeypatch):
 
 
 async def test_host_calls_wait_in_order_while_decoded_arguments_are_large(monkeypatch):
-    monkeypatch.setattr(host_objects, "MAX_DECODED_BYTES", 500_000)
+    monkeypatch.setattr(host_objects, "MAX_DECODED_BYTES", 200_000)
     started, gate = [], asyncio.Event()
 
     async def hold(number, _value):

@@ -28,8 +28,8 @@ from wetware.capnp.wire.canonical import canonical
 from wetware.capnp.wire.copying import snapshot
 from wetware.capnp.wire.enums import CapnpEnum
 from wetware.capnp.wire.framing import frame
-from wetware.capnp.wire.lists import ListReader
-from wetware.capnp.wire.message_reader import EMPTY_MESSAGE, AnyPointerReader, null_struct
+from wetware.capnp.wire.lists import BoolList, ListReader, ScalarList
+from wetware.capnp.wire.message_reader import CONVERTING, EMPTY_MESSAGE, AnyPointerReader, null_struct
 from wetware.capnp.wire.notation import enumerant, format_field_value, join_truncated, to_camel_case
 from wetware.capnp.wire.segments import Limits
 from wetware.capnp.wire.struct_builder import StructBuilder
@@ -222,6 +222,8 @@ def items(struct: StructReader) -> Iterator[tuple[str, Any]]:
             or (isinstance(value, AnyPointerReader) and value.is_null)
         ):
             continue
+        elif isinstance(value, StructReader) and getattr(value._m, "_seen", None) is CONVERTING:
+            value._m.count_elements(value._s, value._o, 1)  # a tree can be huge without any list
         yield name, value
 
 
@@ -255,14 +257,15 @@ def convert_with_traversal_limit(struct: StructReader, convert: Callable[[Struct
     message = struct._m
     if isinstance(message, Arena):
         return convert(struct)
-    before, seen = message.budget, message._seen
+    before, seen, elements = message.budget, message._seen, message.elements
     allowed = message.budget = min(before, EXTRA_TRAVERSAL_WORDS + (sum(map(len, message.segments)) >> 1))
-    message._seen = None  # otherwise rereading a large list would hardly count against the limit
+    message._seen = CONVERTING  # otherwise rereading a large list would hardly count against the limit
+    message.elements = 0
     try:
         return convert(struct)
     finally:
         message.budget += before - allowed
-        message._seen = seen
+        message._seen, message.elements = seen, elements
 
 
 def to_dict(struct: StructReader) -> dict[str, Any]:
@@ -284,6 +287,8 @@ def to_plain_value(value: Any) -> Any:
     if isinstance(value, StructReader):
         return {name: to_plain_value(inner) for name, inner in items(value)}
     if isinstance(value, ListReader):
+        if isinstance(value, (ScalarList, BoolList)):
+            return list(value)
         return [to_plain_value(element) for element in value]
     if isinstance(value, memoryview):
         return bytes(value)

@@ -16,6 +16,8 @@ Invariants:
    an error.
 4. A call keeps its slot until its reply is read or its cancellation is carried out.
 5. The end of the process cancels its calls, and releases the capabilities.
+6. Queued calls start in one step of the event loop, so a large call is not accepted while the queued ones
+   have more than `MAX_QUEUED_VALUES` to decode. The connection takes turns instead.
 """
 
 from __future__ import annotations
@@ -28,13 +30,15 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from wetware.capnp.client import hook_of
 from wetware.capnp.pending import when_done
+from wetware.capnp.rpc.core.limits import NODE_COPIED_POINTERS
 from wetware.capnp.rpc.core.local import LocalCap
 from wetware.capnp.rpc.exceptions import OverloadedError, encode_error_for_peer
 from wetware.capnp.rpc.runner import Runner
 from wetware.capnp.server_base import ServerBase
+from wetware.capnp.wire.message_reader import Sender
 from wetware.errors import WetwareError
-from wetware.schema.host_object_capnp import HostObject
-from wetware.spawn.host_objects import exported_method_names
+from wetware.schema.host_object_capnp import HostObject, HostObject_CallResults_Promise
+from wetware.spawn.host_objects import UNMEASURED_ARGUMENT_BYTES, exported_method_names
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -50,6 +54,7 @@ MAX_OPEN_CALLS: Final = 64
 """The maximum number of open calls of one process."""
 MAX_CALL_BYTES: Final = 256 << 10
 """The maximum size of a call's method name and arguments together."""
+MAX_QUEUED_VALUES: Final = 1 << 16
 PAUSE_AT_UNREAD_BYTES: Final = 1 << 20
 MAX_UNREAD_BYTES: Final = 16 << 20
 
@@ -57,7 +62,7 @@ MAX_UNREAD_BYTES: Final = 16 << 20
 class _Call:
     """One open call. `pending` is set once it has started."""
 
-    __slots__ = ("arguments", "is_cancelled", "method", "name", "number", "pending", "target")
+    __slots__ = ("arguments", "is_cancelled", "method", "name", "number", "pending", "sender", "target")
 
     def __init__(self, number: int, name: str, target: Any, method: str, arguments: bytes) -> None:
         self.number = number
@@ -67,6 +72,7 @@ class _Call:
         self.arguments = arguments
         self.pending: PendingCall[Any] | LocalCall | None = None
         self.is_cancelled = False
+        self.sender: Sender | None = None
 
     def reader(self) -> _Call:
         """Return this call, which takes the place of a message for `_ExportedObjectCalls`."""
@@ -110,6 +116,7 @@ class DirectCalls:
     __slots__ = (
         *("_calls", "_cancelled", "_capabilities", "_clients", "_is_scheduled", "_lock", "_queued"),
         *("_replies", "_unread_bytes", "_usages", "_waiting", "on_traffic", "replies_read"),
+        *("_queued_values", "_sender"),
     )
 
     def __init__(self, capabilities: Mapping[str, Any], usages: Sequence[Usage]) -> None:
@@ -121,7 +128,8 @@ class DirectCalls:
         self._queued: deque[_Call] = deque()
         self._cancelled: list[_Call] = []
         self._replies: dict[int, str] = {}
-        self._unread_bytes = 0
+        self._unread_bytes = self._queued_values = 0
+        self._sender: Sender | None = None  # most processes never make a large call
         self._is_scheduled = False
         self._waiting: Waker | None = None
         self.replies_read = 0
@@ -135,6 +143,11 @@ class DirectCalls:
         with self._lock:
             if number in self._calls or len(self._calls) >= MAX_OPEN_CALLS:
                 return False
+            if len(arguments) > UNMEASURED_ARGUMENT_BYTES:
+                queued = self._queued_values if self._queued else 0
+                if queued > MAX_QUEUED_VALUES:
+                    return False
+                self._queued_values = queued + len(arguments) - len(arguments.translate(None, b",[{"))
             self._calls[number] = call = _Call(number, name, target, method, arguments)
             self._queued.append(call)
         self._schedule_delivery(waker)
@@ -177,10 +190,12 @@ class DirectCalls:
 
     # --- on the event loop ---
     def held_bytes(self) -> int:
-        """Return the size of the unread replies, and of the open calls' arguments and one copy of them."""
+        """Return the size of the unread replies, and of the open calls' arguments, encoded and decoded."""
         with self._lock:
             arguments = sum(len(call.method) + len(call.arguments) for call in self._calls.values())
-        return self._unread_bytes + 2 * arguments
+        return (
+            self._unread_bytes + 2 * arguments + (0 if self._sender is None else self._sender.decoded_bytes)
+        )
 
     def deliver(self) -> None:
         """Start the queued calls, and carry out cancellations."""
@@ -191,7 +206,7 @@ class DirectCalls:
             # Run the handlers now, so that a guest on this thread gets its reply within its time slice.
             was_busy, agenda.busy = agenda.busy, True
             try:
-                left = MAX_OPEN_CALLS  # a guest on another thread could refill the queue forever
+                left = len(self._queued)  # a guest on another thread could refill the queue forever
                 while left and self._queued and self._unread_bytes <= PAUSE_AT_UNREAD_BYTES:
                     left -= 1
                     self._start(self._queued.popleft(), runner)
@@ -216,6 +231,9 @@ class DirectCalls:
             usage.bytes += len(call.arguments)
         if self.on_traffic is not None:
             self.on_traffic(len(call.method) + len(call.arguments))
+        if len(call.arguments) > UNMEASURED_ARGUMENT_BYTES:
+            call.sender = self._sender = self._sender or Sender(NODE_COPIED_POINTERS)
+            call.sender.on_growth = self.on_traffic
         if exported_method_names(call.target) is not None:
             call.pending = _exported_object_calls(runner).send(0, 0, call)  # type: ignore[arg-type]  # see `reader`
             call.pending.listen(partial(self._finish_exported, call))
@@ -224,7 +242,7 @@ class DirectCalls:
             client = self._clients.get(call.name)
             if client is None:
                 client = self._clients[call.name] = HostObject(hook_of(call.target))
-            call.pending = client.call(method=call.method, arguments=call.arguments)
+            call.pending = _send_as_message(client, call)
         except WetwareError as error:
             self._finish(call, _encode_failure(error))
         else:
@@ -264,6 +282,15 @@ class DirectCalls:
             # Later, because this runs the callee's code, which may use the process table. With `call_soon`,
             # the loop would look busy, which sends the next run to another thread.
             asyncio.get_running_loop().call_later(0, _cancel_calls_and_drop_clients, calls, clients)
+
+
+def _send_as_message(client: HostObject, call: _Call) -> HostObject_CallResults_Promise:
+    hook = None if call.sender is None else hook_of(client)
+    if hook is None:
+        return client.call(method=call.method, arguments=call.arguments)
+    params = HostObject.CallParams.new(method=call.method, arguments=call.arguments)._m.reader()  # noqa: SLF001 - of the wire layer
+    params.sender = call.sender
+    return HostObject_CallResults_Promise(hook.resolved().send(HostObject._id, 0, params))  # noqa: SLF001 - of a generated class
 
 
 def _cancel_calls_and_drop_clients(calls: Sequence[_Call], clients: list[HostObject]) -> None:

@@ -165,7 +165,10 @@ class GuestConnection:
                 self._write_to_guest, self._on_pipe_changed, offer=Bootstrap(self)
             )
             self._connection.trace(self._trace)
-            self._connection.link.peer.connection.answers.watch = self._count_call
+            answers = pipe.peer.connection.answers
+            answers.watch = self._count_call
+            if answers.sender is not None:
+                answers.sender.on_growth = self._on_traffic
             self._pipe = pipe
         if not pipe.feed(content) and not pipe.has_ended:
             self._backpressured = True
@@ -188,6 +191,7 @@ class GuestConnection:
             # The buffer of a partial message doubles as it fills, and most handlers copy their arguments.
             + 2 * (peer.partial_message_bytes + answers.bytes_in)
             + answers.bytes_kept
+            + (0 if answers.sender is None else answers.sender.decoded_bytes)
             + answers.running * _RUNNING_CALL_BYTES
             + (entries + len(connection.embargoes.entries)) * _TABLE_ENTRY_BYTES
         )

@@ -14,6 +14,8 @@ Invariants:
 4. Records are sanitised: secrets are redacted by name, and large values are truncated (`calls.py`).
 5. A call that needs approval waits, and the wait does not count against time limits (`membrane.deciding`).
    Any answer other than True refuses it. So do waiting calls whose arguments exceed `MAX_DECODED_BYTES`.
+6. Arguments are decoded only if a record, an approver or an HTTP rule may need them. A call whose arguments
+   are too large for that is refused, so that it cannot hide them.
 """
 
 from __future__ import annotations
@@ -22,9 +24,9 @@ import asyncio
 import hashlib
 import inspect
 import logging
-import sys
 import time
 from collections.abc import Mapping
+from copy import copy
 from functools import cache
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast
 
@@ -32,10 +34,12 @@ from wetware.base import plain_data
 from wetware.base.renamed import renamed_keywords
 from wetware.base.units import parse_duration
 from wetware.capnp.client import Client
+from wetware.capnp.rpc.core.limits import NODE_COPIED_POINTERS
 from wetware.capnp.rpc.exceptions import FailedError
 from wetware.capnp.rpc.membrane import Membrane
 from wetware.capnp.runtime import outcome
 from wetware.capnp.values import to_dict
+from wetware.capnp.wire.message_reader import Sender
 from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.leashes.approvals.local import local_approval_requests, program_name, register_leash
 from wetware.leashes.calls import LeashedCall, sanitize, sanitize_positional
@@ -43,6 +47,7 @@ from wetware.leashes.rules import HTTP_METHODS, NeedsApproval, Rules
 from wetware.leashes.visible_leashes import LeashStatus
 from wetware.schema.host_object_capnp import HostObject
 from wetware.schema.http_capnp import Requester
+from wetware.spawn.decoded_arguments import DecodedArguments
 from wetware.spawn.host_objects import (
     MAX_ARGUMENT_BYTES,
     MAX_DECODED_BYTES,
@@ -197,7 +202,7 @@ class Leash:
             {} if exported_method_names(held) is None else cast("Any", held).functions
         )
         self._in_flight: dict[Crossing, LeashedCall] = {}
-        self._waiting_bytes = 0  # the decoded arguments of the calls that await approval
+        self._waiting = DecodedArguments()  # of the calls that await approval
         self._membrane = Membrane(
             self._check,
             done=None if record is None else self._on_call_finished,
@@ -257,7 +262,13 @@ class Leash:
         info = self._methods.get(key)
         own = info is not None
         info = info or _method_info(*key)
-        name, arguments = _decode_call(crossing, info)
+        needed = self._record is not None or self._rules.may_need_approval or key[0] == Requester._id  # noqa: SLF001 - of a generated class
+        try:
+            name, arguments = _decode_call(crossing, info, with_arguments=needed)
+        except LimitError as error:
+            if self._record is not None and info is not None:
+                self._record(self._new_call_record(info.name, ([], {}), error=str(error), done=False))
+            raise
         verdict = self._rules.decide(name, _http_method(info, arguments)) if own else ""
         if isinstance(verdict, str) or self._dry_run or self._membrane.revoked is not None:
             return self._forward_or_respond(
@@ -291,40 +302,37 @@ class Leash:
         """Request approval for a call, and then forward or refuse it."""
         name, (positional, named) = decoded
         who = ask.who if isinstance(ask.who, str) else "the approval callback"
-        if self._waiting_bytes > MAX_DECODED_BYTES:
+        if self._waiting.size > MAX_DECODED_BYTES:
             why = (
-                f"the calls that await approval are too large: {self._waiting_bytes} bytes "
+                f"the calls that await approval are too large: {self._waiting.size} bytes "
                 f"(maximum {MAX_DECODED_BYTES}); call again once they are answered"
             )
             return self._forward_or_respond(crossing, info, decoded, why)
-        size = _memory_of(decoded)
-        self._waiting_bytes += size
         try:
-            if isinstance(ask.who, str):
-                answer = await local_approval_requests().ask(
-                    ask.who,
-                    name or self._name,
-                    sanitize_positional(positional, self._functions.get(name), MAX_APPROVAL_VALUE_LENGTH),
-                    cast("Mapping[str, object]", sanitize(named, max_length=MAX_APPROVAL_VALUE_LENGTH)),
-                    by=self.by or program_name(),
-                    requester=self,
-                    dedup_key=hashlib.blake2b(repr(decoded).encode(errors="replace")).hexdigest(),
-                )
-            else:
-                call = LeashedCall(
-                    name or self._name, tuple(positional), named, done=False, began=time.time()
-                )
-                answer = ask.who(call)
-                if inspect.isawaitable(answer):
-                    answer = await answer
+            with self._waiting.holding(decoded, crossing.params.sender):
+                if isinstance(ask.who, str):
+                    answer = await local_approval_requests().ask(
+                        ask.who,
+                        name or self._name,
+                        sanitize_positional(positional, self._functions.get(name), MAX_APPROVAL_VALUE_LENGTH),
+                        cast("Mapping[str, object]", sanitize(named, max_length=MAX_APPROVAL_VALUE_LENGTH)),
+                        by=self.by or program_name(),
+                        requester=self,
+                        dedup_key=hashlib.blake2b(repr(decoded).encode(errors="replace")).hexdigest(),
+                    )
+                else:
+                    call = LeashedCall(
+                        name or self._name, tuple(positional), named, done=False, began=time.time()
+                    )
+                    answer = ask.who(call)
+                    if inspect.isawaitable(answer):
+                        answer = await answer
         except LimitError as error:
             return self._forward_or_respond(crossing, info, decoded, str(error))
         except asyncio.CancelledError:
             if self._membrane.revoked is not None:  # the answers are no longer needed
                 local_approval_requests().drop(self)
             raise
-        finally:
-            self._waiting_bytes -= size
         if answer is True:
             return self._forward_or_respond(crossing, info, decoded, "")
         detail = f": {answer}" if isinstance(answer, str) and answer else ""
@@ -353,12 +361,13 @@ class Leash:
         info = self._methods.get((crossing.interface_id, crossing.method_id)) or _method_info(
             crossing.interface_id, crossing.method_id
         )
-        why, result = "" if error is None else str(error), None
+        why = "" if error is None else str(error)
+        result: object = None
         if crossing.results is not None and info is not None:
-            result = to_dict(crossing.results.reader().root(info.results))
+            result = fields = _decode_results(crossing.results, info)
             if info.interface_id == HostObject._id:  # noqa: SLF001 - of a generated class
-                why = f"{result['raised']}: {result['message']}" if result["raised"] else ""
-                result = None if why else plain_data.decode(result["result"])
+                why = f"{fields['raised']}: {fields['message']}" if fields["raised"] else ""
+                result = None if why else _decode_plain_result(fields["result"])
         seconds = time.time() - call.began
         self._record(
             LeashedCall(
@@ -399,7 +408,23 @@ def _http_method(info: MethodInfo | None, arguments: Arguments) -> str | None:
     return (info.name if request is None else str(request["method"])).upper()
 
 
-def _decode_call(crossing: Crossing, info: MethodInfo | None) -> tuple[str, Arguments]:
+def _decode_results(results: Content, info: MethodInfo) -> dict[str, Any]:
+    """Decode results for a record, within the limits of a call: the callee may be a guest too."""
+    reader = copy(results.reader())  # the caller reads the original, without this limit
+    reader.sender = Sender(NODE_COPIED_POINTERS)
+    try:
+        return to_dict(reader.root(info.results))
+    except LimitError:
+        return {"results": "too large to record"}
+
+
+def _decode_plain_result(content: bytes) -> object:
+    return f"{len(content)} bytes" if len(content) > MAX_ARGUMENT_BYTES else plain_data.decode(content)
+
+
+def _decode_call(
+    crossing: Crossing, info: MethodInfo | None, *, with_arguments: bool
+) -> tuple[str, Arguments]:
     """Decode the method name and the arguments of a call.
 
     Calls to a Python object all use one RPC method, so their real name is taken from the parameters.
@@ -408,7 +433,9 @@ def _decode_call(crossing: Crossing, info: MethodInfo | None) -> tuple[str, Argu
         return f"{crossing.interface_id:#x}.{crossing.method_id}", ([], {})
     params: Any = crossing.params.root(info.params)
     if info.interface_id != HostObject._id:  # noqa: SLF001 - of a generated class
-        return info.name, ([], to_dict(params))
+        return info.name, ([], to_dict(params) if with_arguments else {})
+    if not with_arguments:
+        return params.method, ([], {})
     content = params.arguments
     if len(content) > MAX_ARGUMENT_BYTES:  # the target will refuse it
         return params.method, ([f"{len(content)} bytes"], {})
@@ -417,19 +444,6 @@ def _decode_call(crossing: Crossing, info: MethodInfo | None) -> tuple[str, Argu
     except (WetwareError, ValueError, TypeError):  # the target will refuse it
         return params.method, ([], {})
     return params.method, (positional, named)
-
-
-def _memory_of(decoded: object) -> int:
-    """Estimate the bytes that a decoded call occupies. Counting stops beyond `MAX_DECODED_BYTES`."""
-    size, pending = 0, [decoded]
-    while pending and size <= MAX_DECODED_BYTES:
-        value = pending.pop()
-        size += sys.getsizeof(value)
-        if isinstance(value, (list, tuple, set, frozenset, dict)):
-            pending += value
-            if isinstance(value, dict):
-                pending += value.values()
-    return size
 
 
 def _build_results(info: MethodInfo, fields: dict[str, Any]) -> Content:

@@ -115,11 +115,11 @@ class _TracedObject(HostObject_Server):
         self._name = name
         self._target = target
 
-    async def call(self, *, method: str, arguments: Any, number: str, context: Any) -> Any:  # noqa: ARG002 - the schema's
-        return await self._target.in_own_context(self._invoke_in_span(method, arguments, number))
+    async def call(self, *, method: str, arguments: Any, number: str, context: Any) -> Any:
+        return await self._target.in_own_context(self._invoke_in_span(method, arguments, number, context))
 
-    async def _invoke_in_span(self, method: str, arguments: Any, number: str) -> Any:
-        call = partial(self._target.invoke, method, arguments, number)
+    async def _invoke_in_span(self, method: str, arguments: Any, number: str, context: object) -> Any:
+        call = partial(self._target.invoke, method, arguments, number, context)
         if not self._calls.count_call():
             return await call()
         with start_current_span(

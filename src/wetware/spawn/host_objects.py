@@ -13,7 +13,7 @@ Invariants:
    arguments are valid, even if the function then fails.
 5. At most `MAX_CONCURRENT_CALLS` calls per object run at a time; the others wait. The arguments of a call are
    limited to `MAX_ARGUMENT_BYTES` bytes. Calls also wait while the decoded arguments of the running ones
-   exceed `MAX_DECODED_BYTES`.
+   exceed `MAX_DECODED_BYTES`. Those arguments are charged to their senders (`decoded_arguments.py`).
 """
 
 from __future__ import annotations
@@ -33,6 +33,7 @@ from wetware.capnp.client import Client
 from wetware.capnp.runtime import Server
 from wetware.errors import LimitError, LocalError
 from wetware.schema.host_object_capnp import HostObject_Server
+from wetware.spawn.decoded_arguments import DecodedArguments
 from wetware.spawn.spec import capability_of
 from wetware.spawn.typed import convert_arguments
 
@@ -42,6 +43,7 @@ if TYPE_CHECKING:
 __all__ = [
     "MAX_ARGUMENT_BYTES",
     "MAX_DECODED_BYTES",
+    "UNMEASURED_ARGUMENT_BYTES",
     "as_capability",
     "call_number",
     "exported",
@@ -53,7 +55,7 @@ MAX_CONCURRENT_CALLS: Final = 64
 MAX_ARGUMENT_BYTES: Final = 4 << 20
 """The maximum size in bytes of one call's arguments, encoded as plain data."""
 MAX_DECODED_BYTES: Final = 64 << 20
-_UNMEASURED_ARGUMENT_BYTES: Final = 4 << 10
+UNMEASURED_ARGUMENT_BYTES: Final = 4 << 10
 _REPORTED_ERRORS: Final = (ValueError, LookupError, PermissionError)
 
 _log = logging.getLogger(__name__)
@@ -150,36 +152,6 @@ def exported_method_names(held: Client | Server) -> Collection[str] | None:
     return held.functions.keys() if isinstance(held, _ExportedObject) else None
 
 
-def _decoded_size(encoded: bytes) -> int:
-    """Estimate the memory of decoded plain data, without its text, which is charged with the message."""
-    return 96 * encoded.count(b"[") + 192 * encoded.count(b"{") + 48 * encoded.count(b",")
-
-
-class _DecodedArguments:
-    """Counts the Python objects in the arguments of an object's running calls, and delays further calls."""
-
-    __slots__ = ("_bytes", "_queue", "_released")
-
-    def __init__(self) -> None:
-        self._bytes = 0
-        self._queue = asyncio.Lock()  # keeps the calls in order
-        self._released = asyncio.Event()
-
-    async def wait_for_space(self) -> None:
-        async with self._queue:
-            while self._bytes > MAX_DECODED_BYTES:
-                self._released.clear()
-                await self._released.wait()
-
-    async def count_during(self, call: Awaitable[object], size: int) -> object:
-        self._bytes += size
-        try:
-            return await call
-        finally:
-            self._bytes -= size
-            self._released.set()
-
-
 class _ExportedObject(HostObject_Server):
     """The RPC server for an exported object or function. A function is served as a method named ""."""
 
@@ -192,15 +164,15 @@ class _ExportedObject(HostObject_Server):
         self._allowance = allowance
         self._context = copy_context()
         self._semaphore = asyncio.Semaphore(MAX_CONCURRENT_CALLS)
-        self._decoded: _DecodedArguments | None = None  # most objects never get a large call
+        self._decoded: DecodedArguments | None = None  # most objects never get a large call
 
     @property
     def functions(self) -> Mapping[str, Callable[..., Any]]:
         """The exported methods, by name."""
         return self._methods
 
-    async def call(self, *, method: str, arguments: Any, number: str, context: Any) -> Any:  # noqa: ARG002 - the schema's
-        return await self.in_own_context(self.invoke(method, arguments, number))
+    async def call(self, *, method: str, arguments: Any, number: str, context: Any) -> Any:
+        return await self.in_own_context(self.invoke(method, arguments, number, context))
 
     def in_own_context(self, handler: Coroutine[Any, Any, Any]) -> Awaitable[Any]:
         """Run `handler` in a copy of the `contextvars` context in which this object was exported.
@@ -209,7 +181,7 @@ class _ExportedObject(HostObject_Server):
         """
         return _run_in_context(self._context.copy(), handler)
 
-    async def invoke(self, method: str, arguments: Any, number: str) -> Any:
+    async def invoke(self, method: str, arguments: Any, number: str, call: object = None) -> Any:
         """Call a method in the current context, and return the fields of the reply."""
         function = self._methods.get(method)
         if function is None:
@@ -218,10 +190,13 @@ class _ExportedObject(HostObject_Server):
         if len(arguments) > (limit := getattr(function, "max_argument_bytes", MAX_ARGUMENT_BYTES)):
             return _error_reply(ValueError(f"the arguments are larger than {limit} bytes"))
         # Wait before decoding, which can multiply the size of a call by 40.
+        own_turn = len(arguments) > UNMEASURED_ARGUMENT_BYTES and self._semaphore.locked()
+        if own_turn:  # many waiting calls can wake at once, and would all be decoded in one step
+            self._decoded = self._decoded or DecodedArguments()
         await self._semaphore.acquire()
         try:
             if self._decoded is not None:
-                await self._decoded.wait_for_space()
+                await self._decoded.wait_until_at_most(MAX_DECODED_BYTES, own_turn=own_turn)
             try:
                 positional, named = plain_data.decode(bytes(arguments))
                 args, kwargs = convert_arguments(function, positional, named)
@@ -234,10 +209,13 @@ class _ExportedObject(HostObject_Server):
                 _idempotency_key.set(number)
             result = function(*args, **kwargs)
             if inspect.isawaitable(result):
-                if len(arguments) > _UNMEASURED_ARGUMENT_BYTES:
-                    self._decoded = self._decoded or _DecodedArguments()
-                    result = self._decoded.count_during(result, _decoded_size(bytes(arguments)))
-                result = await result
+                if len(arguments) > UNMEASURED_ARGUMENT_BYTES:
+                    held = self._decoded = self._decoded or DecodedArguments()
+                    with held.holding((positional, named), getattr(call, "sender", None), len(arguments)):
+                        del positional, named  # only one copy is charged
+                        result = await result
+                else:
+                    result = await result
             return {"result": plain_data.encode(result)}
         except _REPORTED_ERRORS as error:
             return _error_reply(error)

@@ -12,6 +12,7 @@ import enum
 import inspect
 import types
 import typing
+from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from weakref import WeakKeyDictionary
 
@@ -22,6 +23,7 @@ __all__ = ["bind", "convert_arguments"]
 
 
 _SCALAR_TYPES: Final = frozenset({str, int, float, bool, bytes})
+_MAX_COLLISIONS_PER_ITEM: Final = 128
 
 
 class _SignatureAndHints(NamedTuple):
@@ -109,6 +111,11 @@ def _convert_to_type(value: Any, kind: Any, name: str) -> Any:
         return value
     if kind is Any or kind is inspect.Parameter.empty or kind is object:
         return value
+    # Shortcuts for the items of long lists.
+    if kind is float and type(value) is int:
+        return float(value)
+    if type(kind) is types.UnionType:
+        return _convert_union(value, kind.__args__, kind, name)
     origin, inner = typing.get_origin(kind), typing.get_args(kind)
     if origin in {typing.Union, types.UnionType}:
         return _convert_union(value, inner, kind, name)
@@ -162,11 +169,31 @@ def _convert_items(value: list[Any], concrete: type, inner: tuple[Any, ...], nam
             raise TypeError(f"{name} must have {len(inner)} items, not {len(value)}")
         return tuple(_convert_to_type(item, kind, name) for item, kind in zip(value, inner, strict=True))
     items = [_convert_to_type(item, inner[0], name) for item in value] if inner else value
-    return concrete(items) if concrete in {tuple, set, frozenset} else items
+    if concrete in {set, frozenset}:
+        return concrete(_to_set(items, name))
+    return tuple(items) if concrete is tuple else items
+
+
+def _to_set(items: list[object], name: str) -> set[object]:
+    """Build a set. The hashes of numbers are predictable, and equal hashes take quadratic time."""
+    found: set[object] = set()
+    counts: dict[int, int] = {}
+    for item in items:
+        if item not in found:
+            found.add(item)
+            code = hash(item)
+            counts[code] = count = counts.get(code, 0) + 1
+            if count > _MAX_COLLISIONS_PER_ITEM:
+                raise TypeError(f"{count} items of {name} have the same hash: send them as text")
+    return found
+
+
+_field_types: Final = lru_cache(256)(typing.get_type_hints)
+"""Cached, because a list can have a million items, and resolving their hints compiles text."""
 
 
 def _convert_fields(value: Any, concrete: Any, name: str) -> Any:
-    declared = typing.get_type_hints(concrete)
+    declared = _field_types(concrete)
     if not isinstance(value, dict) or value.keys() - declared.keys():
         raise TypeError(f"{name} must be a mapping with the keys {', '.join(declared)}")
     fitted = {key: _convert_to_type(item, declared[key], f"{name}.{key}") for key, item in value.items()}

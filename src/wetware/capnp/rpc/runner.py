@@ -135,7 +135,9 @@ class Runner:
             return
         # Untyped, or compiled code would reject the stand-in for a message that `host/direct_calls.py` sends.
         content: Any = params
-        handler: Coroutine[Any, Any, Any] = method[1](server, content.reader(), call)
+        reader = content.reader()
+        call.sender = reader.sender
+        handler: Coroutine[Any, Any, Any] = method[1](server, reader, call)
         call.params = None
         loop = self.loop
         spare_task = self._spare_task

@@ -68,6 +68,9 @@ class Arena:
         """All segments of the message, starting with the one in the attribute `segment`."""
         return [self.segment] if self.more is None else [self.segment, *self.more]
 
+    def count_elements(self, segment: Segment, at: int, count: int) -> None:
+        """Do nothing: only received messages limit their list elements."""
+
     def allocate(self, segment: bytearray, size: int) -> tuple[bytearray, int]:
         """Allocate `size` bytes (whole words) in `segment`, or in another segment if it is full.
 

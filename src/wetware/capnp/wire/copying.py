@@ -49,6 +49,8 @@ B = TypeVar("B", bound="StructBuilder")
 R = TypeVar("R", bound=StructReader)
 
 _EXTRA_COPY_WORDS = 1 << 13
+_SMALL_LEAF_BYTES = 512
+_PADDING = tuple(map(bytes, range(8)))
 
 
 def check_copied_pointers(source: MessageReader | Arena, count: int) -> None:
@@ -169,6 +171,18 @@ def copy_pointer(
     if lo == 0 and hi == 0:
         return
     kind = lo & 3
+    # Fast path for the leaves of a large tree: small texts, data, and structs without pointers. If any of its
+    # checks fails, the general path repeats it, and raises the error.
+    size = hi << 3 if kind == 0 else hi >> 3 if kind == 1 and hi & 7 == 2 else 0
+    if 0 < size <= _SMALL_LEAF_BYTES and depth > 0:
+        o, start, padded = p + 8 + (lo >> 2 << 3), len(t), (size + 7) & ~7
+        budget = source.budget - (padded >> 3) - 1
+        if 0 <= o <= len(s) - padded and budget >= 0 and start + padded <= m.room:
+            source.budget = budget
+            t += s[o : o + size]
+            t += _PADDING[padded - size]
+            pack_pointer(t, at, (start - at - 8) >> 1 | kind, hi)
+            return
     if kind == 2:
         kind = follow(source, s, p)[1] & 3
     if kind == 0:

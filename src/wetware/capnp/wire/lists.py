@@ -140,6 +140,7 @@ class ScalarList(ListReader[T]):
     def __iter__(self) -> Iterator[T]:
         kind = self._t
         n = self._n
+        self._m.count_elements(self._s, self._o + 1, n >> 4)  # odd, so that no pointer has the same key
         if self._step == kind.size:
             return iter(unpack_from(f"<{n}{kind.code}", self._s, self._o))
         return super().__iter__()

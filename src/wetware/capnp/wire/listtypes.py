@@ -74,8 +74,11 @@ class ListType(Generic[T]):
     def find(self, m: MessageReader | Arena, s: Segment, p: int, depth: int) -> ListLocation | None:
         """Follow the pointer and check the element type."""
         found = list_at(m, s, p, depth)
-        if found is not None and not self.is_compatible_list(found):
-            raise DecodeError(f"expected {self.name}, but the message contains a list of another type")
+        if found is not None:
+            if not self.is_compatible_list(found):
+                raise DecodeError(f"expected {self.name}, but the message contains a list of another type")
+            if self.list_reader is not read.ScalarList:  # it counts later, because its `view` is free
+                m.count_elements(s, p, found[2] >> 4 if self.wire == 1 else found[2])
         return found
 
     def read_at(self, m: MessageReader | Arena, s: Segment, p: int, depth: int) -> ListReader[T]:

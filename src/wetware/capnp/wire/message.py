@@ -13,6 +13,9 @@ Invariants:
    without being copied. Byte offsets inside a builder therefore count from 8 (`base`).
 5. The capability table is a list of opaque objects; a capability pointer is an index into it. RPC fills and
    drains it.
+6. Words do not bound a reader's time: one word can hold eight structs. So a message with a `sender` also
+   limits the elements of the lists that are read, counting each list once. 16 numbers or bits count as one,
+   and numbers count only if they are iterated over (`tests/capnp/test_element_limit.py`).
 
 Source: https://capnproto.org/encoding.html
 """

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Literal, TypeVar
 
 from wetware.base.native import mypyc_attr
-from wetware.capnp.errors import DecodeError
+from wetware.capnp.errors import DecodeError, MessageLimitError
 from wetware.capnp.wire.pointers import blob_at, cap_at, capability_index, follow, text_of
 from wetware.capnp.wire.segments import (
     DEFAULT_LIMITS,
@@ -20,7 +20,7 @@ from wetware.capnp.wire.segments import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
     from wetware.capnp.client import Client
     from wetware.capnp.wire.arena import Arena
@@ -30,10 +30,12 @@ if TYPE_CHECKING:
     from wetware.capnp.wire.segments import Limits, Segment
 
 __all__ = [
+    "CONVERTING",
     "COPYING",
     "EMPTY_MESSAGE",
     "AnyPointerReader",
     "MessageReader",
+    "Sender",
     "null_pointer",
     "null_struct",
     "struct_at",
@@ -49,6 +51,32 @@ POINTER_KINDS: tuple[Kind, ...] = ("struct", "list", "null", "capability")
 
 COPYING: set[tuple[int, int]] = set()
 """Replaces a message's record of the objects seen during a deep copy, for which no repetition is cheap."""
+CONVERTING: set[tuple[int, int]] = set()
+"""Replaces that record during a conversion, in which each repetition creates new values."""
+
+
+class Sender:
+    """The untrusted source of calls, which is accountable for the values that are decoded from them.
+
+    Attributes:
+        max_elements: the number of list elements that may be read from one call (`count_elements`).
+        decoded_bytes: the memory of the decoded arguments of its suspended calls.
+        on_growth: called with each increase of `decoded_bytes`.
+    """
+
+    __slots__ = ("decoded_bytes", "max_elements", "on_growth")
+
+    def __init__(self, max_elements: int) -> None:
+        self.max_elements = max_elements
+        self.decoded_bytes = 0
+        self.on_growth: Callable[[int], None] | None = None
+
+    def charge(self, size: int) -> None:
+        """Add `size` to `decoded_bytes`. A negative size releases a charge."""
+        self.decoded_bytes += size
+        notify = self.on_growth
+        if size > 0 and notify is not None:
+            notify(size)
 
 
 @mypyc_attr(allow_interpreted_subclasses=True, serializable=True)
@@ -64,7 +92,16 @@ class MessageReader:
         DecodeError: a segment is not made of whole words, or there is none.
     """
 
-    __slots__ = ("_seen", "budget", "caps", "max_copied_pointers", "nesting", "segments")
+    __slots__ = (
+        "_seen",
+        "budget",
+        "caps",
+        "elements",
+        "max_copied_pointers",
+        "nesting",
+        "segments",
+        "sender",
+    )
 
     base = 0
 
@@ -88,6 +125,8 @@ class MessageReader:
         budget = limits.traversal_words
         self.budget = budget if budget >= size >> 2 else size >> 2  # noqa: FURB136 - twice as fast as max()
         self._seen: set[tuple[int, int]] | None = None
+        self.sender: Sender | None = None
+        self.elements = 0
 
     def root(self, kind: type[R]) -> R:
         """Return the root struct as type `kind`.
@@ -137,7 +176,31 @@ class MessageReader:
         self.budget -= words
         if self.budget < 0:
             raise traversal_limit_error()
-        seen.add(key)
+        if seen is not CONVERTING:
+            seen.add(key)
+
+    def count_elements(self, segment: Segment, at: int, count: int) -> None:
+        """Count the elements of the list that byte `at` identifies (invariant 6 in `message.py`)."""
+        sender, seen = self.sender, self._seen
+        if sender is None or not count:
+            return
+        if seen is None:
+            seen = self._seen = set()
+        key = (id(segment), ~at)  # negative, to differ from the keys of `charge_traversal`
+        if key in seen:
+            return
+        used = self.elements + count
+        if used > sender.max_elements:
+            raise MessageLimitError(
+                f"the message has too many list elements to be read: at least {used} (maximum "
+                f"{sender.max_elements}); send fewer at a time, or pack them into one Data value",
+                limit="elements",
+                used=used,
+                allowed=sender.max_elements,
+            )
+        self.elements = used
+        if seen is not CONVERTING:
+            seen.add(key)
 
 
 EMPTY_MESSAGE = MessageReader([b""])

@@ -36,6 +36,7 @@ from wetware.capnp.rpc.core.wire import (
     Target,
 )
 from wetware.capnp.rpc.exceptions import FailedError, ProtocolError, encode_error_for_peer
+from wetware.capnp.wire.message_reader import MessageReader, Sender
 from wetware.errors import WetwareError
 
 if TYPE_CHECKING:
@@ -217,6 +218,7 @@ class Answers:
         bytes_in: the total size of the parameters of those calls.
         bytes_kept: the total size of the results that wait for a `Finish`.
         finished: removed entries whose result capabilities are still to be released.
+        sender: the peer as the source of its calls, if the connection limits what is read from them.
         surviving: the cancelled calls that are still in progress, by their removed entries.
         watch: an optional callback that receives the interface id and method id of each accepted call.
     """
@@ -228,6 +230,7 @@ class Answers:
         "entries",
         "finished",
         "running",
+        "sender",
         "surviving",
         "watch",
     )
@@ -236,6 +239,8 @@ class Answers:
         self._connection = connection
         self.entries: dict[int, AnswerEntry] = {}
         self.running = 0
+        max_elements = connection.limits.copied_pointers
+        self.sender: Sender | None = Sender(max_elements) if max_elements else None
         self.bytes_in = 0
         self.bytes_kept = 0
         self.finished: list[AnswerEntry] = []
@@ -278,6 +283,8 @@ class Answers:
             watch(interface_id, method_id)
         if descriptors:
             content.caps = connection.imports.receive_all(descriptors)
+        if self.sender is not None and isinstance(content, MessageReader):
+            content.sender = self.sender
         cap = self.target(target)
         entry = AnswerEntry(connection, number, size, send_to == YOURSELF)
         self.entries[number] = entry

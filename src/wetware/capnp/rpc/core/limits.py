@@ -33,7 +33,7 @@ class Limits:
         pause_bytes: the number of unsent bytes above which the peer's messages are not handled.
         answer_bytes: the maximum size of the results for which the peer has not sent a `Finish` message yet.
         copied_pointers: the maximum number of pointers in received content that is forwarded or otherwise
-            copied; 0 for no limit.
+            copied, and of list elements that are read from an incoming call; 0 for no limit.
     """
 
     message_bytes: int = 64 << 20

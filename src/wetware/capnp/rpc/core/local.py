@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from wetware.capnp.rpc.core.agenda import CallbackQueue
     from wetware.capnp.rpc.core.capability import Answer, Path
     from wetware.capnp.rpc.streaming_order import StreamingOrder
+    from wetware.capnp.wire.message_reader import Sender
 
 __all__ = ["Host", "LocalCall", "LocalCap", "TailCaller"]
 
@@ -93,10 +94,11 @@ class LocalCall(QueuedAnswer):
         cap: the object called; None once the call has settled.
         params: the parameters; None once the handler has them, or the call has settled.
         origin: the answer table entry, if the call came over a connection and has not settled.
+        sender: the `sender` of the parameters, once the handler has them.
         stop: cancels the handler; set by the host while the handler is suspended.
     """
 
-    __slots__ = ("cap", "interface_id", "method_id", "origin", "params", "stop")
+    __slots__ = ("cap", "interface_id", "method_id", "origin", "params", "sender", "stop")
 
     def __init__(
         self, agenda: CallbackQueue, cap: LocalCap, interface_id: int, method_id: int, params: Content
@@ -110,6 +112,7 @@ class LocalCall(QueuedAnswer):
         self.method_id = method_id
         self.params: Content | None = params
         self.origin: TailCaller | None = None
+        self.sender: Sender | None = None
         self.stop: Callable[[], object] | None = None
 
     def pipe(self, path: Path) -> Cap:

@@ -45,6 +45,8 @@ class RpcMessage(MessageReader):
         budget = limits.traversal_words
         self.budget = budget if budget >= size >> 2 else size >> 2  # noqa: FURB136 - twice as fast as max()
         self._seen = None
+        self.sender = None
+        self.elements = 0
         self.pointer = 0
 
     def get_root(self) -> AnyPointerReader:

@@ -1,0 +1,88 @@
+"""The arguments that the host decodes for a guest are charged to it, and take bounded time."""
+
+import asyncio
+from unittest.mock import Mock
+
+import pytest
+
+from wetware import Limits, Node, leash
+from wetware.base import plain_data
+from wetware.host.direct_calls import MAX_QUEUED_VALUES, DirectCalls
+from wetware.spawn.host_objects import MAX_CONCURRENT_CALLS, exported
+from wetware.spawn.typed import convert_arguments
+
+GRANTS = {
+    "function": exported,
+    "leash": lambda hold: leash(hold).client,
+    "approval": lambda hold: leash(lambda _value: None, ask=hold).client,
+}
+
+
+@pytest.mark.parametrize("grant", GRANTS)
+async def test_decoded_arguments_are_charged_until_the_call_ends(grant):
+    started, gate, answered = asyncio.Event(), asyncio.Event(), asyncio.Event()
+
+    async def hold(_value):
+        started.set()
+        return await gate.wait()
+
+    calls, guest = DirectCalls({"f": GRANTS[grant](hold)}, ()), Mock(wake=answered.set)
+    assert calls.send(guest, 1, "f", "", plain_data.encode([[[[]] * 5000], {}]))
+    calls.deliver()
+    await started.wait()
+    assert 300_000 < calls.held_bytes() < 450_000
+    assert calls.take_reply(guest, 1) is None
+    gate.set()
+    await answered.wait()
+    assert calls.take_reply(guest, 1).startswith("r")
+    assert calls.held_bytes() == 0
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("count", [80_000, 200_000], ids=["direct", "connection"])
+async def test_process_is_ended_if_its_decoded_arguments_exceed_its_limit(count):
+    async def hold(_value):
+        await asyncio.Event().wait()
+
+    source = (
+        f"import asyncio\ncalls, value = [], [[]] * {count}\nfor _ in range({1_300_000 // count}):\n"
+        "    calls.append(asyncio.ensure_future(hold(value)))\n    await asyncio.sleep(0.01)\nawait calls[0]"
+    )
+    async with Node() as node:
+        result = await node.run(
+            source, capabilities={"hold": hold}, limits=Limits(memory=64 << 20, deadline=100)
+        )
+    assert result.reason.which == "memory"
+    assert "MemoryError" not in str(result.stderr)
+
+
+async def test_direct_calls_with_many_values_do_not_queue_up_for_one_step():
+    calls, guest = DirectCalls({"f": exported(lambda _value: None)}, ()), Mock()
+    arguments = plain_data.encode([[[0] * MAX_QUEUED_VALUES], {}])
+    assert calls.send(guest, 1, "f", "", arguments)
+    assert not calls.send(guest, 2, "f", "", arguments)
+    calls.deliver()
+    assert calls.send(guest, 2, "f", "", arguments)
+
+
+async def test_large_calls_that_wake_together_are_decoded_in_separate_steps():
+    gate, started = asyncio.Event(), []
+    server = exported(lambda value: started.append(value) if value else gate.wait())
+    values = [""] * MAX_CONCURRENT_CALLS + [letter * 5000 for letter in "abc"]
+    calls = asyncio.gather(*[server.invoke("", plain_data.encode([[each], {}]), "") for each in values])
+    await asyncio.sleep(0)
+    gate.set()
+    while not calls.done():
+        before = len(started)
+        await asyncio.sleep(0)
+        assert len(started) <= before + 1
+    assert started == values[-3:]
+
+
+def test_set_of_colliding_numbers_is_refused_but_repeated_items_are_not():
+    def take(numbers: set[int]):
+        return numbers
+
+    assert convert_arguments(take, [[7] * 1000], {})[0] == [{7}]
+    with pytest.raises(TypeError, match="same hash"):
+        convert_arguments(take, [[each * (2**61 - 1) for each in range(1000)]], {})
