@@ -16,6 +16,7 @@ Invariants:
 
 from __future__ import annotations
 
+import contextlib
 import re
 import socket
 import struct
@@ -32,11 +33,12 @@ from wetware.serving.core.request_head import (
     read_head,
 )
 from wetware.serving.core.response import ResponseEncoder, error_response
-from wetware.serving.request import NO_DEADLINE, HttpRequest
+from wetware.serving.request import HEADER_OVERHEAD_BYTES, NO_DEADLINE, HttpRequest
 from wetware.serving.websocket import WebSocket, wants_websocket
 from wetware.serving.wire.records import CLIENT_HALF_CLOSED
 
 if TYPE_CHECKING:
+    from wetware.serving.buffers import SiteBuffers
     from wetware.serving.site import Site
 
 __all__ = ["DISCARD_TIMEOUT_SECONDS", "HEADER_TIMEOUT_SECONDS", "HttpConnection"]
@@ -48,6 +50,11 @@ _MAX_QUEUED_REQUESTS: Final = 16
 """Parsing stops at this many queued requests, which take far more memory than their bytes do."""
 _PARSE_STEP_BYTES: Final = 2048
 """The parser cannot be paused, so it gets this much at a time, besides a body of known length."""
+_MEASURE_AFTER_BYTES: Final = 16 << 10
+"""The traffic after which a connection's memory is measured, without waiting for the site's next tick."""
+_IDLE_BYTES: Final = 4 << 10
+_IDLE_TLS_BYTES: Final = 320 << 10
+"""The event loop gives each TLS connection a read buffer of 256 KiB."""
 _RESET_ON_CLOSE_OPTION: Final = struct.pack("ii", 1, 0)
 _REQUEST_LINE_PATTERN: Final = re.compile(rb"[!#$%&'*+.^_`|~0-9A-Za-z-]+ [^ ]+ HTTP/1\.[0-9]\r?\n")
 
@@ -57,6 +64,7 @@ class HttpConnection:
 
     Args:
         site: The site that the client connected to.
+        buffers: Counts the connection's memory.
 
     Attributes:
         deadline: The time on the site's clock at which a silent connection expires.
@@ -87,10 +95,12 @@ class HttpConnection:
             "_url",
             "_waiting",
         ),
-        *("_written", "deadline", "site", "slow", "transport"),
+        *("_buffers", "_traffic", "_written", "deadline", "site", "slow", "transport"),
     )
 
-    def __init__(self, site: Site) -> None:
+    def __init__(self, site: Site, buffers: SiteBuffers | None = None) -> None:
+        self._buffers = buffers
+        self._traffic = 0  # bytes read and written since the last measurement
         self.site = site
         self.deadline = NO_DEADLINE
         self.slow = False
@@ -121,6 +131,8 @@ class HttpConnection:
         self._server = _address(transport.get_extra_info("sockname"))
         self.deadline = self.site.now + HEADER_TIMEOUT_SECONDS
         self.site.on_client_connected(self)
+        if self._buffers is not None:
+            self._buffers.add(self)
 
     def connection_lost(self, _error: Exception | None) -> None:
         self.deadline = NO_DEADLINE
@@ -131,7 +143,36 @@ class HttpConnection:
             self._abandon(self._active_request)
         self._active_request = None
         self._waiting.clear()
-        self._unparsed = b""
+        # The parser's reference cycle would keep these after their charge has ended.
+        self._unparsed, self._url, self._headers, self._incoming_request = b"", b"", [], None
+        if self._buffers is not None:
+            self._buffers.remove(self)
+
+    def held_bytes(self) -> int:
+        """Return an estimate of the memory that the connection keeps alive."""
+        size = _IDLE_TLS_BYTES if self.site.scheme == "https" else _IDLE_BYTES
+        size += len(self._unparsed) + max(0, self._header_bytes) + HEADER_OVERHEAD_BYTES * len(self._headers)
+        for request in (self._socket, self._active_request, *self._waiting):
+            if request is not None:
+                size += request.held_bytes()
+        try:
+            return size + int(self.transport.get_write_buffer_size())
+        except AttributeError:  # a closed TLS transport may have dropped its state
+            return size
+
+    def _count_traffic(self, size: int) -> None:
+        self._traffic += size
+        if self._traffic >= _MEASURE_AFTER_BYTES and self._buffers is not None:
+            self._traffic = 0
+            self._buffers.measure(self)
+
+    def reset(self) -> None:
+        """Abort the connection with a TCP reset, so that a truncated response does not look complete."""
+        with contextlib.suppress(OSError, AttributeError):  # the socket is already closed or gone
+            self.transport.get_extra_info("socket").setsockopt(
+                socket.SOL_SOCKET, socket.SO_LINGER, _RESET_ON_CLOSE_OPTION
+            )
+        self.transport.abort()
 
     def _abandon(self, request: HttpRequest) -> None:
         if request.worker is not None:
@@ -164,6 +205,10 @@ class HttpConnection:
             self._start_next_request()
 
     def data_received(self, data: bytes) -> None:
+        self._receive(data)
+        self._count_traffic(len(data))
+
+    def _receive(self, data: bytes) -> None:
         if self._socket is not None:
             self._socket.on_data_received(data)
             return
@@ -361,9 +406,10 @@ class HttpConnection:
                 self.transport.resume_reading()
 
     def write(self, content: bytes) -> None:
-        if content:
+        if content and not self.transport.is_closing():  # any measurement can reset this connection
             self._written += len(content)
             self.transport.write(content)
+            self._count_traffic(len(content))
 
     def on_response_done(self, request: HttpRequest) -> None:
         """Continue with the next request, now that the current response is completely written."""
@@ -408,7 +454,7 @@ class HttpConnection:
             now = self.site.now
             self._discard_until = now + self.site.settings.idle
             self._socket = None
-            if self.transport.can_write_eof():
+            if not self.transport.is_closing() and self.transport.can_write_eof():
                 self.transport.write_eof()
             self.pause(pause=False)
             self.deadline = now + DISCARD_TIMEOUT_SECONDS
@@ -432,11 +478,10 @@ class HttpConnection:
         if active is not None:
             self._abandon(active)
             if active.answer.started:
-                if active.answer.until_close:  # without a reset, the truncated response would look complete
-                    self.transport.get_extra_info("socket").setsockopt(
-                        socket.SOL_SOCKET, socket.SO_LINGER, _RESET_ON_CLOSE_OPTION
-                    )
-                self.transport.abort()
+                if active.answer.until_close:
+                    self.reset()
+                else:
+                    self.transport.abort()
                 return
         if not self.transport.is_closing():
             is_head = active is not None and active.fields[0] == "HEAD"

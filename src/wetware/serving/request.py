@@ -25,12 +25,19 @@ if TYPE_CHECKING:
     from wetware.serving.core.response import ResponseEncoder
     from wetware.serving.worker import Worker
 
-__all__ = ["NO_DEADLINE", "HttpRequest", "PendingRequest"]
+__all__ = ["HEADER_OVERHEAD_BYTES", "NO_DEADLINE", "HttpRequest", "PendingRequest", "head_bytes"]
 
 NO_DEADLINE: Final = float("inf")
 MAX_DISCARDED_BYTES: Final = 64 * 1024
 """The maximum unread body size that is discarded so that the connection can be reused."""
 _CONTINUE_RESPONSE: Final = b"HTTP/1.1 100 Continue\r\n\r\n"
+HEADER_OVERHEAD_BYTES: Final = 160
+
+
+def head_bytes(path: bytes, query: bytes, headers: list[tuple[bytes, bytes]]) -> int:
+    """Estimate the memory of a parsed request head. The decoded path takes up to 4 bytes per character."""
+    text = sum([len(name) + len(value) for name, value in headers])
+    return 5 * len(path) + len(query) + text + HEADER_OVERHEAD_BYTES * len(headers)
 
 
 class PendingRequest(Protocol):
@@ -86,7 +93,7 @@ class HttpRequest:
             "deadline",
             "expects_continue",
         ),
-        *("fields", "length", "number", "received", "worker"),
+        *("_head_bytes", "fields", "length", "number", "received", "worker"),
     )
 
     def __init__(
@@ -99,6 +106,7 @@ class HttpRequest:
     ) -> None:
         self.connection = connection
         self.fields = fields
+        self._head_bytes = 0  # computed on demand
         self.answer = answer
         self.length = length
         self.expects_continue = expects_continue
@@ -176,6 +184,12 @@ class HttpRequest:
         self.connection.refuse(status, why)
 
     # --- called by the connection
+    def held_bytes(self) -> int:
+        """Return an estimate of the request's memory."""
+        if not self._head_bytes:
+            self._head_bytes = head_bytes(self.fields[2], self.fields[3], self.fields[5])
+        return self._head_bytes + len(self.body)
+
     @property
     def should_pause_reading(self) -> bool:
         """Whether the connection should pause reading the request body.

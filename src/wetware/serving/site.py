@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 
 from wetware.base.backoff import exponential_delay
 from wetware.errors import ClosedError, WetwareError
+from wetware.serving.buffers import SiteBuffers
 from wetware.serving.connection import DISCARD_TIMEOUT_SECONDS, HEADER_TIMEOUT_SECONDS, HttpConnection
 from wetware.serving.core.dispatcher import Dispatcher
 from wetware.serving.settings import DRAIN_GRACE_SECONDS
@@ -36,6 +37,7 @@ if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
     from wetware.serving.request import PendingRequest
     from wetware.serving.settings import Serve
+    from wetware.wasm.node_memory import NodeMemory
 
 __all__ = ["RunningProcess", "Site", "url_of"]
 
@@ -78,6 +80,7 @@ class Site:
         sockets: The listening sockets.
         tls: The TLS context for `https`; None for `http`.
         launch: Starts a process that reads its requests from a channel.
+        memory: The node's memory, to which the connections are charged.
 
     Attributes:
         now: The site's clock: seconds since it started, as of the last tick.
@@ -97,7 +100,9 @@ class Site:
         sockets: list[socket.socket],
         tls: ssl.SSLContext | None,
         launch: Callable[[Channel], RunningProcess],
+        memory: NodeMemory,
     ) -> None:
+        self._buffers = SiteBuffers(memory)
         self.settings = settings
         self.scheme = settings.scheme
         self.now = 0.0
@@ -152,7 +157,7 @@ class Site:
             self._servers.append(server)
 
     def _connection(self) -> asyncio.Protocol:
-        return cast("asyncio.Protocol", HttpConnection(self))
+        return cast("asyncio.Protocol", HttpConnection(self, self._buffers))
 
     def _tls_options(self) -> dict[str, Any]:
         times = {
@@ -176,6 +181,7 @@ class Site:
         self.date = f"date: {email.utils.formatdate(usegmt=True)}\r\n".encode()
         for connection in list(self.connections):
             connection.check_deadlines(now)
+        self._buffers.on_tick()
         for worker in list(self.workers):
             timeout = self.settings.answer if worker.ready else START_TIMEOUT_SECONDS
             if worker.busy and now - worker.busy_since > timeout:
@@ -259,6 +265,7 @@ class Site:
             process.kill()
         for connection in list(self.connections):
             connection.transport.abort()  # error responses were sent if the socket had space
+        self._buffers.close()
         for task in self._tasks:
             task.cancel()
         if self._tasks:

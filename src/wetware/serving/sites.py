@@ -140,7 +140,9 @@ class Sites:
         def launch(channel: Channel) -> Process:
             return self._executor.start({**each, "requests": channel})
 
-        leader.site = site = Site(address.settings, address.sockets, address.tls, launch)
+        leader.site = site = Site(
+            address.settings, address.sockets, address.tls, launch, self._executor.memory
+        )
         site.responses = self.responses
         self._sites[site] = asyncio.get_running_loop().create_task(self._supervise(site, leader))
         return leader

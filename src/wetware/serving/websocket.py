@@ -20,7 +20,7 @@ from wsproto.events import BytesMessage, CloseConnection, Ping, TextMessage
 from wsproto.utilities import ProtocolError, generate_accept_token
 
 from wetware.serving.core.response import InvalidResponseError, validate_header_lines
-from wetware.serving.request import NO_DEADLINE
+from wetware.serving.request import NO_DEADLINE, head_bytes
 from wetware.serving.wire.records import (
     BINARY_FRAGMENT,
     BODY_CHUNK,
@@ -95,6 +95,7 @@ class WebSocket:
             "_early_data",
             "_empty_messages",
             "_fields",
+            "_head_bytes",
             "_key",
             "_length",
             "_credit_due",
@@ -113,8 +114,9 @@ class WebSocket:
         self._early_data: bytes | None = (
             b""  # bytes received before the application accepted; None afterwards
         )
-        self._fragments: list[Any] = []
-        self._length = 0  # the total length of `_fragments`
+        self._head_bytes = head_bytes(fields[1], fields[2], fields[4])
+        self._fragments = bytearray()  # a list would grow with each fragment, even an empty one
+        self._length = 0  # the length of the message so far; for text, in characters
         self._unacknowledged = 0  # message data sent to the application and not yet acknowledged
         self._credit_due = 0  # outgoing bytes not yet acknowledged to the application (`WINDOW_UPDATE`)
         self._empty_messages = 0  # sent since the client became slow
@@ -234,6 +236,10 @@ class WebSocket:
             self._connection.refuse(status, why)
 
     # --- called by the connection
+    def held_bytes(self) -> int:
+        """Return an estimate of the WebSocket's memory."""
+        return self._head_bytes + len(self._fragments) + len(self._early_data or b"")
+
     def on_data_received(self, data: bytes) -> None:
         """Handle bytes from the client. They are buffered until the application accepts the WebSocket."""
         self._pinged = False
@@ -255,16 +261,18 @@ class WebSocket:
     def _handle_event(self, event: Any) -> bool:
         """Handle a protocol event. Return False if no more events may follow."""
         if isinstance(event, TextMessage | BytesMessage):
-            self._fragments.append(event.data)
             self._length += len(event.data)
             if self._length > MAX_MESSAGE_LENGTH:
                 self._close_and_notify(_CLOSE_TOO_LONG)
                 self._connection.close_when_done()
                 return False
+            data = event.data
+            if self._fragments or not event.message_finished:
+                self._fragments += data.encode() if isinstance(data, str) else data
             if event.message_finished:
-                joined = "".join if isinstance(event, TextMessage) else b"".join
-                message = joined(self._fragments)
-                self._fragments, self._length = [], 0
+                whole = self._fragments
+                message = (whole.decode() or data) if isinstance(data, str) else bytes(whole or data)
+                self._fragments, self._length = bytearray(), 0
                 if self.worker is not None and self.open:
                     self._unacknowledged += len(message) + MESSAGE_OVERHEAD_BYTES
                     self.worker.send_record(WEBSOCKET_MESSAGE, self.number, message)
@@ -314,6 +322,9 @@ class WebSocket:
 
     def on_connection_lost(self) -> None:
         """Notify the application that the connection is lost."""
+        self._fragments.clear()  # a reference cycle would keep them after their charge has ended
+        if self._early_data:
+            self._early_data = b""
         self.open = False
         self._notify_closed(_CLOSE_ABNORMAL)
 

@@ -30,12 +30,14 @@ from wetware.process.reasons import Limit
 if TYPE_CHECKING:
     from wetware.process.budget import Budgets
 
-__all__ = ["NODE_MEMORY_LIMIT_NAME", "NodeMemory", "default_node_memory_limit"]
+__all__ = ["NODE_MEMORY_LIMIT_NAME", "NodeMemory", "SharedCharge", "default_node_memory_limit"]
 
 NODE_MEMORY_LIMIT_NAME: Final = "node-memory"
 """The limit's name in errors and exit reasons."""
 FALLBACK_MACHINE_MEMORY_BYTES: Final = 4 * 1024 * 1024 * 1024
 """The memory that a machine is assumed to have if its size cannot be read."""
+FREE_SHARED_BYTES: Final = 4 << 20
+"""The uncharged part of a `SharedCharge`, so that light traffic continues on a full node."""
 _RESERVED_MEMORY_DIVISOR: Final = 4
 """A quarter of the memory is left for the host program, its caches and the operating system."""
 
@@ -134,6 +136,40 @@ class NodeMemory:
         fiber.committed += more
         fiber.reserved += more
         return None
+
+
+class SharedCharge:
+    """The node's charge for buffers that belong to no single process. Use it only on the event loop.
+
+    It grows to at most half of the memory that is otherwise free. If it took all, the next process to grow
+    would be ended.
+    """
+
+    __slots__ = ("_memory", "charged")
+
+    def __init__(self, memory: NodeMemory) -> None:
+        self._memory = memory
+        self.charged = 0
+
+    @property
+    def limit(self) -> int:
+        """The size to which the buffers may currently grow, in bytes."""
+        return FREE_SHARED_BYTES + (self._memory.allowed - self._memory.committed + self.charged) // 2
+
+    def resize(self, size: int) -> bool:
+        """Set the size of the buffers. If that growth does not fit, change nothing and return False."""
+        more = max(0, size - FREE_SHARED_BYTES) - self.charged
+        if more < 0:
+            self._memory.release(-more)
+        elif more:
+            if size > self.limit:
+                return False
+            try:
+                self._memory.acquire(more)
+            except LimitError:  # a process has just grown on another thread
+                return False
+        self.charged += more
+        return True
 
 
 def default_node_memory_limit() -> int:
