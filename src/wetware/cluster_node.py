@@ -187,7 +187,7 @@ class Cluster:
         self.server = secrets.randbits(64)
         self.pubsub = PubSub(self.me)
         self._serve = (serve,) if isinstance(serve, str) and serve else tuple(serve)
-        self._network: AccountNetwork[PeerId] = AccountNetwork(http, tcp)
+        self._network: AccountNetwork[PeerId] = AccountNetwork(http, tcp, lambda: node.guests.executor.memory)
         self.extras: dict[str, Callable[[PeerId], Client | Server]] = {
             PEERING_GRANT: lambda account: self._sessions.peering(account),  # noqa: PLW0108 - `_sessions` is created below
             PUBSUB_GRANT: self.pubsub.router,

@@ -20,6 +20,8 @@ from wetware.services.http.capability import Http
 from wetware.services.outbound import scope
 from wetware.services.outbound.core.destinations import NotPermittedError
 from wetware.services.outbound.dialer import Dialer
+from wetware.services.outbound.grants import AccountNetwork
+from wetware.wasm import node_memory
 
 NOBODY = Dialer(None, None, None)
 """A dialer that cannot resolve or connect."""
@@ -240,6 +242,17 @@ async def test_redirects_count_towards_the_request_limit(web):
     with pytest.raises(LimitError, match="all 2 requests"):
         await client(made).get(url="http://site.test/round")
     assert len(web.asked) == 2
+    made.released()
+
+
+async def test_buffered_responses_count_towards_the_nodes_memory(web, monkeypatch):
+    monkeypatch.setattr(node_memory, "FREE_SHARED_BYTES", 0)
+    web.answers["/large"] = 200, {}, bytes(2 << 20)
+    memory = node_memory.NodeMemory(2 << 20)
+    made = AccountNetwork(f"site.test={web.at}", None, lambda: memory).factories()["http"]("account")
+    with pytest.raises(LimitError, match="no memory"):
+        await client(made).get(url="http://site.test/large")
+    await until(lambda: not memory.committed)
     made.released()
 
 

@@ -189,7 +189,7 @@ class Executor:
             fiber.committed, fiber.counted = committed, counted
             capabilities = plan.get("capabilities")
             if capabilities:  # each process has its own names and sockets
-                fiber.network = guest_network_for(capabilities, process.usages)
+                fiber.network = guest_network_for(capabilities, process.usages, self.memory)
                 fiber.deadline = deadline_excluding_approval_waits(limits.deadline, capabilities.values())
                 # A trace lists the messages on the connection, so a traced process must send its calls there.
                 if connect is not None and isinstance(fiber, Fiber) and not plan.get("trace"):

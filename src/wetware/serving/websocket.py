@@ -114,7 +114,7 @@ class WebSocket:
         self._early_data: bytes | None = (
             b""  # bytes received before the application accepted; None afterwards
         )
-        self._head_bytes = head_bytes(fields[1], fields[2], fields[4])
+        self._head_bytes = 0  # computed on demand
         self._fragments = bytearray()  # a list would grow with each fragment, even an empty one
         self._length = 0  # the length of the message so far; for text, in characters
         self._unacknowledged = 0  # message data sent to the application and not yet acknowledged
@@ -238,6 +238,8 @@ class WebSocket:
     # --- called by the connection
     def held_bytes(self) -> int:
         """Return an estimate of the WebSocket's memory."""
+        if not self._head_bytes:
+            self._head_bytes = head_bytes(self._fields[1], self._fields[2], self._fields[4])
         return self._head_bytes + len(self._fragments) + len(self._early_data or b"")
 
     def on_data_received(self, data: bytes) -> None:

@@ -20,7 +20,7 @@ from wetware.services.outbound.scope import HELD_BYTES_QUOTA
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from wetware.base.quota import Quota
+    from wetware.services.outbound.holder_quota import HolderQuota
 
 __all__ = ["BUFFER_BYTES", "ByteBuffer", "SourceServer"]
 
@@ -41,7 +41,7 @@ class ByteBuffer:
 
     __slots__ = ("_bytes", "_error", "_quota", "_read_lock", "_readable", "_writable", "ended")
 
-    def __init__(self, quota: Quota) -> None:
+    def __init__(self, quota: HolderQuota) -> None:
         self._quota = quota
         self._bytes = bytearray()
         self._error: Exception | None = None

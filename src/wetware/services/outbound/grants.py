@@ -10,12 +10,13 @@ from typing import TYPE_CHECKING, Any, Final, Generic, Protocol, TypeVar
 from wetware.spawn.spec import capability_of
 
 if TYPE_CHECKING:
-    from wetware.base.quota import Quota
     from wetware.capnp.client import Client
     from wetware.capnp.runtime import Server
     from wetware.services.http.capability import Http
+    from wetware.services.outbound.holder_quota import HolderQuota
     from wetware.services.tcp.capability import Tcp
     from wetware.spawn.usage import Usage
+    from wetware.wasm.node_memory import NodeMemory
     from wetware.wasm.wasi2.sockets import Network
 
     class RevocableProxy(Protocol):
@@ -87,17 +88,22 @@ def _as_network_capability(given: Any, kind: type[Http | Tcp]) -> Client | Serve
     return kind(*((given,) if isinstance(given, str) else given))
 
 
-def guest_network_for(held: Mapping[str, Client | Server], usages: Sequence[Usage]) -> Network | None:
+def guest_network_for(
+    held: Mapping[str, Client | Server], usages: Sequence[Usage], memory: NodeMemory
+) -> Network | None:
     """Return the object that implements a process's sockets.
 
     Return None if the process's session has no network capability.
 
-    Traffic is counted in `usages`.
+    Traffic is counted in `usages`, and buffered responses in `memory`.
     """
     if held.keys().isdisjoint(NETWORK_GRANT_NAMES):
         return None
+    from wetware.services.outbound.scope import NetworkScope
     from wetware.services.tcp.guest_network import GuestNetwork
 
+    if isinstance(scope := getattr(held.get(HTTP_GRANT), "scope", None), NetworkScope):
+        scope.quota.charge_to(memory)
     return GuestNetwork(held.get(TCP_GRANT), held.get(HTTP_GRANT), usages)
 
 
@@ -114,10 +120,18 @@ class AccountNetwork(Generic[K]):
     Each session gets its own capabilities, so that one account can be revoked without affecting the others.
     """
 
-    def __init__(self, http: HttpGrant, tcp: TcpGrant, **others: CopyableCapability) -> None:
+    def __init__(
+        self,
+        http: HttpGrant,
+        tcp: TcpGrant,
+        memory: Callable[[], NodeMemory] | None = None,
+        /,
+        **others: CopyableCapability,
+    ) -> None:
+        self._memory = memory
         self._granted: dict[str, Any] = {**with_network_capabilities(None, http, tcp), **others}
         self._account_by_capability: weakref.WeakKeyDictionary[Any, K] = weakref.WeakKeyDictionary()
-        self._quotas: weakref.WeakValueDictionary[K, Quota] = weakref.WeakValueDictionary()
+        self._quotas: weakref.WeakValueDictionary[K, HolderQuota] = weakref.WeakValueDictionary()
 
     def factories(self) -> dict[str, Callable[[K], Server]]:
         """Return, by capability name, a function that creates that network capability for an account."""
@@ -127,6 +141,8 @@ class AccountNetwork(Generic[K]):
         lent: Server = server.lent()
         if (scope := getattr(lent, "scope", None)) is not None:  # or each login would bring a new quota
             scope.quota = self._quotas.setdefault(account, scope.quota)
+            if self._memory is not None:
+                scope.quota.charge_to(self._memory())
         self._account_by_capability[lent] = account
         return lent
 

@@ -16,11 +16,11 @@ from __future__ import annotations
 import weakref
 from typing import TYPE_CHECKING, Any, Final, Self
 
-from wetware.base.quota import Quota
 from wetware.capnp.rpc.exceptions import FailedError
 from wetware.errors import LimitError, LocalError
 from wetware.schema.tcp_capnp import Revoker_Server
 from wetware.services.outbound.core.destinations import AllowList, Destination
+from wetware.services.outbound.holder_quota import HolderQuota
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
@@ -56,7 +56,7 @@ class NetworkScope:
         self._close_callbacks: set[Callable[[], object]] = set()
         self._revoked = ""
         self._depth = 0
-        self.quota = Quota({HELD_BYTES_QUOTA: MAX_HELD_BYTES})
+        self.quota = HolderQuota({HELD_BYTES_QUOTA: MAX_HELD_BYTES})
 
     def lent(self) -> Self:
         """Return a child scope for another holder, which permits the same and has its own quota."""
