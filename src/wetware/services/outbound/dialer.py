@@ -42,6 +42,8 @@ Connect = Callable[[str, int], Awaitable[socket.socket]]
 CONNECT_TIMEOUT_SECONDS: Final = 15.0
 MAX_ADDRESSES: Final = 8
 MAX_LOOKUP_THREADS: Final = 32
+_FOREIGN_ADDRESS: Final = "203.0.113.113"
+"""An address that is reserved for documentation."""
 
 _lookup_pools: Final = weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, ThreadPoolExecutor]()
 """A lookup cannot be cancelled. In the loop's default pool, slow ones would stall the node's disk access."""
@@ -74,10 +76,13 @@ def _is_local_address(address: Address) -> bool:
     """Return whether an address belongs to this machine.
 
     Nothing is sent: connecting a UDP socket only selects a source address, which for a local destination is
-    the destination itself.
+    the destination itself. A secondary IPv4 address selects the primary one instead, but can be bound.
     """
     family = socket.AF_INET if address.version == 4 else socket.AF_INET6
     try:
+        # With `ip_nonlocal_bind`, every address can be bound, which proves nothing.
+        if address.version == 4 and _can_bind(str(address)) and not _can_bind(_FOREIGN_ADDRESS):
+            return True
         probe = socket.socket(family, socket.SOCK_DGRAM)
     except OSError as error:
         if error.errno == errno.EAFNOSUPPORT:
@@ -87,8 +92,19 @@ def _is_local_address(address: Address) -> bool:
         try:
             probe.connect((str(address), 9))
             return parse_ip_literal(probe.getsockname()[0]) == address
+        except BlockingIOError:  # no UDP port is free, but a TCP connection could still succeed
+            raise BrokenError(f"the address {address} cannot be checked: no local port is free") from None
         except OSError:
             return False
+
+
+def _can_bind(address: str) -> bool:
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
+        try:
+            probe.bind((address, 0))
+        except OSError:
+            return False
+    return True
 
 
 def _interleave_address_families(addresses: list[Address]) -> list[Address]:
