@@ -12,6 +12,7 @@ from wetware.host.executor_capability import ExecutorFacade
 from wetware.services.blobs.server import NodeBlobs
 from wetware.services.capstore.server import NodeCapStore
 from wetware.services.channels.server import NodeChannels
+from wetware.wasm.node_memory import NodeMemory
 
 TIMEOUT_SECONDS = 60.0
 """Seconds after which a waiting test fails."""
@@ -50,6 +51,7 @@ class IdleNode:
         self.drained = False
         blobs = NodeBlobs(None)
         self.guests = SimpleNamespace(
+            executor=SimpleNamespace(memory=NodeMemory(1 << 30)),
             remote_nodes=RemoteNodes(),
             cap_store=NodeCapStore(),
             channels=NodeChannels(),
