@@ -74,6 +74,15 @@ def test_empty_fragments_of_a_message_take_no_memory():
         tracemalloc.stop()
 
 
+def test_queued_websocket_is_dropped_if_its_client_leaves():
+    talk, queue = ScriptedConnection(), []
+    talk.dispatch, talk.remove_queued_request = queue.append, queue.remove
+    talk.says(UPGRADE)
+    assert queue
+    talk.connection.connection_lost(None)
+    assert not queue
+
+
 def test_shared_charge_leaves_half_of_the_free_memory_to_processes():
     memory = node_memory.NodeMemory(100)
     memory.acquire(20)

@@ -327,6 +327,8 @@ class WebSocket:
         self._fragments.clear()  # a reference cycle would keep them after their charge has ended
         if self._early_data:
             self._early_data = b""
+        if self.worker is None and self.deadline != NO_DEADLINE:  # or the queue would grow without bound
+            self._connection.site.remove_queued_request(self)
         self.open = False
         self._notify_closed(_CLOSE_ABNORMAL)
 
