@@ -1,6 +1,7 @@
 """Saved sessions across nodes: replication, resuming elsewhere, and isolation between accounts."""
 
 import asyncio
+import gc
 
 import pytest
 from blob_nodes import blob_nodes
@@ -42,6 +43,26 @@ async def test_session_is_stored_on_the_requested_number_of_nodes(tmp_path):
         await world.nodes[0].sessions.remove(saved)
         for node in world.nodes:
             assert str(saved) not in [found.name for found in (await node.sessions.index()).all()]
+
+
+@pytest.mark.parametrize("change", ["open('data', 'wb').write(b'x' * (8 << 20))", "data = b'x' * (16 << 20)"])
+async def test_snapshots_that_a_client_holds_count_towards_the_nodes_memory(tmp_path, change):
+    async with blob_nodes(tmp_path, 1) as world:
+        memory = world.nodes[0].guests.executor.memory
+        async with (await world.client(0)).interpreter() as python:
+            await python.run(change)
+            held = await python.save()
+            await python.run(change.replace("x", "y"))
+            memory.allowed = memory.committed + (24 << 20)
+            with pytest.raises(WetwareError, match=r"no memory for .* snapshots"):
+                await python.save()
+            assert (await python.run("1")).value == 1
+        assert memory.committed >= 12 << 20
+        del held, python
+        async with asyncio.timeout(WAIT_SECONDS):
+            while memory.committed:
+                gc.collect()
+                await asyncio.sleep(0.1)
 
 
 async def test_remote_sessions_can_be_saved_forked_and_resumed(tmp_path):

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from functools import cached_property
 from typing import TYPE_CHECKING
+from weakref import WeakValueDictionary
 
 from wetware.host.extension import Extension
 
 if TYPE_CHECKING:
     from wetware.host.guest_sessions import Guests
+    from wetware.sandbox.snapshots.held_snapshots import HeldSnapshots
     from wetware.sandbox.snapshots.session_copies import SessionReplicator
     from wetware.sandbox.snapshots.session_states import SessionStates
     from wetware.sandbox.snapshots.session_store import SessionStore
@@ -21,6 +23,7 @@ class SandboxExtension(Extension):
 
     def __init__(self, guests: Guests) -> None:
         self._guests = guests
+        self._held: WeakValueDictionary[str, HeldSnapshots] = WeakValueDictionary()
         guests.states = self._session_states_of
 
     @cached_property
@@ -38,6 +41,8 @@ class SandboxExtension(Extension):
         return SessionStore(self._guests.blobs, self._guests.loader, lambda: self.replicas)
 
     def _session_states_of(self, account: str, max_bytes: int | None) -> SessionStates:
+        from wetware.sandbox.snapshots.held_snapshots import HeldSnapshots
         from wetware.sandbox.snapshots.session_states import SessionStates
 
-        return SessionStates(self.sessions.for_account(account, max_bytes))
+        held = self._held.setdefault(account, HeldSnapshots(self._guests.executor.memory))
+        return SessionStates(self.sessions.for_account(account, max_bytes), held)

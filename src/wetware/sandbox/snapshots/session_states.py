@@ -9,18 +9,20 @@ import asyncio
 from dataclasses import asdict
 from typing import TYPE_CHECKING, Any
 
+from wetware.errors import LimitError
 from wetware.schema.core_capnp import State_Server
 from wetware.services.blobs.core.blob_cid import BlobCid
 
 if TYPE_CHECKING:
-    from collections.abc import Coroutine
+    from collections.abc import Awaitable, Coroutine
 
+    from wetware.sandbox.snapshots.held_snapshots import HeldSnapshots
     from wetware.sandbox.snapshots.saved import SavedSession
-    from wetware.sandbox.snapshots.session_store import SessionStore
+    from wetware.sandbox.snapshots.session_store import LoadedSession, SessionStore
     from wetware.wasm.limits import Limits
     from wetware.wasm.program import Program
 
-__all__ = ["SessionStates"]
+__all__ = ["SessionStates", "state_of"]
 
 
 class SessionStates:
@@ -28,10 +30,21 @@ class SessionStates:
 
     Args:
         store: The account's saved sessions.
+        held: Charges for the snapshots that are taken or loaded.
     """
 
-    def __init__(self, store: SessionStore) -> None:
+    def __init__(self, store: SessionStore, held: HeldSnapshots) -> None:
         self._store = store
+        self._held = held
+
+    async def _charged(self, loading: Awaitable[LoadedSession]) -> SavedSession:
+        loaded = await loading
+        try:
+            self._held.charge(loaded.state)
+        except LimitError as error:
+            del loaded  # the capability keeps the error, whose frames would keep the refused snapshot
+            raise error.with_traceback(None) from None
+        return loaded
 
     async def capture_when_idle(self, process: Any) -> State_Server:
         """Return a `State` capability for a snapshot that will be taken when the process is next idle.
@@ -40,14 +53,14 @@ class SessionStates:
         """
         ready = asyncio.Event()
 
-        async def take() -> SavedSession:
+        async def take() -> LoadedSession:
             async def request_snapshot() -> None:
                 ready.set()
 
             capture = await self._store.capture_when_idle(process, request_snapshot())
             return await self._store.snapshot_from_capture(capture, process.fiber.limits)
 
-        state = _SnapshotCapability(self._store, take())
+        state = _SnapshotCapability(self._store, self._charged(take()))
         await asyncio.wait(
             [state.task, waiting := asyncio.ensure_future(ready.wait())], return_when="FIRST_COMPLETED"
         )
@@ -56,13 +69,14 @@ class SessionStates:
 
     async def state_for_cid(self, cid: bytes) -> State_Server:
         """Return a `State` capability for the session with this CID. See `Sessions.find` for errors."""
-        state = _SnapshotCapability(self._store, self._store.find(BlobCid(cid)))
+        state = _SnapshotCapability(self._store, self._charged(self._store.open(BlobCid(cid))))
         await state.wait_for_snapshot()
         return state
 
-    def state_of(self, saved: SavedSession) -> State_Server:
-        """Return a `State` capability for a saved session that has already been looked up."""
-        return _SnapshotCapability(self._store, self._store.find(saved))
+
+def state_of(store: SessionStore, saved: SavedSession) -> State_Server:
+    """Return a `State` capability for a saved session that the node itself has looked up."""
+    return _SnapshotCapability(store, store.find(saved))
 
 
 class _SnapshotCapability(State_Server):

@@ -20,7 +20,7 @@ from wetware.services.outbound.scope import HELD_BYTES_QUOTA
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from wetware.services.outbound.holder_quota import HolderQuota
+    from wetware.services.holder_quota import HolderQuota
 
 __all__ = ["BUFFER_BYTES", "ByteBuffer", "SourceServer"]
 

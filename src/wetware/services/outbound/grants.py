@@ -12,8 +12,8 @@ from wetware.spawn.spec import capability_of
 if TYPE_CHECKING:
     from wetware.capnp.client import Client
     from wetware.capnp.runtime import Server
+    from wetware.services.holder_quota import HolderQuota
     from wetware.services.http.capability import Http
-    from wetware.services.outbound.holder_quota import HolderQuota
     from wetware.services.tcp.capability import Tcp
     from wetware.spawn.usage import Usage
     from wetware.wasm.node_memory import NodeMemory

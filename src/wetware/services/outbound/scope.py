@@ -19,8 +19,8 @@ from typing import TYPE_CHECKING, Any, Final, Self
 from wetware.capnp.rpc.exceptions import FailedError
 from wetware.errors import LimitError, LocalError
 from wetware.schema.tcp_capnp import Revoker_Server
+from wetware.services.holder_quota import HolderQuota
 from wetware.services.outbound.core.destinations import AllowList, Destination
-from wetware.services.outbound.holder_quota import HolderQuota
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
 from wetware.capnp.rpc.vat import local
-from wetware.sandbox.snapshots.session_states import SessionStates
+from wetware.sandbox.snapshots.session_states import state_of
 
 if TYPE_CHECKING:
     from wetware.sandbox.snapshots.saved import SavedSession
@@ -50,7 +50,7 @@ class AccountSpawner:
 
     async def program(self, saved: SavedSession, _limits: Limits) -> Any:
         """Return the program to pass to `spawn` in order to resume a saved session; see `Sessions`."""
-        return SimpleNamespace(state=SessionStates(self._store).state_of(saved))
+        return SimpleNamespace(state=state_of(self._store, saved))
 
     async def spawn(self, program: Any, **spec: Any) -> Any:
         """Start a process, like `RemoteNode.spawn`."""

@@ -1,4 +1,4 @@
-"""Bounds the memory that is kept for one holder of a network grant, and charges it to the node."""
+"""Bounds the memory that is kept for one account or holder of a grant, and charges it to the node."""
 
 from __future__ import annotations
 
