@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
 __all__ = [
+    "JOB_VARIABLE",
     "MAX_FILE_BYTES",
     "MAX_VALUE_BYTES",
     "SNIPPET_FILENAME",
@@ -30,6 +31,8 @@ SNIPPET_FILENAME: Final = "<snippet>"
 """The name of a snippet in its tracebacks."""
 MAX_VALUE_BYTES: Final = 4 << 20
 """The maximum size of a snippet's value, encoded as plain data."""
+JOB_VARIABLE: Final = "WW_FAIL_ON_UNSTARTED_CALLS"
+"""Set to "1" in the environment of a Python job, which never sees it (`guest/unstarted.py`)."""
 MAX_FILE_BYTES: Final = 16 << 20
 """The maximum total size of a run's files."""
 

@@ -29,12 +29,13 @@ import linecache
 import sys
 import threading
 import time
+from collections.abc import Coroutine
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from wetware.base.units import parse_duration
 from wetware.errors import LimitError, LocalError
-from wetware.guest import display, host, snapshot_resources, threads
+from wetware.guest import display, host, snapshot_resources, threads, unstarted
 from wetware.guest.runner.ending import flush_files
 from wetware.guest.session import uses_host
 
@@ -310,6 +311,7 @@ async def begin(
     mine = _DurableFunctionState(name, loop)
     _active_function[:] = [mine]
     time.sleep = _sleep
+    unstarted.watch()
 
     async def call() -> Any:
         value = function(*arguments, **named)
@@ -328,9 +330,13 @@ async def go_on(answers: Mapping[str, Any], patience: float) -> dict[str, Any]:
 
 
 def result() -> Any:
-    """Return the function's value, or raise its exception."""
+    """Return the function's value, or raise its exception. Raises `LocalError` if a call never started."""
     _mine().release_outputs()
-    return _mine().task.result()
+    value = _mine().task.result()
+    unstarted.note_result(value)
+    if problem := unstarted.first_problem():
+        raise LocalError(problem)
+    return value
 
 
 # --- for the function
@@ -371,18 +377,55 @@ def _to_seconds(duration: float | str | timedelta) -> float:
     return parse_duration(duration) if isinstance(duration, str) else float(duration)
 
 
-async def approve(
-    who: str,
-    question: object,
-    timeout: float | str | timedelta | None = None,  # noqa: ASYNC109 - it is an outcome, not an error
-) -> Approval:
+class _PendingApproval(Coroutine[object, None, Approval]):
+    """A call of `approve`. A plain coroutine is true, so `if approve(…):` would count as a yes."""
+
+    __slots__ = ("_call",)
+
+    def __init__(self, call: Coroutine[object, None, Approval]) -> None:
+        self._call = call
+
+    def __bool__(self) -> bool:
+        line = _describe_frame(sys._getframe(1))  # noqa: SLF001 - as `inspect` does
+        raise LocalError(f"an approval was tested without `await`: write `await approve(…)`; see {line}")
+
+    def __await__(self) -> Generator[object, None, Approval]:
+        return self._call.__await__()
+
+    def send(self, value: None, /) -> object:
+        return self._call.send(value)
+
+    def throw(self, *error: object) -> object:
+        return self._call.throw(*error)  # type: ignore[call-overload]  # passed through unchanged
+
+    def close(self) -> None:
+        self._call.close()
+
+
+def approve(
+    who: str, question: object, timeout: float | str | timedelta | None = None
+) -> Coroutine[object, None, Approval]:
     """Ask a person for approval. A timeout, or any answer other than yes, counts as a refusal.
+
+    The call must be awaited. Testing the call itself for truth raises `LocalError`.
 
     Args:
         who: the name or peer id of the account that may answer.
         question: the text that the person sees.
         timeout: how long to wait: seconds, a `timedelta`, or text such as "3 days". By default, forever.
     """
+    return _PendingApproval(_approve(who, question, timeout))
+
+
+if sys.version_info >= (3, 12):  # decorators ask this to decide whether they await the call
+    inspect.markcoroutinefunction(approve)
+
+
+async def _approve(
+    who: str,
+    question: object,
+    timeout: float | str | timedelta | None,  # noqa: ASYNC109 - it is an outcome, not an error
+) -> Approval:
     if not who:  # any program of the account could answer a wait that names no person
         raise LocalError("approve() needs the name of the account that may answer")
     seconds = None if timeout is None else _to_seconds(timeout)

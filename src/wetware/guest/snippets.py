@@ -32,7 +32,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base import plain_data, snippet_request
 from wetware.errors import LocalError
-from wetware.guest import display, host, snapshot_resources, threads
+from wetware.guest import display, host, snapshot_resources, threads, unstarted
 from wetware.guest.interruption import Interruption
 from wetware.guest.loop import GuestLoop, new_event_loop
 from wetware.guest.plain_values import to_plain
@@ -129,6 +129,7 @@ class SnippetRunner:
         try:
             size = len(encoded := plain_data.encode(value, large_numbers=self._large_numbers))
         except LocalError:
+            unstarted.note_result(value)
             display.queue_display(value)
             return {"repr": _safe_repr(value), **self._plain_value_field(value)}
         if size <= min(self._max_value, _MAX_SHORT_VALUE_BYTES):

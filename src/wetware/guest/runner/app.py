@@ -166,7 +166,8 @@ import wetware.guest.session  # noqa: E402 - 70 ms, which no process has to spen
 import wetware.guest.snippet_warm_up  # noqa: E402 - likewise
 import wetware.guest.snippets  # noqa: E402 - likewise
 import wetware.schema.host_object_capnp  # noqa: E402 - likewise
-from wetware.guest import host, loop, threads  # noqa: E402
+from wetware.base.snippet_request import JOB_VARIABLE  # noqa: E402
+from wetware.guest import host, loop, threads, unstarted  # noqa: E402
 from wetware.guest.runner import (  # noqa: E402
     cpu_clocks,
     extensions,
@@ -402,6 +403,9 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
         preload.reset_per_process_state()
         hints.set_hint_audience(reader)
         sys.argv = arguments
+        if environment and (JOB_VARIABLE, "1") in environment:
+            environment.remove((JOB_VARIABLE, "1"))
+            unstarted.watch()
         if environment:
             os.environ.update(environment)
             time_zone.refresh()
@@ -463,6 +467,8 @@ def _run_and_finalize(work: Callable[[], bool]) -> tuple[int, bool] | None:
         report(error, _loaded_programs[0].files, _RUNNER_FILENAME)
     del work
     end_program()
+    if not code and (problem := unstarted.first_problem()):
+        code = _exit_code(SystemExit(problem))
     if not flush_output():
         code = code or 1
     return code, out_of_memory

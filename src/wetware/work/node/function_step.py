@@ -500,7 +500,8 @@ class FunctionExecutionStep:
         expect = {str(place): self._version, **({f"{LEASE_HOLDER_PREFIX}{free}": 0} if free else {})}
         gone = [place.sibling(kind) for kind in (FUNCTION_PREFIX, DEFINITION_PREFIX, STATE_PREFIX)]
         gone.append(f"{place.queue}{CANCEL_PREFIX}{place.key}/{self._task.instance_id}")
-        error = "" if whole.ok else describe_run_failure(reason, "" if result is None else result.stderr)
+        last_errors = b"" if result is None else SLEEP_MARKER.sub(b"", result.stderr_bytes)
+        error = "" if whole.ok else describe_run_failure(reason, last_errors.decode(errors="replace"))
         if self._traced is not None:
             self._traced.ended(reason, ok=whole.ok)
         runs = mark_lost_attempts(self._runs) if free else end_attempt(self._runs, error, time.time())

@@ -1,0 +1,80 @@
+"""Durable work fails if code that it called never ran."""
+
+import textwrap
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+
+from wetware import Node
+from wetware.base.snippet_request import JOB_VARIABLE
+
+pytestmark = PYTHON_GUESTS
+
+
+@pytest.fixture
+async def node():
+    async with Node() as running:
+        yield running
+
+
+async def run_function(node, body, answers=None):
+    """Run a durable function whose body starts in line 3."""
+    source = "import asyncio; from wetware.guest.functions import *\nasync def work():\n"
+    async with node.interpreter(capabilities={"pay": lambda: None}) as python:
+        begun = await python.run(
+            f"{source}{textwrap.indent(body, ' ')}\nawait begin('w', work, [], {{}}, 60)"
+        )
+        if answers:
+            await python.run(f"await go_on({answers}, 60)")
+        return begun.stdout, await python.run("result()")
+
+
+async def test_pending_approval_raises_when_it_is_tested_for_truth(node):
+    for test in ("approve('ada', '?')", "not approve('ada', '?')", "all([approve('ada', '?')])"):
+        printed, result = await run_function(node, f"print('yes' if {test} else 'no')")
+        assert (printed, result.ok) == ("", False)
+        assert "`await approve(…)`; see line 3 of work" in result.stderr.splitlines()[-1]
+
+
+async def test_pending_approval_works_wherever_a_coroutine_does(node):
+    body = """
+approve('ada', 'closed').close()
+asyncio.create_task(approve('ada', 'cancelled')).cancel()
+first = asyncio.create_task(approve('ada', '1'))
+calls = first, approve('ada', '2'), asyncio.wait_for(approve('ada', '3'), 99)
+return [bool(each) for each in await asyncio.gather(*calls)]"""
+    _, result = await run_function(node, body, {"1": True, "2": False, "3": True})
+    assert result.value == [True, False, True], result
+
+
+async def test_function_fails_with_the_line_that_never_ran(node):
+    for body in ("pay()", "approve('ada', '?')", "global kept; kept = sleep(1)", "return pay()"):
+        _, result = await run_function(node, body)
+        assert not result.ok
+        assert f"add `await` in line 3 of work: {body}" in result.stderr.splitlines()[-1]
+    _, result = await run_function(node, "yield 1")
+    assert "generator, which nothing runs: return a list instead; see line 2 of work" in result.stderr
+
+
+async def test_job_fails_with_the_line_that_never_ran_but_a_plain_run_only_warns(node):
+    given = {"capabilities": {"pay": lambda: None}}
+    for source in (
+        "\npay()",
+        "\nkept = pay()\n1",
+        "import sys\nif pay(): sys.exit(0)",
+        "import warnings; warnings.simplefilter('ignore')\npay()\n1",
+        "\ndef rows(): yield 1\nrows()",
+    ):
+        result = await node.run(source, env={JOB_VARIABLE: "1"}, **given)
+        assert not result.ok, source
+        assert " line 2 of " in result.stderr.splitlines()[-1]
+    result = await node.run("1 if pay() else 0", **given)
+    assert (result.ok, "never awaited" in result.stderr) == (True, True)
+
+
+async def test_job_may_close_or_cancel_a_call(node):
+    source = (
+        "import asyncio, os\npay().close()\nasyncio.create_task(pay()).cancel()\nawait pay()\n[*os.environ]"
+    )
+    result = await node.run(source, env={JOB_VARIABLE: "1"}, capabilities={"pay": lambda: None})
+    assert (result.ok, result.value, result.stderr) == (True, ["HOME"], "")
