@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 
     from wetware.cluster.core.policy import Grant
-    from wetware.kv.core.transaction import Committed, Event, Item
+    from wetware.kv.core.transaction import Committed, Event, Item, Transaction
     from wetware.kv.embedded import EmbeddedEngine
     from wetware.kv.engine import Engine
     from wetware.kv.operations import Operations
@@ -47,6 +47,7 @@ if TYPE_CHECKING:
     from wetware.schema.store_capnp import Transaction as TransactionMessage
 
     Admit = Callable[[Mapping[str, bytes], Iterable[str]], None]
+    Amend = Callable[[Transaction], Transaction]
 
 __all__ = ["STORE_GRANT", "StoreHandle", "StoreService"]
 
@@ -78,17 +79,18 @@ _ACCOUNT_LIMITS: Final = {_LEASE_QUOTA: 4096, _WATCH_QUOTA: 1024}
 class _AccountState:
     """The state of an account that uses the store: its quota, its leases, and any revocation reason.
 
-    `limits` has the maximum bytes of its keys, by key prefix. For `admit`, see
+    `limits` has the maximum bytes of its keys, by key prefix. For `admit` and `amend`, see
     `StoreService.internal_handle`.
     """
 
-    __slots__ = ("__weakref__", "account", "admit", "leases", "limits", "quota", "revoked")
+    __slots__ = ("__weakref__", "account", "admit", "amend", "leases", "limits", "quota", "revoked")
 
     def __init__(self, account: object, quota: Quota, limits: Mapping[str, int]) -> None:
         self.account = account
         self.quota = quota
         self.limits = limits
         self.admit: Admit | None = None
+        self.amend: Amend | None = None
         self.leases: weakref.WeakSet[_LeaseHandle] = weakref.WeakSet()
         self.revoked = ""
 
@@ -182,14 +184,15 @@ class StoreService(Generic[K]):
         return StoreHandle(self, self.handle(account, grant.limits.store).holder, rules=tuple(rules))
 
     def internal_handle(
-        self, prefix: str, account: K | None = None, admit: Admit | None = None
+        self, prefix: str, account: K | None = None, admit: Admit | None = None, amend: Amend | None = None
     ) -> StoreHandle:
         """Return a handle for the internal records below a prefix. Ordinary handles cannot access them.
 
-        `admit` is called with the puts and deletes of each transaction, and rejects it by raising.
+        `admit` is called with the puts and deletes of each transaction, and rejects it by raising. Before
+        that, `amend` gets the transaction with its full keys, and returns the one to commit instead.
         """
         holder = self.handle(account).holder
-        holder.admit = admit
+        holder.admit, holder.amend = admit, amend
         return StoreHandle(self, holder, RESERVED_PREFIX + prefix, whole=True)
 
     def revoke(self, account: K, why: str) -> None:
@@ -392,6 +395,8 @@ class StoreHandle(Store_Server):
     # --- writing
     async def commit(self, *, transaction: TransactionMessage, context: Any) -> Any:
         wanted, blobs = read_transaction(transaction, self._prefix)
+        if (amend := self.holder.amend) is not None:
+            wanted = amend(wanted)
         wanted.check()
         if wanted.expected:
             self._engine(wanted.expected)

@@ -10,31 +10,35 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base import plain_data
-from wetware.errors import LocalError
+from wetware.errors import LocalError, RemoteError
 from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
 from wetware.work.core.functions import (
     ANSWER_PREFIX,
+    ANSWERER_PREFIX,
     CANCEL_PREFIX,
     EARLY_ANSWER_PREFIX,
     FUNCTION_PREFIX,
+    Answerer,
     AwaitedAnswer,
     Function,
     parse_wait_number,
 )
+from wetware.work.core.records import RecordKey
 
 if TYPE_CHECKING:
     from collections.abc import Collection
 
     from wetware.kv.client import Store
+    from wetware.kv.core.transaction import Transaction
 
-__all__ = ["delete_keys_with_prefix", "delete_messages", "store_answer"]
+__all__ = ["delete_keys_with_prefix", "delete_messages", "store_answer", "with_answerers"]
 
 MAX_WAITS_ANSWERABLE_IN_ADVANCE: Final = 10_000
 """The maximum distance between a function's last known wait number and that of an early answer."""
 
 
 async def store_answer(
-    store: Store, address: str, answer: Any, *, shown: AwaitedAnswer | None = None
+    store: Store, address: str, answer: Any, *, shown: AwaitedAnswer | None = None, person: str = ""
 ) -> bool:
     """Store an answer for a waiting durable function.
 
@@ -45,7 +49,8 @@ async def store_answer(
         address: `NAME/ID/N`, or `NAME/N` for the current instance of the function with that name.
         answer: plain data.
         shown: the question that was shown to the person who answers. The caller must have verified that
-            person's identity.
+            person's identity, and `store` must be the node's own handle.
+        person: the account of that person.
     """
     content = plain_data.encode(answer, large_numbers=True)
     as_person = shown is not None
@@ -68,12 +73,44 @@ async def store_answer(
             raise LocalError(f"only {wait[0]} can answer this question, using `ww approve`")
         absent = {key: 0} if as_person else {key: 0, early: 0}
         put = {early if wait is None else key: content}
+        if as_person:
+            answerer = Answerer(person, function.answer_digest(number, content))
+            put[f"{ANSWERER_PREFIX}{name}/{number}"] = answerer.content()
         outcome = await store.commit(expect={found.key: found.version, **absent}, put=put)
         if outcome:
             return True
         if any(item.key in absent for item in outcome.found):
             return False
     return False
+
+
+def with_answerers(root: str, wanted: Transaction) -> Transaction:
+    """Add an `Answerer` for each answer that an account writes into its own records.
+
+    `root` precedes every key. Raises `RemoteError` if the account tries to write an `Answerer` itself.
+    """
+
+    def parse(keys: Collection[str]) -> list[RecordKey]:
+        # Most transactions are about jobs, and need not be parsed.
+        found = (RecordKey.parse(key.removeprefix(root)) for key in keys if "/answer" in key)
+        return [place for place in found if place is not None]
+
+    puts = {}
+    for place in parse(wanted.puts):
+        if place.kind == ANSWERER_PREFIX:
+            raise RemoteError(f"only a node can write {str(place)!r}: answer questions with `ww approve`")
+        if place.kind == ANSWER_PREFIX:
+            puts[root + place.sibling(ANSWERER_PREFIX)] = Answerer(place.account).content()
+    # An answer that outlived its `Answerer` would pass for one that an earlier version has stored.
+    answers = {
+        root + place.sibling(ANSWER_PREFIX)
+        for place in parse(wanted.deletes)
+        if place.kind == ANSWERER_PREFIX
+    }
+    if not puts and not answers:
+        return wanted
+    deletes = (*wanted.deletes, *sorted(answers.difference(wanted.deletes)))
+    return wanted._replace(puts={**wanted.puts, **puts}, deletes=deletes)
 
 
 def _is_possible_future_wait(function: Function, number: int) -> bool:
@@ -93,7 +130,7 @@ async def delete_messages(
     name: str,
     *,
     queue: str = "",
-    kinds: Collection[str] = (ANSWER_PREFIX, EARLY_ANSWER_PREFIX, CANCEL_PREFIX),
+    kinds: Collection[str] = (ANSWER_PREFIX, ANSWERER_PREFIX, EARLY_ANSWER_PREFIX, CANCEL_PREFIX),
 ) -> None:
     """Delete the answers and cancellation requests that an ended or removed function has left behind.
 
@@ -110,7 +147,7 @@ async def delete_keys_with_prefix(store: Store, prefix: str, *, unless_exists: s
     """Delete all keys with this prefix, but only while the key `unless_exists` is absent."""
     keys = [item.key async for item in store.items(prefix)]
     expect = {unless_exists: 0} if unless_exists else {}
-    batch = MAX_TRANSACTION_KEYS - len(expect)
+    batch = (MAX_TRANSACTION_KEYS - len(expect)) // 2  # `with_answerers` may add a key for each
     for first in range(0, len(keys), batch):
         if not await store.commit(expect=expect, delete=keys[first : first + batch]):
             return

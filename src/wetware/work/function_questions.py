@@ -49,11 +49,16 @@ class FunctionQuestions:
     Args:
         store: returns the store handle for work records, or None while the cluster has no store.
         includes: returns whether the questions of an account's functions are included.
+        person: the account that answers.
     """
 
     def __init__(
-        self, store: Callable[[], Store | None], includes: Callable[[str], bool] = lambda _: True
+        self,
+        store: Callable[[], Store | None],
+        includes: Callable[[str], bool] = lambda _: True,
+        person: str = "",
     ) -> None:
+        self._person = person
         self.name_of: Callable[[str], str] = str
         self._includes = includes
         self._store = store
@@ -68,7 +73,7 @@ class FunctionQuestions:
         def name_of(asker: str) -> str:
             return next((name for name, peer in policy.names.items() if str(peer) == asker), asker)
 
-        questions = cls(store, lambda asker: may_see_questions(policy, asker, account))
+        questions = cls(store, lambda asker: may_see_questions(policy, asker, account), str(account))
         questions.name_of = name_of
         return questions
 
@@ -92,7 +97,7 @@ class FunctionQuestions:
         """Answer a question. Return False if it is no longer open."""
         async for store, wait in self._unanswered_questions():
             if wait.id == question:
-                return await store_answer(store, wait.address, answer, shown=wait)
+                return await store_answer(store, wait.address, answer, shown=wait, person=self._person)
         return False
 
     async def wait_for_change(self) -> None:

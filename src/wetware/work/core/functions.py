@@ -7,6 +7,7 @@ A step is one period of execution, which lasts until the function is suspended o
     work/ACCOUNT/functions/given/KEY        its source and arguments
     work/ACCOUNT/functions/state/KEY        its saved session, and its output so far
     work/ACCOUNT/functions/answer/KEY/N     the answer to its wait N
+    work/ACCOUNT/functions/answerer/KEY/N   who gave that answer; only nodes can write it
     work/ACCOUNT/functions/ended/KEY        its result (`results.py`)
     work/ACCOUNT/functions/attempts/KEY     the latest attempts at its steps
     work/ACCOUNT/functions/early/KEY/ID/N   an answer to wait N of start ID that arrived before the wait
@@ -32,6 +33,8 @@ Invariants:
    would repeat the calls after that wait with the idempotency keys of the next step.
 8. A function never receives an answer that was sent to an earlier function with the same name. A crash can
    leave answers behind, so they are also deleted when the result expires and when the name is reused.
+9. A node writes an `Answerer` together with each answer from an account, and never deletes it before the
+   answer. So an answer without one was stored by an earlier version, or by the node's own program.
 
 Tests: `tests/work/test_functions_simulation.py`.
 """
@@ -49,6 +52,7 @@ from wetware.errors import LocalError
 from wetware.work.core.records import WORK_PREFIX, Record, RecordKey, Task
 
 __all__ = [
+    "ANSWERER_PREFIX",
     "ANSWER_PREFIX",
     "DEFINITION_PREFIX",
     "FUNCTIONS_QUEUE",
@@ -57,6 +61,7 @@ __all__ = [
     "RESULT_PREFIX",
     "RESULT_RETENTION_SECONDS",
     "STATE_PREFIX",
+    "Answerer",
 ]
 __all__ += [
     "ATTEMPTS_PREFIX",
@@ -76,6 +81,7 @@ FUNCTIONS_QUEUE: Final = "functions"
 FUNCTION_PREFIX: Final = "function/"
 STATE_PREFIX: Final = "state/"
 ANSWER_PREFIX: Final = "answer/"
+ANSWERER_PREFIX: Final = "answerer/"
 DEFINITION_PREFIX: Final = "given/"
 RESULT_PREFIX: Final = "ended/"
 EARLY_ANSWER_PREFIX: Final = "early/"
@@ -255,6 +261,16 @@ class Function(Task):
             **{number: _question_digest(to, what) for number, (to, what, _) in self.asks.items()},
         }
 
+    def asks_person(self, number: str) -> bool | None:
+        """Return whether a wait is a question to a person, or None if the record does not know the wait."""
+        digest = self._question_digests().get(number)
+        return None if digest is None else bool(digest)
+
+    def answer_digest(self, number: str, answer: bytes) -> str:
+        """Return a hash that ties an encoded answer to this instance, the question and its recipient."""
+        question = ascii((self.instance_id, self._question_digests().get(number)))
+        return blake2b(question.encode() + answer, digest_size=16).hexdigest()
+
     def changed_questions(self, report: PendingWaitsReport) -> list[str]:
         """Return the sequence numbers of the questions whose text or recipient changed on a repeated step."""
         published = self._question_digests()
@@ -312,6 +328,20 @@ class Function(Task):
                     "a stored job, service or function record is damaged: it has an invalid question"
                 )
         return function
+
+
+@dataclass(frozen=True, slots=True)
+class Answerer(Record):
+    """A node's record of who gave an answer.
+
+    Attributes:
+        account: the account that gave it.
+        digest: `Function.answer_digest` if the node has verified that this account was asked. It is empty
+            if the function's account wrote the answer into its records, which is enough only for `expect`.
+    """
+
+    account: str = ""
+    digest: str = ""
 
 
 @dataclass(frozen=True, slots=True)

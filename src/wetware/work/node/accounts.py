@@ -10,8 +10,10 @@ from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError, RemoteError, WetwareError
 from wetware.host.required_isolation import check_nodes_enforce_isolation
 from wetware.kv.client import Store
+from wetware.kv.server import RESERVED_PREFIX
 from wetware.services.outbound.grants import HTTP_GRANT
 from wetware.serving.core.addresses import AddressGrants
+from wetware.work.answers import with_answerers
 from wetware.work.core.quota import WorkQuota
 from wetware.work.core.records import WORK_PREFIX, RecordKey
 from wetware.work.function_questions import may_see_questions
@@ -88,7 +90,10 @@ class WorkAccounts:
     def records(self, account: PeerId) -> StoreHandle:
         """Return a key-value store handle for an account's job, service and function records."""
         return self._service.internal_handle(
-            f"{WORK_PREFIX}{account}/", account, partial(self._admit_write, account)
+            f"{WORK_PREFIX}{account}/",
+            account,
+            partial(self._admit_write, account),
+            partial(with_answerers, RESERVED_PREFIX),
         )
 
     def _admit_write(self, account: PeerId, puts: Mapping[str, bytes], deletes: Iterable[str] = ()) -> None:

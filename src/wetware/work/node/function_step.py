@@ -26,6 +26,7 @@ from wetware.services.blobs.client import blobs_of
 from wetware.wasm.limits import Limits
 from wetware.work.core.functions import (
     ANSWER_PREFIX,
+    ANSWERER_PREFIX,
     ATTEMPTS_PREFIX,
     BUILT_IN_NAMES,
     CANCEL_PREFIX,
@@ -56,6 +57,7 @@ from wetware.work.node.attempts import (
 )
 from wetware.work.node.function_session import PRACTICALLY_INFINITE_SECONDS, SLEEP_MARKER, Session
 from wetware.work.node.names import probe_capacity, resolve_spec
+from wetware.work.node.verified_answers import read_verified_answer
 from wetware.work.results import MAX_OUTPUT_BYTES, pack_result
 from wetware.work.trace_links import task_span
 
@@ -219,7 +221,7 @@ class FunctionExecutionStep:
             # A yes to "pay 150?" must not approve the "pay 99999?" that a repeated step asks in its place.
             if (changed := self._task.changed_questions(report)) and not await self._write_function_record(
                 replace(task, fence=self._fence),
-                [self._answer_key(number, early=False) for number in changed],
+                [key for number in changed for key in self._answer_keys(number, early=False)],
             ):
                 return
             if self._is_cancelled():
@@ -298,7 +300,11 @@ class FunctionExecutionStep:
         task = task or self._task
         answers = {}
         for number in sorted(numbers | {n for n in task.asks if task.is_answered(n, stored, early)}):
-            item = await self._worker.read_record(self._answer_key(number, early=number not in stored))
+            item = await (
+                read_verified_answer(self._worker, self._place, task, self._version, number)
+                if number in stored
+                else self._worker.read_record(self._answer_key(number, early=True))
+            )
             if item is not None:
                 answers[number] = plain_data.decode(item.value)
         self._last_wait = max(self._last_wait, 0 if task.runtime else task.last_wait)
@@ -308,6 +314,11 @@ class FunctionExecutionStep:
         name = self._place.key
         rest = f"{EARLY_ANSWER_PREFIX}{name}/{self._task.instance_id}" if early else f"{ANSWER_PREFIX}{name}"
         return f"{self._place.queue}{rest}/{number}"
+
+    def _answer_keys(self, number: str, *, early: bool) -> list[str]:
+        """Return the keys of an answer and of its `Answerer`, in the order in which to delete them."""
+        key = self._answer_key(number, early=early)
+        return [key] if early else [key, f"{self._place.sibling(ANSWERER_PREFIX)}/{number}"]
 
     async def _run_snippet(self, python: Session, source: str, values: dict[str, Any]) -> Result:
         """Run a snippet in the function's interpreter. If it blocks, store the blocking source line.
@@ -405,11 +416,12 @@ class FunctionExecutionStep:
         )
         stored, early = self._runner.answers(self._place, task)
         used = [
-            self._answer_key(number, early=numbers is early)
+            key
             for numbers in (stored, early)
             for number in numbers
             # This includes the count of unsaved timers, whose name is not a number.
             if parse_wait_number(number) <= self._last_wait and number not in task.asks
+            for key in self._answer_keys(number, early=numbers is early)
         ]
         put, batch = {str(self._place): task.content(), state_key: state}, MAX_TRANSACTION_KEYS // 2
         put[self._attempts_key] = end_attempt(self._runs, "", time.time()).content()

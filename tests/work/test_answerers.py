@@ -1,0 +1,86 @@
+"""Only the person who is asked can answer a durable function's question."""
+
+import asyncio
+
+import pytest
+from guests_fixtures import NEEDS_PYTHON_GUESTS
+from tenant_cluster import TENANT, tenant_cluster
+
+from wetware.errors import RemoteError
+from wetware.kv.client import Store
+from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
+from wetware.leashes.approvals.server import RemoteQuestions
+from wetware.schema.questions_capnp import Questions
+from wetware.work.core.functions import Answerer
+
+REFUND = """
+async def refund():
+    return [bool(await approve("ada", "refund?")), await ask("ada", "why?"), await expect("a receipt")]
+"""
+
+
+@pytest.fixture
+async def cluster(tmp_path):
+    async with tenant_cluster(tmp_path, shop=TENANT, ada='grant = ["questions"]') as running:
+        yield running
+
+
+async def open_question(person, text):
+    """Wait until a person is asked a question, and return a function that answers it."""
+
+    async def capability():
+        return person.node.capability("questions", Questions)
+
+    questions = RemoteQuestions(capability)
+    while not (found := [each for each in await questions.list() if each.what == text]):  # noqa: ASYNC110
+        await asyncio.sleep(0.02)
+    return lambda answer: questions.answer(found[0].id, answer)
+
+
+@NEEDS_PYTHON_GUESTS
+async def test_function_accepts_an_answer_only_from_the_person_who_was_asked(cluster):
+    shop, ada = await cluster.login("shop"), await cluster.login("ada")
+    records = shop.node.work.narrowed("functions/")
+    await shop.client.functions.start(REFUND, name="r")
+    await open_question(ada, "refund?")
+    await records.commit(put={"answer/r/1": b"true", "answer/r/2": b'"in advance"', "answer/r/3": b"7"})
+
+    answer = await open_question(ada, "refund?")  # it is open again
+    revision = await records.revision()
+    assert await answer(False)
+    (written, *_), _ = await records.changes("answerer/", revision)
+    assert Answerer.read(written.value).account == ada.id
+    assert await (await open_question(ada, "why?"))("fraud")
+    assert (await shop.client.functions.wait("r")).value == [False, "fraud", 7]
+
+
+@NEEDS_PYTHON_GUESTS
+async def test_answers_that_earlier_versions_stored_need_no_record(cluster):
+    shop = await cluster.login("shop")
+    await shop.client.functions.start(REFUND, name="r")
+    records = Store(cluster.nodes[0].guests.store.service.internal_handle(f"work/{shop.id}/functions/"))
+    await records.commit(put={"answer/r/1": b"true", "answer/r/2": b'"late"', "answer/r/3": b"7"})
+    assert (await shop.client.functions.wait("r")).value == [True, "late", 7]
+
+
+async def test_account_can_neither_write_nor_detach_the_record_of_who_answered(cluster):
+    shop = await cluster.login("shop")
+    monitored = Store((await shop.accounts.monitor().monitor.work(account=shop.id)).records)
+    for whole in (shop.node.work, monitored):
+        records = whole.narrowed("functions/ans")  # the rule must see the full key
+        with pytest.raises(RemoteError, match="only a node can write"):
+            await records.put("werer/r/1", Answerer().content())
+        with pytest.raises(RemoteError, match="only once"):
+            await records.commit(put={"wer/r/1": b"true"}, delete=["werer/r/1"])
+        await records.put("wer/r/1", b"true")
+        assert Answerer.read((await records.get("werer/r/1")).value) == Answerer(shop.id)
+        await records.delete("werer/r/1")
+        assert [item async for item in whole.items()] == []
+
+
+async def test_removing_a_function_removes_the_records_of_who_answered(cluster):
+    shop, batch = await cluster.login("shop"), MAX_TRANSACTION_KEYS // 2
+    for first in (1, 1 + batch):
+        await shop.node.work.commit(put={f"functions/answer/r/{first + n}": b"1" for n in range(batch)})
+    await shop.client.functions.remove("r")
+    assert [item async for item in shop.node.work.items()] == []
