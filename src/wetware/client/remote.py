@@ -130,6 +130,7 @@ class RemoteNode(RemoteWorkMethods):
         session: the capabilities that the node has granted.
         peer: the node's peer id as text; empty if the node is not in a cluster.
         host: the node's host name.
+        max_output, max_deadline: the policy's limits for a process, if any, which `run` stays within.
         timeout: the request timeout, in seconds.
         through: the peer id of the node that relays the connection; empty for a direct connection. Losing
             that node makes this one unreachable.
@@ -141,6 +142,8 @@ class RemoteNode(RemoteWorkMethods):
         self.session = session
         self.peer = session.local.peer
         self.host = session.local.host
+        self.max_output = session.local.max_output or None
+        self.max_deadline = session.local.max_deadline or None
         self.timeout = timeout
         self.through = through
 

@@ -78,6 +78,8 @@ class AccountSessions:
         peer, builder.local.server, builder.local.host = self._local
         builder.local.peer = str(peer)
         builder.local.revision = PROTOCOL_REVISION
+        builder.local.max_output = min(grant.limits.output or 0, (1 << 64) - 1)
+        builder.local.max_deadline = grant.limits.deadline or 0.0
         builder.local.core_only = guests.core_only
         self._active.pop(account, None)
         self._active[account] = None

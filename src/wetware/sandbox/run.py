@@ -142,7 +142,17 @@ async def run(
 
 async def _run(node: Spawner, source: str | Path | Program | bytes, options: dict[str, Any]) -> Result:
     started = time.monotonic()
-    limits = with_default_limits(options.get("limits"))
+    given = Limits.of(options.get("limits"))
+    limits = _fill_defaults(given)
+    # A node refuses limits above its policy's, so defaults are lowered.
+    if given.output is None and (size := getattr(node, "max_output", None)) and size < DEFAULT_OUTPUT_BYTES:
+        limits = replace(limits, output=size)
+    if (
+        given.deadline is None
+        and (seconds := getattr(node, "max_deadline", None))
+        and seconds < (limits.deadline or 0)
+    ):
+        limits = replace(limits, deadline=seconds)
     on_output = options.pop("on_output", None)
     if isinstance(source, str):
         reject_file_name(source)
@@ -198,8 +208,8 @@ async def _start_snippet(
     """Start an interpreter process whose standard input holds the snippet and the snippet's own input."""
     output, allowed = limits.output or 0, _with_extra_output_for_reply(limits)
     # Without this, the space for the reply alone would make a node refuse the run under a policy.
-    if (ceiling := getattr(node, "max_output", None)) is not None and ceiling < (allowed.output or 0):
-        allowed = replace(allowed, output=ceiling)
+    if (ceiling := getattr(node, "max_output", None)) and ceiling < (allowed.output or 0):
+        allowed = replace(allowed, output=max(ceiling, output))
     stdin = as_bytes(options.pop("stdin", b""))
     token = new_token()
     _add_compression(source, options)

@@ -32,6 +32,9 @@ struct Session {
     # `wetware.guest.granted` in Python programs.
     coreOnly @9 :Bool;
     # True if the node runs without the built-in features, such as the key-value store and jobs.
+    maxOutput @10 :UInt64;
+    maxDeadline @11 :Float64;
+    # The policy's limits for each process of the logged-in account. 0 for none, and from older nodes.
   }
 
   view @3 :Cluster.View;

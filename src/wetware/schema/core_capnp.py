@@ -121,7 +121,7 @@ class Session_Extra_Pipeline(_rt.Pipeline):
     client: _rt.Pipelined[_rt.AnyClient] = _rt.pipelined(1)
 class Session_Extra_Promise(Session_Extra_Pipeline, _rt.PendingCall[Session_Extra]): __slots__ = ()
 
-class Session_Local(_rt.StructReader, size=(2, 7), id=0xbce33359b4dd6c02):
+class Session_Local(_rt.StructReader, size=(4, 7), id=0xbce33359b4dd6c02):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Session_Local_Builder"
     peer: _rt.Text = _rt.at(0, doc="""The peer id of the node.""")
@@ -131,9 +131,11 @@ class Session_Local(_rt.StructReader, size=(2, 7), id=0xbce33359b4dd6c02):
     `wetware.guest.granted` in Python programs.
     """)
     core_only: _rt.Bool = _rt.at(80, doc="""True if the node runs without the built-in features, such as the key-value store and jobs.""")
+    max_output: _rt.UInt64 = _rt.at(2)
+    max_deadline: _rt.Float64 = _rt.at(3, doc="""The policy's limits for each process of the logged-in account. 0 for none, and from older nodes.""")
 class Session_Local_Builder(Session_Local, _rt.StructBuilder): __slots__ = ()
 
-class Session(_rt.StructReader, size=(2, 7), id=0xc65521f186b6e059):
+class Session(_rt.StructReader, size=(4, 7), id=0xc65521f186b6e059):
     """All capabilities of a guest or a client. A capability that was not granted is null."""
     __slots__ = ()
     Extra: _rt.TypeAlias = "Session_Extra"
@@ -1036,6 +1038,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Session_Local_Fields = _rt.TypedDict("Session_Local_Fields", {
         "peer": "str", "server": "int", "host": "str", "revision": "int", "core_only": "bool",
+        "max_output": "int", "max_deadline": "float",
     }, total=False)
     Session_Fields = _rt.TypedDict("Session_Fields", {
         "local": "Session_Local_Fields", "view": "cluster_capnp.View | cluster_capnp.View_Server | None",
