@@ -92,8 +92,10 @@ SELF, TEXT, OFFSET = WRITE.parameters
 )
 def test_import_of_another_type_is_reported_by_name(signature):
     engine = Engine()
-    assert check_import_types(engine, engine.compile_component(importing(FILES, "ww-write", WRITE))) == []
-    (problem,) = check_import_types(engine, engine.compile_component(importing(FILES, "ww-write", signature)))
+    assert check_import_types(engine, engine.compile_component(importing(FILES, "ww-write", WRITE)))[1] == []
+    _, (problem,) = check_import_types(
+        engine, engine.compile_component(importing(FILES, "ww-write", signature))
+    )
     assert (
         "imports wasi:filesystem/types@0.2.0.ww-write with the wrong type: its type is "
         "func(borrow<descriptor>, string, u64) -> result<u64, enum>"

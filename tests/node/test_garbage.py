@@ -1,12 +1,18 @@
 """Ended processes and refused programs are freed at once. A reference cycle would keep them, uncharged."""
 
 import asyncio
+import contextlib
 import gc
 
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
 
 from wetware import Node, WetwareError
+from wetware.base.uninterrupted import uninterrupted
+from wetware.wasm.dirty_pages import OwnedFile
+from wetware.wasm.loading.compiler import Compiler
+from wetware.wasm.loading.turns import on_behalf_of
+from wetware.wasm.python.sent_interpreter import InvalidInterpreterError, make_runner
 
 MARK = "held for a guest"
 
@@ -36,9 +42,40 @@ async def test_failed_file_call_does_not_keep_the_files_of_its_process(marked_ga
         assert not marked_garbage()
 
 
-async def test_refused_program_is_not_kept(marked_garbage):
+@pytest.mark.parametrize("account", [None, "ada"])
+@pytest.mark.parametrize("padding", [0, pytest.param(1 << 17, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("start", [b"\0asm\1\0\0\0", b"(module ", b"PK\3\4"], ids=["binary", "text", "zip"])
+async def test_refused_program_is_not_kept(marked_garbage, start, padding, account):
     async with Node() as node:
+        loading = node.load(start + MARK.encode() + b" " * padding)
         with pytest.raises(WetwareError):
-            await node.load(b"\0asm\1\0\0\0" + MARK.encode())
+            await (loading if account is None else on_behalf_of(account, loading))
         await asyncio.sleep(0)
         assert not marked_garbage()
+
+
+@pytest.mark.parametrize("cancel", [False, True])
+async def test_uninterrupted_work_that_fails_keeps_no_input(marked_garbage, cancel):
+    async def refuse(_content, caller):
+        if cancel:
+            caller.cancel()
+        raise ValueError
+
+    with pytest.raises(asyncio.CancelledError if cancel else ValueError):
+        await uninterrupted(refuse(MARK.encode(), asyncio.current_task()))
+    await asyncio.sleep(0)
+    assert not marked_garbage()
+
+
+@pytest.mark.slow
+async def test_refused_interpreter_of_a_session_is_not_kept(marked_garbage, tmp_path):
+    async def resume(compiler, content):
+        (path := tmp_path / "file").write_bytes(content)
+        await make_runner(compiler, None, OwnedFile(path), OwnedFile(path))
+
+    async with contextlib.AsyncExitStack() as cleanup:
+        compiler = Compiler(None, None)
+        cleanup.push_async_callback(compiler.close)
+        with pytest.raises(InvalidInterpreterError):
+            await resume(compiler, MARK.encode())
+    assert not marked_garbage()

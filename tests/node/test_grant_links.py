@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import subprocess
 import tempfile
 from pathlib import Path
 
@@ -10,6 +11,7 @@ from click.testing import CliRunner
 
 from wetware import Dir, Node
 from wetware.base import private_paths
+from wetware.base.process_group import process_group
 from wetware.cli.options import read_environment_file
 from wetware.cli.run import run
 from wetware.cli.work.job import _save_files
@@ -18,6 +20,7 @@ from wetware.client.sent_directories import hashed_directories
 from wetware.errors import LocalError
 from wetware.services.blobs.local_files import scan
 from wetware.services.volumes import reserve_volume
+from wetware.wasm.python.bundle import bundle
 from wetware.wasm.wasi import setup
 
 NOTHING = b'(module (func (export "_start")))'
@@ -162,6 +165,8 @@ async def assert_cannot_be_granted(node, path, remedy):
         await node.spawn(NOTHING, dirs=[Dir(path)])
     with pytest.raises(LocalError, match=remedy):
         await hashed_directories([Dir(path)])
+    with pytest.raises(LocalError, match=remedy):
+        scan(path)
     with pytest.raises(LocalError, match=remedy), reserve_volume("it", path):
         pass
 
@@ -199,6 +204,27 @@ async def test_directories_of_a_node_are_private_for_other_processes(node, used,
 
 async def test_temporary_files_cannot_be_granted(node, work, monkeypatch):
     monkeypatch.setenv("TMPDIR", str(work))
-    for path in (work.parent, work, Path(tempfile.mkdtemp(prefix="ww-job-", dir=work))):
-        await assert_cannot_be_granted(node, path, "TMPDIR")
+    monkeypatch.setattr(tempfile, "tempdir", None)
+    with private_paths.scratch_folder() as scratch:
+        for path in (work.parent, work, Path(scratch)):
+            await assert_cannot_be_granted(node, path, "TMPDIR")
     private_paths.check_grantable([work / "input"])
+
+
+async def test_temporary_files_of_a_build_tool_cannot_be_granted(node):
+    with process_group(["printenv", "TMPDIR"], stdout=subprocess.PIPE, text=True) as tool:
+        await assert_cannot_be_granted(node, Path(tool.stdout.read().strip()), "TMPDIR")
+
+
+def test_program_folder_cannot_include_private_files(used, monkeypatch):
+    (used / "__main__.py").touch()
+    private_paths.mark_private(used / "node")
+    (used / "node/key").touch()
+    with pytest.raises(LocalError, match=r"would include .*/node,"):
+        bundle(used)
+    (used / "node").rename(used / ".node")  # hidden files are left out anyway
+    assert bundle(used)
+    (used / "ring").touch()
+    monkeypatch.setenv("WW_CLUSTER_KEY", str(used / "ring"))
+    with pytest.raises(LocalError, match=r"would include .*/ring,"):
+        bundle(used)

@@ -178,6 +178,14 @@ def test_guest_does_not_run_if_the_kernel_refuses_a_layer(layer, call):
     assert f"was not started, because its worker could not be confined: applying {layer} failed" in reason
 
 
+def test_refused_seccomp_counts_as_missing():
+    source = REFUSED.replace(
+        "asyncio.run(main())",
+        "from wetware.wasm.isolation import confinement; print(*confinement.missing_isolation_layers())",
+    )
+    assert "seccomp" in subprocess.check_output([sys.executable, "-c", source, "0"], text=True)
+
+
 THREADED = """
 import threading
 from types import SimpleNamespace

@@ -108,7 +108,8 @@ async def test_compilation_for_workers_belongs_to_one_account_and_ends_with_its_
 
     started, codes, program = asyncio.Queue(), node._parts[3].worker_code_cache, await node.load(TINY)
     monkeypatch.setattr(CompilerProcessPool, "compile", endless)
-    spawns = [asyncio.create_task(on_behalf_of(name, codes.get_or_compile(program))) for name in "ab"]
+    # Started together, the spawns could reach the compiler in either order.
+    spawns = (asyncio.create_task(on_behalf_of(name, codes.get_or_compile(program))) for name in "ab")
     async with asyncio.timeout(30):
         for spawn, compilation in [(spawn, await started.get()) for spawn in spawns]:
             assert not compilation.done()

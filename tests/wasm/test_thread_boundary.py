@@ -271,7 +271,7 @@ def test_host_function_imported_with_the_wrong_type_is_refused_and_would_only_tr
 ):
     imports = {"wrong": ("ww:guest/host", *declared)}
     compiled = linkage.engine.compile_component(component(call, imports=imports))
-    (problem,) = check_import_types(linkage.engine, compiled)
+    _, (problem,) = check_import_types(linkage.engine, compiled)
     assert f"ww:guest/host.{declared[0]} with the wrong type" in str(problem)
     assert start(call, imports=imports).reason == Trapped(
         "the component passed a value of the wrong type to its host"

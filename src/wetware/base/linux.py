@@ -9,13 +9,13 @@ import os
 import platform
 from typing import Final
 
-__all__ = ["memfd_create", "pidfd_open", "pidfd_send_signal", "seal_size"]
+__all__ = ["memfd_create", "pidfd_open", "pidfd_send_signal", "seal_content", "seal_size"]
 
 _MEMFD_CREATE_SYSCALLS: Final = {"x86_64": 319, "aarch64": 279}
 _PIDFD_SEND_SIGNAL, _PIDFD_OPEN = 424, 434  # the same on all architectures
 _MFD_CLOEXEC, _MFD_ALLOW_SEALING = 1, 2
 _F_ADD_SEALS: Final = 1033
-_F_SEAL_SEAL, _F_SEAL_SHRINK, _F_SEAL_GROW = 1, 2, 4
+_F_SEAL_SEAL, _F_SEAL_SHRINK, _F_SEAL_GROW, _F_SEAL_WRITE = 1, 2, 4, 8
 
 _libc: Final = ctypes.CDLL(None, use_errno=True)
 
@@ -45,6 +45,11 @@ def memfd_create(name: str, *, sealable: bool = False) -> int:
 def seal_size(descriptor: int) -> None:
     """Seal an in-memory file so that its size can no longer change. Raises `OSError`."""
     fcntl.fcntl(descriptor, _F_ADD_SEALS, _F_SEAL_GROW | _F_SEAL_SHRINK | _F_SEAL_SEAL)
+
+
+def seal_content(descriptor: int) -> None:
+    """Seal an in-memory file against all changes, even through a new descriptor. Raises `OSError`."""
+    fcntl.fcntl(descriptor, _F_ADD_SEALS, _F_SEAL_WRITE | _F_SEAL_GROW | _F_SEAL_SHRINK | _F_SEAL_SEAL)
 
 
 def pidfd_open(pid: int) -> int:

@@ -12,14 +12,20 @@ from __future__ import annotations
 
 import contextlib
 import os
-import re
-import struct
 import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.host_paths import trace_links
 from wetware.base.private_directory import cache_root, private_directory, xdg_directory
+from wetware.base.range_locks import (
+    F_OFD_GETLK,
+    F_OFD_SETLK,
+    READ_LOCK,
+    UNLOCKED,
+    WRITE_LOCK,
+    range_lock_request,
+)
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
@@ -29,16 +35,15 @@ __all__ = [
     "check_grantable",
     "cluster_key_path",
     "data_path",
+    "find_private",
     "keep_private",
     "mark_private",
     "runtime_candidates",
+    "scratch_folder",
 ]
 
 _PRIVATE_MARK: Final = "user.wetware.private"
-_F_OFD_GETLK, _F_OFD_SETLK = 36, 37
-_READ_LOCK, _WRITE_LOCK, _UNLOCKED = range(3)
-_FLOCK_LAYOUT: Final = "@hhqqi4x"
-_SCRATCH_FOLDER: Final = r"/ww-(build|job|optimize|packages|preload|runner)-\w{8}(/|$)"
+_SCRATCH_PREFIX: Final = "ww-scratch-"
 
 _in_use: Final[list[tuple[str, Path]]] = []
 """The descriptions and paths that are currently registered with `keep_private`."""
@@ -91,12 +96,17 @@ def _temporary_path() -> Path:
     return Path(next(filter(None, map(os.environ.get, ("TMPDIR", "TEMP", "TMP"))), "/tmp"))  # noqa: S108 - only compared
 
 
+def scratch_folder(*, ignore_cleanup_errors: bool = False) -> contextlib.AbstractContextManager[str]:
+    """Create a temporary directory that cannot be granted, for a `with` statement. Raises `OSError`."""
+    import tempfile
+
+    # A common parent would need a fixed name, which another user of /tmp could take first.
+    return tempfile.TemporaryDirectory(prefix=_SCRATCH_PREFIX, ignore_cleanup_errors=ignore_cleanup_errors)
+
+
 def _lock_request(descriptor: int, command: int, kind: int) -> int:
     """Set or query the lock on this user's byte of a directory, and return the kind in the reply."""
-    import fcntl
-
-    request = struct.pack(_FLOCK_LAYOUT, kind, os.SEEK_SET, os.geteuid(), 1, 0)
-    return int(struct.unpack(_FLOCK_LAYOUT, fcntl.fcntl(descriptor, command, request))[0])
+    return range_lock_request(descriptor, command, kind, os.geteuid(), 1)
 
 
 def _lock_with_parents(paths: Iterable[Path], cleanup: contextlib.ExitStack) -> None:
@@ -107,16 +117,16 @@ def _lock_with_parents(paths: Iterable[Path], cleanup: contextlib.ExitStack) -> 
         with contextlib.suppress(OSError):  # a file, or a directory that is missing or unreadable
             descriptor = os.open(place, os.O_RDONLY | os.O_DIRECTORY)
             cleanup.callback(os.close, descriptor)
-            _lock_request(descriptor, _F_OFD_SETLK, _READ_LOCK)
+            _lock_request(descriptor, F_OFD_SETLK, READ_LOCK)
             # Closing alone would keep the lock while a forked child shares the descriptor.
-            cleanup.callback(_lock_request, descriptor, _F_OFD_SETLK, _UNLOCKED)
+            cleanup.callback(_lock_request, descriptor, F_OFD_SETLK, UNLOCKED)
 
 
 def _is_locked(directory: str) -> bool:
     with contextlib.suppress(OSError):
         descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
         try:
-            return _lock_request(descriptor, _F_OFD_GETLK, _WRITE_LOCK) != _UNLOCKED
+            return _lock_request(descriptor, F_OFD_GETLK, WRITE_LOCK) != UNLOCKED
         finally:
             os.close(descriptor)
     return False
@@ -174,16 +184,36 @@ def _exposure_error(directory: Path, exposed: str | Path, remedy: str) -> LocalE
     )
 
 
+def _is_marked(path: str | Path) -> bool:
+    try:
+        os.getxattr(path, _PRIVATE_MARK)
+    except OSError:
+        return False
+    return True
+
+
+def find_private(root: Path, names: Iterable[str]) -> Path | None:
+    """Return a private path that is, or contains, one of these files below `root`; None if there is none."""
+    real, private = trace_links(root)[0], {trace_links(path)[0] for _, path in _private_paths()}
+    seen = {""}
+    for name in names:
+        part = name
+        while part not in seen:
+            seen.add(part)
+            place = f"{real.rstrip('/')}/{part}"
+            if place in private or (part != name and sys.platform == "linux" and _is_marked(place)):
+                return root / part
+            part = part.rpartition("/")[0]
+    return None
+
+
 def _check_other_nodes(directory: Path, real: str) -> None:
     place = real
     while place:
-        try:
-            os.getxattr(place, _PRIVATE_MARK)
-        except OSError:
-            place = place.rpartition("/")[0]
-        else:
+        if _is_marked(place):
             remedy = f"run `setfattr -x {_PRIVATE_MARK}` on it if it no longer holds a node's data"
             raise _exposure_error(directory, place, remedy)
+        place = place.rpartition("/")[0]
     if _is_locked(real):
         exposed = "the keys, data, policy or temporary files that a running node or command has there"
         raise _exposure_error(directory, exposed, "move those files")
@@ -205,10 +235,7 @@ def check_grantable(directories: Iterable[Path]) -> None:
     # Users have directories of their own in there, so of its content only our folders are refused.
     above_scratch = [each for place in (temporary, *links) for each in _identities(place, known)]
     for directory, real in resolved:
-        inside = real.removeprefix(temporary)
-        if known[real][0] in above_scratch or (
-            inside.startswith("/ww-") and re.match(_SCRATCH_FOLDER, inside)
-        ):
+        if known[real][0] in above_scratch or f"/{_SCRATCH_PREFIX}" in real.removeprefix(temporary):
             raise _exposure_error(directory, f"its temporary files in {temporary}", "set TMPDIR")
         if sys.platform == "linux":  # other systems run only clients
             _check_other_nodes(directory, real)

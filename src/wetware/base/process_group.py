@@ -7,8 +7,9 @@ import os
 import signal
 import subprocess
 import sys
-import tempfile
 from typing import TYPE_CHECKING, Any
+
+from wetware.base.private_paths import scratch_folder
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -33,7 +34,7 @@ def process_group(command: Sequence[str], **options: Any) -> Iterator[subprocess
     environment = dict(options.pop("env", None) or os.environ)
     with contextlib.ExitStack() as cleanup:
         with contextlib.suppress(OSError):  # read-only file system: the command may not need one
-            scratch = tempfile.TemporaryDirectory(prefix="ww-", ignore_cleanup_errors=True)
+            scratch = scratch_folder(ignore_cleanup_errors=True)
             environment["TMPDIR"] = cleanup.enter_context(scratch)
         signals = _DeferredSignals()  # a signal before the child is known here would orphan it
         try:

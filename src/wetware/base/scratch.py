@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import IO, TYPE_CHECKING
 
 from wetware.base.linux import memfd_create
+from wetware.base.private_paths import scratch_folder
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -42,4 +43,4 @@ def scratch_path() -> Iterator[Path]:
         if path is not None and path.exists():
             yield path
             return
-        yield Path(cleanup.enter_context(tempfile.TemporaryDirectory(prefix="ww-"))) / "file"
+        yield Path(cleanup.enter_context(scratch_folder())) / "file"

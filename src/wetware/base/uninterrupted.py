@@ -27,8 +27,11 @@ async def uninterrupted(work: Coroutine[Any, Any, _T], discard: Callable[[_T], o
             await asyncio.wait([task])
         except asyncio.CancelledError as error:
             cancelled = error
-    if cancelled is None:
-        return task.result()
-    if not task.cancelled() and task.exception() is None and discard is not None:
-        discard(task.result())
-    raise cancelled
+    try:
+        if cancelled is None:
+            return task.result()
+        if not task.cancelled() and task.exception() is None and discard is not None:
+            discard(task.result())
+        raise cancelled
+    finally:
+        del task, cancelled  # an error refers to this frame, and the cycle would keep all callers' variables

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Literal
 import click
 
 from wetware.admin.command_error import CommandError
+from wetware.base.private_paths import scratch_folder
 from wetware.base.units import format_size
 from wetware.cli.app import json_option
 from wetware.cli.exit_codes import ExitCode
@@ -252,7 +253,7 @@ def _compile_to_wasm(source: Source) -> bytes:
     from wetware.wasm.loading.module import read_module
     from wetware.wasm.loading.runnable import PROVIDED_IMPORTS, check_runnable
 
-    with tempfile.TemporaryDirectory(prefix="ww-build-") as scratch:
+    with scratch_folder() as scratch:
         output = Path(scratch, "program.wasm")
         if source.language == "go":
             compile_go(str(source.files[0]) if source.files else ".", source.folder, output)

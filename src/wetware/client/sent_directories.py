@@ -22,7 +22,6 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self
 
-from wetware.base.private_paths import check_grantable
 from wetware.client.blob_distributor import BlobDistributor
 from wetware.errors import LocalError, RemoteError
 from wetware.services.blobs.client import ProgressReceiver, blobs_of
@@ -55,7 +54,6 @@ class SentDirectory:
     @classmethod
     async def from_path(cls, path: str | os.PathLike[str]) -> Self:
         """Hash a directory. Raises the errors of `scan`, and `LocalError` for a file or a private path."""
-        check_grantable([Path(path)])
         blob = await scan_in_thread(path)
         if not blob.manifest.directory:
             raise LocalError(f"{path} is not a directory: only directories can be given to programs")

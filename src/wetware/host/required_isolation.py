@@ -47,7 +47,8 @@ def check_kernel_provides(isolation: Isolation) -> None:
     if missing := missing_isolation_layers():
         raise RemoteError(
             f'the policy requires isolation = "confined" for this account, but this node\'s kernel lacks '
-            f"{' and '.join(missing)}: use another node, or ask the operator to upgrade the kernel"
+            f"{' and '.join(missing)}, or refuses it: use another node, or ask the operator to run "
+            "`ww doctor`"
         )
 
 

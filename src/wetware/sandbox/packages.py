@@ -17,7 +17,6 @@ from __future__ import annotations
 import asyncio
 import json
 import logging
-import tempfile
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -26,6 +25,7 @@ from blake3 import blake3
 from wetware.base.locks import directory_lock
 from wetware.base.package_extras import COMPRESSION
 from wetware.base.private_directory import cache_root, private_directory
+from wetware.base.private_paths import scratch_folder
 from wetware.base.text import decode_text
 from wetware.capnp.rpc.exceptions import OverloadedError
 from wetware.errors import LocalError
@@ -198,7 +198,7 @@ def _build_program(
         named = [*sorted({wheel.name.partition("-")[0] for wheel in _find_wheels(links)}), *named]
     if not named:
         raise LocalError(f"there are no wheels in {', '.join(map(str, links))}")
-    with tempfile.TemporaryDirectory(prefix="ww-packages-") as scratch:
+    with scratch_folder() as scratch:
         program = Path(scratch, MAIN_FILE_NAME)
         declared = f"# /// script\n# dependencies = {json.dumps(named)}\n# ///\n"
         program.write_bytes(declared.encode() + SNIPPET_RUNNER_SOURCE)

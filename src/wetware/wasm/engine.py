@@ -55,6 +55,7 @@ __all__ = [
     "Module",
     "compiler_message",
     "configuration",
+    "describe_compile_error",
     "describe_target_machine",
 ]
 
@@ -326,6 +327,13 @@ def compiler_message(text: str) -> str:
         if marker in cause:
             return f"{advice} ({cause})"
     return first if len(lines) == 1 else f"{first}: {cause}"
+
+
+def describe_compile_error(error: Exception) -> str:
+    """Return the one-line message for any error of a compilation."""
+    summary = str(error) if isinstance(error, InvalidModuleError) else compiler_message(str(error))
+    has_advice = any(summary.startswith(advice) for _, advice in _DISABLED_FEATURE_ADVICE)
+    return summary if has_advice else f"the program cannot be compiled: {summary}"
 
 
 _THREADS_ADVICE: Final = "the program uses threads, but a guest has only one: build it without"

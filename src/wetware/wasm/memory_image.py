@@ -13,12 +13,11 @@ Invariants:
 
 from __future__ import annotations
 
-import fcntl
 import os
 from collections import Counter
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.base.linux import memfd_create
+from wetware.base.linux import memfd_create, seal_content
 from wetware.wasm.dirty_pages import PAGE_BYTES, OwnedFile
 from wetware.wasm.unsafe.memory import CopyPlan, FilePart, Mapping, Region, write_to_file
 
@@ -44,7 +43,6 @@ MIN_MAPPED_BYTES: Final = 64 * PAGE_BYTES
 MAX_GAP_BYTES: Final = 4 * PAGE_BYTES
 """Changed pages that are at most this far apart are merged into one run."""
 
-_F_ADD_SEALS, _ALL_SEALS = 1033, 0b1111
 _COMPARISON_BLOCK_BYTES: Final = 8 * PAGE_BYTES
 """The block size for the first, coarse comparison."""
 
@@ -255,7 +253,7 @@ def _store_in_new_file(parts: Iterable[MemoryRange]) -> list[PageRun]:
     for begin, size in write_ranges(file.descriptor, parts):
         runs.append(PageRun(begin, size, file, offset))
         offset += size
-    fcntl.fcntl(file.descriptor, _F_ADD_SEALS, _ALL_SEALS)  # a worker could reopen it for writing
+    seal_content(file.descriptor)  # a worker could reopen it for writing
     return runs
 
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import sys
-import tempfile
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
 import click
 
+from wetware.base.private_paths import scratch_folder
 from wetware.cli.app import JSON_FLAG_KEY, json_option
 from wetware.cli.connection_options import client_options, cluster_connection
 from wetware.cli.exit_codes import ExitCode
@@ -99,7 +99,7 @@ def backup(*, file: Path, allow_missing_blobs: bool, **options: Any) -> BackupRe
 
     with _progress("backing up") as report, contextlib.ExitStack() as stack:
         # The writer seeks, and a failed backup must not leave a part of itself in the pipe.
-        target = Path(stack.enter_context(tempfile.TemporaryDirectory())) / "backup" if to_stdout else file
+        target = Path(stack.enter_context(scratch_folder())) / "backup" if to_stdout else file
         summary = asyncio.run(run())
         if to_stdout:
             with target.open("rb") as written:

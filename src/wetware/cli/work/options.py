@@ -123,7 +123,6 @@ async def pop_resource_options(client: ClusterClient, given: dict[str, Any]) -> 
 
     The options are removed from `given`.
     """
-    from wetware.base.private_paths import check_grantable
     from wetware.services.blobs.client import Blobs
     from wetware.work.access import ClientAccess
 
@@ -139,7 +138,6 @@ async def pop_resource_options(client: ClusterClient, given: dict[str, Any]) -> 
             raise click.UsageError(
                 "an uploaded directory is read-only, so :rw is not allowed: use --dir HOST[:GUEST]"
             )
-        check_grantable([grant.host])
         dirs[grant.guest] = await access.blobs(partial(Blobs.put, content=grant.host, pin=False))
     spec = {
         **await parse_capability_options(client, given.pop("capability")),

@@ -9,6 +9,7 @@ Invariants:
    valid Unicode are rejected too, because a program could not open them.
 4. A file that has changed since it was hashed is rejected.
 5. A directory's files are opened without following links, because a running program may add one.
+6. A directory that cannot be granted is rejected, because its blob could be.
 
 Tested in `tests/services/test_blob_files.py`.
 """
@@ -25,6 +26,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.host_paths import open_host_path, open_without_links, resolve_host_path
+from wetware.base.private_paths import check_grantable
 from wetware.errors import ClosedError, LimitError, LocalError
 from wetware.services.blobs.core.blob_cid import digest_of
 from wetware.services.blobs.core.manifest import (
@@ -114,11 +116,13 @@ def scan(path: str | os.PathLike[str], on_progress: Callable[[int], object] | No
         on_progress: called periodically with the number of bytes hashed since the last call.
 
     Raises:
-        LocalError: the path does not exist, cannot be read, or contains files that blobs cannot store.
+        LocalError: the path does not exist, cannot be read, is private, or has files that blobs cannot store.
         LimitError: the content is too large for a blob.
     """
     root = resolve_host_path(path)
     directory = root.is_dir()
+    if directory:
+        check_grantable([root])
     entries, files = [], {}
     try:
         for name, found in _walk_files(root, (root,)) if directory else ((("", Path(path))),):

@@ -103,19 +103,21 @@ def _missing_import_message(name: str, kind: str) -> str:
     return f"the component imports {thing}{name}, which this host does not provide; {advice}"
 
 
-def check_import_types(engine: Engine, component: Component, modules: int = 0) -> list[LocalError]:
-    """Return an error for each function that a component imports with another type than the host's.
+def check_import_types(
+    engine: Engine, component: Component, modules: int = 0
+) -> tuple[list[ImportedInterface], list[LocalError]]:
+    """Return a component's imports, and an error for each function whose type is not the host's.
 
     `modules` is the number of core modules that the host supplies, which do not count towards the limit.
     """
     try:
         with ComponentImports(engine, component, MAX_IMPORTED_ITEMS, modules) as imports:
-            numbered = _has_threads(imports)
+            numbered = _has_threads(imports.interfaces)
             problems: list[LocalError] = []
             for interface in imports.interfaces:
                 table = SIGNATURES.get(base_name(interface.name))
                 if table is None:  # `check_component` has read the name with our parser, not with wasmtime's
-                    return [UnknownInterfaceError(_missing_import_message(interface.name, "instance"))]
+                    return [], [UnknownInterfaceError(_missing_import_message(interface.name, "instance"))]
                 problems += [
                     ImportTypeError(
                         f"the component imports {interface.name}.{imported} with the wrong type: its type is "
@@ -124,15 +126,15 @@ def check_import_types(engine: Engine, component: Component, modules: int = 0) -
                     for imported, name in _known_functions(interface, numbered=numbered)
                     if not imports.has_type(interface.functions[imported], table[name], numbered=numbered)
                 ]
-            return problems
+            return imports.interfaces, problems
     except OverflowError:
         problem = f"the component imports too many functions and types: the limit is {MAX_IMPORTED_ITEMS}"
-        return [UnknownInterfaceError(f"{problem}; build it for the world wasi:cli/command")]
+        return [], [UnknownInterfaceError(f"{problem}; build it for the world wasi:cli/command")]
 
 
-def _has_threads(imports: ComponentImports) -> bool:
+def _has_threads(interfaces: list[ImportedInterface]) -> bool:
     """Return whether a component imports `THREADS_INTERFACE`, and so passes its handles as plain numbers."""
-    return any(interface.name == THREADS_INTERFACE for interface in imports.interfaces)
+    return any(interface.name == THREADS_INTERFACE for interface in interfaces)
 
 
 def _known_functions(interface: ImportedInterface, *, numbered: bool) -> Iterator[tuple[str, str]]:
@@ -177,14 +179,20 @@ class ComponentLinkage:
             return self._files
 
     def linker(
-        self, component: Component, modules: Mapping[str, Module] = MappingProxyType({})
+        self,
+        component: Component,
+        modules: Mapping[str, Module] = MappingProxyType({}),
+        interfaces: list[ImportedInterface] | None = None,
     ) -> ComponentLinker:
         """Create a linker for a component that has passed `check_import_types`.
 
-        `modules` are the core modules that the component imports, by name.
+        `modules` are the core modules that the component imports, by name. `interfaces` are from that check;
+        a worker, which does not repeat it, has none.
         """
-        with ComponentImports(self.engine, component, MAX_IMPORTED_ITEMS, len(modules)) as imports:
-            interfaces, numbered = imports.interfaces, _has_threads(imports)
+        if interfaces is None:
+            with ComponentImports(self.engine, component, MAX_IMPORTED_ITEMS, len(modules)) as imports:
+                interfaces = imports.interfaces
+        numbered = _has_threads(interfaces)
         ours = [each for each in interfaces if base_name(each.name) not in PROVIDED_BY_WASMTIME]
         linker = ComponentLinker(self.engine, component, modules, wasi=len(ours) < len(interfaces))
         # Every function of these interfaces is defined here, so none of wasmtime's own is within reach.

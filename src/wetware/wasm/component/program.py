@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from wetware.wasm.loading.bytecode import BytecodeCache
     from wetware.wasm.loading.cid import Cid
     from wetware.wasm.loading.types import MemoryType, TableType
-    from wetware.wasm.unsafe.component import ComponentLinker
+    from wetware.wasm.unsafe.component import ComponentLinker, ImportedInterface
     from wetware.wasm.unsafe.store import Store
 
 __all__ = ["ComponentProgram", "ComponentProgramBase"]
@@ -112,6 +112,7 @@ class ComponentProgram(ComponentProgramBase):
         cid: Cid,
         size: int,
         info: ComponentInfo,
+        interfaces: list[ImportedInterface] | None = None,
     ) -> None:
         self.component = component
         super().__init__(
@@ -122,7 +123,7 @@ class ComponentProgram(ComponentProgramBase):
             info.memories,
             info.tables,
             linkage,
-            linkage.linker(component),
+            linkage.linker(component, interfaces=interfaces),
             info.instance_bytes,
         )
         self.can_talk = any(base_name(name) == _HOST_INTERFACE for name in info.imports)

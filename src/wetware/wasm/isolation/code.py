@@ -133,7 +133,10 @@ class WorkerCodeCache:
             self._code_by_cid.move_to_end(key)
         else:
             with self._compilations.join(key, lambda: self._compile_and_cache(program)) as task:
-                made = await asyncio.shield(task)
+                try:
+                    made = await asyncio.shield(task)
+                finally:
+                    del task  # its error refers to this frame
         # Also for cached code: a reloaded program is a new object, whose compiler would run in the node.
         modules: ModuleBytecodeCache | None = getattr(program, "modules", None)
         if modules is not None and (modules.isolated is None or modules.isolated.files is not made.files):

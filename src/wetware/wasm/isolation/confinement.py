@@ -31,6 +31,7 @@ from wetware.wasm.isolation.messages import MAX_CONNECTIONS
 from wetware.wasm.isolation.system_calls import (
     MACHINE,
     build_seccomp_filter,
+    can_apply_seccomp,
     has_seccomp,
     restrict_system_calls,
 )
@@ -65,11 +66,11 @@ _prctl, _capget, _capset = _libc.prctl, _libc.capget, _libc.capset
 
 
 def missing_isolation_layers() -> list[str]:
-    """Return the names of the isolation layers that this system lacks."""
+    """Return the names of the isolation layers that this system lacks or refuses."""
     missing = []
     if not landlock_version():
         missing.append("Landlock")
-    if not has_seccomp():
+    if not can_apply_seccomp():
         missing.append("seccomp")
     return missing
 

@@ -24,7 +24,16 @@ from typing import TYPE_CHECKING, Final
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-__all__ = ["MACHINE", "build_seccomp_filter", "has_seccomp", "restrict_system_calls", "syscall"]
+from wetware.base.range_locks import F_OFD_GETLK, F_OFD_SETLK
+
+__all__ = [
+    "MACHINE",
+    "build_seccomp_filter",
+    "can_apply_seccomp",
+    "has_seccomp",
+    "restrict_system_calls",
+    "syscall",
+]
 
 # The numbers on x86_64 and aarch64, or None if the call does not exist. The most frequent come first.
 _BASE_SYSCALLS: Final = {
@@ -148,7 +157,6 @@ _PRIVATE_MAP_FLAGS: Final = 0x2 | 0x10 | 0x20 | 0x100 | 0x4000 | 0x8000 | 0x2000
 _CLONE_THREAD_AND_FILES: Final = 0x10400
 """A thread with a descriptor table of its own would multiply the limit on descriptors."""
 _F_SETFL: Final = 4
-_F_OFD_GETLK, _F_OFD_SETLK = 36, 37
 _F_DUPFD_CLOEXEC: Final = 1030
 _PR_SET_SECCOMP, _SECCOMP_MODE_FILTER = 22, 2
 _SECCOMP_SYSCALL: Final = (317, 277)
@@ -205,7 +213,7 @@ def _common_rules(column: int, files: bool, writable: bool) -> bytes:
         ],
         _FCNTL_SYSCALL: [  # except the commands that cause signals to be sent
             _argument(1),
-            *_if_any([_F_DUPFD_CLOEXEC, *[_F_OFD_GETLK, _F_OFD_SETLK] * files], _ALLOW),
+            *_if_any([_F_DUPFD_CLOEXEC, *[F_OFD_GETLK, F_OFD_SETLK] * files], _ALLOW),
             *((_GREATER, 0, 1, _F_SETFL), _REFUSE, _ALLOW),
         ],
     }
@@ -245,6 +253,18 @@ def has_seccomp() -> bool:
     except OSError as error:
         return error.errno not in {errno.EINVAL, errno.ENOSYS}
     return True
+
+
+def can_apply_seccomp() -> bool:
+    """Return whether the kernel supports filters, and lets this process install one."""
+    if not has_seccomp():
+        return False
+    number = _SECCOMP_SYSCALL[_ARCHITECTURES[MACHINE][0]]
+    try:
+        syscall(number, _SECCOMP_SET_MODE_FILTER, _SECCOMP_FILTER_FLAG_TSYNC, 0)
+    except OSError as error:
+        return error.errno == errno.EFAULT
+    return False  # an outer filter only pretends that the call succeeds
 
 
 def restrict_system_calls(*, files: bool, writable: bool = False, images: Sequence[int] = ()) -> None:

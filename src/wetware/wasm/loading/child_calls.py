@@ -53,7 +53,10 @@ def read_result(path: Path) -> object:
     with path.open("rb") as file:
         result = pickle.load(file)  # noqa: S301 - see the module's docstring
     if isinstance(result, Exception):
-        raise result
+        try:
+            raise result
+        finally:
+            del result  # a cycle with this frame would keep the refused input in memory
     return result
 
 

@@ -8,7 +8,7 @@ to bytes), the path of an existing output file, and the bytecode. EOF means that
 process then exits immediately.
 
 Each reply on standard output is a header (`REPLY_HEADER`: a code and a length) and a message. The code is
-`STATUS_COMPILED`, or `STATUS_COMPILE_ERROR` with the compiler's message. After any other code, no further
+`STATUS_COMPILED`, or `STATUS_COMPILE_ERROR` with a message for the user. After any other code, no further
 request is handled.
 """
 
@@ -90,7 +90,9 @@ def _handle_request(
     except MemoryError:
         return STATUS_OUT_OF_MEMORY, ""
     except Exception as error:  # noqa: BLE001 - whatever the compiler has against the module
-        return STATUS_COMPILE_ERROR, str(error)
+        from wetware.wasm.engine import describe_compile_error  # unpacking does not need the engine
+
+        return STATUS_COMPILE_ERROR, describe_compile_error(error)
     return STATUS_COMPILED, ""
 
 

@@ -19,7 +19,6 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
-import fcntl
 import io
 import logging
 import os
@@ -59,7 +58,6 @@ MAX_CODE_GROWTH: Final = 16
 EXTRA_CODE_BYTES: Final = 32 << 20
 """Its modules may compile to `MAX_CODE_GROWTH` times their size plus this, which fits a memory image."""
 
-_F_ADD_SEALS, _ALL_SEALS = 1033, 0b1111
 
 _Code = TypeVar("_Code", Module, Component, IO[bytes])
 _T = TypeVar("_T")
@@ -430,12 +428,12 @@ def _charge(turn: Turn, seconds: float, output: Path, allowance: CompileLimits) 
 
 def _sealed_file(content: bytes) -> IO[bytes]:
     """Return an in-memory file that cannot be changed, not even by reopening it through `/proc/self/fd`."""
-    from wetware.base.linux import memfd_create
+    from wetware.base.linux import memfd_create, seal_content
 
     with os.fdopen(memfd_create("ww-code", sealable=True), "wb") as file:
         file.write(content)
         file.flush()
-        fcntl.fcntl(file, _F_ADD_SEALS, _ALL_SEALS)
+        seal_content(file.fileno())
         return os.fdopen(os.dup(file.fileno()), "rb")
 
 

@@ -349,8 +349,6 @@ class _Child:
         if not self.usable:
             raise _error_for_failed_child(code, message, allowance)
         if code == STATUS_COMPILE_ERROR:
-            if not message.startswith("the program "):  # advice on a disabled feature is already complete
-                message = f"the program cannot be compiled: {compiler_message(message)}"
             raise InvalidModuleError(message)
 
     async def _send_compile_request(

@@ -27,7 +27,7 @@ from typing import TYPE_CHECKING, Final, TypeVar, cast
 from wetware.base.host_paths import open_host_path
 from wetware.base.text import NotTextError, strip_bom
 from wetware.base.uninterrupted import uninterrupted
-from wetware.errors import LimitError, LocalError, WetwareError
+from wetware.errors import LimitError, LocalError
 from wetware.wasm.engine import Engine, InvalidModuleError, Module
 from wetware.wasm.linkage import Linkage
 from wetware.wasm.loading.bytecode import BytecodeCache
@@ -221,9 +221,6 @@ class Loader:
                     if not task.done():
                         on_slow()
                 return await asyncio.shield(task)
-            except WetwareError as error:
-                _drop_tracebacks(error)
-                raise
             finally:
                 del task  # its error refers to this frame
 
@@ -284,11 +281,15 @@ class Loader:
         info, ready = await self._inspect(inspect_component, cid, source)
         component = await self.compiler.compile_component(cid, ready)
         # If a cancellation did not wait for the thread, the node could close the engine that it is using.
-        problems = await uninterrupted(asyncio.to_thread(check_import_types, self._engine, component))
+        imported, problems = await uninterrupted(
+            asyncio.to_thread(check_import_types, self._engine, component)
+        )
         if problems:
             raise NotRunnableError([*problems])
         linkage = self._linkage_of_components()
-        program = ComponentProgram(self._engine, linkage, self._bytecode, component, cid, len(source), info)
+        program = ComponentProgram(
+            self._engine, linkage, self._bytecode, component, cid, len(source), info, imported
+        )
         return program, _kept_bytes(source, component.native_bytes)
 
     def _linkage_of_components(self) -> ComponentLinkage:
@@ -483,15 +484,8 @@ async def program_bytes(source: Source, compiler: Compiler | None = None) -> byt
             cid = await _cid_of(source, compiler)
             return await compiler.turns.run(lambda: compiler.call(call, cache_as=cid), len(source))
         except (InvalidModuleError, NotTextError) as error:
-            _drop_tracebacks(error)
             raise NotRunnableError([error]) from None
     return source
-
-
-def _drop_tracebacks(error: BaseException | None) -> None:
-    """Break the cycles between an error and its frames, which would keep a refused program in memory."""
-    while error is not None:
-        error = error.with_traceback(None).__context__
 
 
 def _stat(path: str) -> os.stat_result:

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import tempfile
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from wetware.base.package_extras import COMPRESSION, EXTRAS
+from wetware.base.private_paths import scratch_folder
 from wetware.wasm.python import data_package
 from wetware.wasm.python.bundle import BundleError, create_archive, read_program_files
 from wetware.wasm.python.compression import mentions_compression
@@ -79,7 +79,7 @@ def build(
     if needed.source is None:
         wheels = [read_wheel(wheel) for wheel in needed.wheels]
     else:
-        with tempfile.TemporaryDirectory(prefix="ww-build-") as scratch:
+        with scratch_folder() as scratch:
             fetched = fetch(needed, Path(scratch), links=places, say=say, warn=warn, index_only=index_only)
             wheels = [read_wheel(wheel) for wheel in fetched]
     compression = data_package.wheels().get(COMPRESSION)

@@ -26,6 +26,7 @@ from wetware.base.host_paths import (
     resolve_host_path,
     trace_links,
 )
+from wetware.base.private_paths import find_private
 from wetware.base.text import strip_bom
 from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.wasm.python.path_conflicts import check_paths_form_tree
@@ -179,6 +180,11 @@ def _files_in_folder(root: Path) -> dict[str, Path]:
                 continue
             found[path.relative_to(root).as_posix()] = path
             _check_size_limits(len(found), 0)
+    if private := find_private(root, found):
+        raise BundleError(
+            f"the program would include {private}, which holds a node's own keys or data; move that out of "
+            "the program's folder"
+        )
     return found
 
 

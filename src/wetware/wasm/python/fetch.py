@@ -28,6 +28,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.installing import install_command
 from wetware.base.package_extras import COMPRESSION, EXTRAS
+from wetware.base.private_paths import scratch_folder
 from wetware.base.process_group import process_group
 from wetware.errors import BrokenError
 from wetware.wasm.python import data_package, guest_pip
@@ -149,7 +150,7 @@ def _fetch(
     where = ["--no-index", *_find_links_arguments(links)] if links else ["--retries", _PIP_RETRIES]
     where += more
     known: set[str] = set()
-    with tempfile.TemporaryDirectory(prefix="ww-build-") as scratch:
+    with scratch_folder() as scratch:
         pure = Path(scratch, "pure")
         pure.mkdir()
         once = _MessageFilter(say, str(pure))
@@ -362,7 +363,7 @@ def _native_wheel(name: str, wanted: str, links: Sequence[Path], folder: Path) -
 
 
 def _find_native_wheel_in_index(wanted: str, folder: Path) -> str | None:
-    with tempfile.TemporaryDirectory(prefix="ww-build-") as scratch:
+    with scratch_folder() as scratch:
         report = Path(scratch, "report.json")
         arguments = ["install", "--dry-run", "--quiet", "--no-deps", "--ignore-installed"]
         arguments += ["--only-binary", ":all:", "--target", scratch, "--report", str(report), wanted]

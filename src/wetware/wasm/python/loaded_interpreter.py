@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from wetware.wasm.loading.types import MemoryType, TableType
     from wetware.wasm.memory_image import MemoryImage
     from wetware.wasm.python.interpreter_addresses import InterpreterAddresses
+    from wetware.wasm.unsafe.component import ImportedInterface
 
 __all__ = ["InterpreterParts", "Runner"]
 
@@ -66,10 +67,11 @@ class Runner:
         component: Component,
         modules: Mapping[str, Module],
         parts: InterpreterParts,
+        interfaces: list[ImportedInterface] | None = None,
     ) -> None:
         self.cid = cid
         self.parts = parts
         self.component = component
         self.modules = modules
         self.linkage = linkage
-        self.linker = linkage.linker(component, modules)
+        self.linker = linkage.linker(component, modules, interfaces)

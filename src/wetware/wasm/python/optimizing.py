@@ -9,10 +9,10 @@ from __future__ import annotations
 import logging
 import shutil
 import subprocess
-import tempfile
 from pathlib import Path
 from typing import Final
 
+from wetware.base.private_paths import scratch_folder
 from wetware.wasm.component.index_spaces import CORE_MODULE, IndexSpaces, section
 
 __all__ = ["optimize"]
@@ -36,7 +36,7 @@ def optimize(component: bytes) -> bytes:
         return component
     modules = [place for place in IndexSpaces(component).modules if place is not None]
     place = max(modules, key=lambda each: each.end - each.start)
-    with tempfile.TemporaryDirectory(prefix="ww-optimize-") as folder:
+    with scratch_folder() as folder:
         before, after = Path(folder, "before.wasm"), Path(folder, "after.wasm")
         before.write_bytes(component[place.start : place.end])
         command = [

@@ -22,13 +22,13 @@ import contextlib
 import fcntl
 import logging
 import re
-import tempfile
 from collections import deque
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 from weakref import WeakValueDictionary
 
 from wetware.base.private_directory import UnsafeDirectoryError, cache_root, private_directory
+from wetware.base.private_paths import scratch_folder
 from wetware.errors import LimitError, LocalError
 from wetware.process.reasons import Exited, ExitReason, Limit
 from wetware.wasm.image_memory import MemoryImage, idle_memory_of
@@ -177,7 +177,7 @@ class PreloadedPrograms:
                 directory = private_directory(cache_root() / "preloaded")
             except UnsafeDirectoryError as error:
                 _log.warning("cannot cache preloaded imports: %s", error)
-        with tempfile.TemporaryDirectory(prefix="ww-preload-") as scratch:
+        with scratch_folder() as scratch:
             kept = (directory or Path(scratch)) / f"{code_cache_key(program.cid, program.runner.cid)}.image"
             problem = "" if kept.exists() else await self._import_and_save_memory(program, spawner, kept)
             if not problem:

@@ -18,7 +18,6 @@ import contextlib
 import logging
 import os
 import sys
-import tempfile
 from functools import partial
 from importlib import metadata
 from pathlib import Path
@@ -29,6 +28,7 @@ from blake3 import blake3
 from wetware.base.installing import install_command
 from wetware.base.locks import lock
 from wetware.base.private_directory import UnsafeDirectoryError, cache_root, private_directory
+from wetware.base.private_paths import scratch_folder
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, LimitError, LocalError
 from wetware.wasm.component.linkage import check_import_types
@@ -123,9 +123,10 @@ def _checked_runner(
     parts: InterpreterParts,
 ) -> Runner:
     """Link an interpreter, which may come from a saved session. Raises `LocalError` for a wrong import."""
-    if problems := check_import_types(linkage.engine, component, len(modules)):
-        raise problems[0]
-    return Runner(cid, linkage, component, modules, parts)
+    interfaces, problems = check_import_types(linkage.engine, component, len(modules))
+    if problems:
+        raise problems.pop(0)  # left in the list, it would form a cycle that keeps the refused code
+    return Runner(cid, linkage, component, modules, parts, interfaces)
 
 
 def is_interpreter_cached() -> bool:
@@ -231,7 +232,7 @@ async def load_or_create(
         async with _build_lock(path):
             if path is not None and (runner := await load_cached(compiler, linkage, cid, path)) is not None:
                 return runner  # another process built it meanwhile
-            with tempfile.TemporaryDirectory(prefix="ww-runner-") as scratch:
+            with scratch_folder() as scratch:
                 try:
                     units = await write(path or Path(scratch, "runner.wasm"))
                 except OSError as error:
@@ -393,7 +394,7 @@ async def _build(files: Mapping[str, bytes]) -> bytes:
             f"the interpreter for Python programs must be built once by the package "
             f"{_BUILDER_PACKAGE} {_BUILDER_VERSION_SERIES}, but that package is not installed: {command}"
         )
-    with tempfile.TemporaryDirectory(prefix="ww-runner-") as scratch:
+    with scratch_folder() as scratch:
         await asyncio.to_thread(_write_files, Path(scratch), files)
         output = Path(scratch, "runner.wasm")
         await _run_builder(Path(scratch), output)

@@ -19,10 +19,10 @@ import errno
 import fcntl
 import os
 import stat
-import struct
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.range_locks import F_OFD_GETLK, F_OFD_SETLK, range_lock_request
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.file_types import ENOLCK, READ_LOCK, UNLOCKED, WRITE_LOCK, FileError
 from wetware.wasm.wasi2.kernel_stat import VISIBLE_MODE_BITS, open_beneath, wasmtime_inode_number
@@ -37,8 +37,6 @@ __all__ = ["HostFiles"]
 MAX_LOCKED_RANGES: Final = 256
 """The maximum number of byte ranges per file. Each takes kernel memory that no other limit counts."""
 
-_F_OFD_GETLK, _F_OFD_SETLK = 36, 37
-_FLOCK_LAYOUT: Final = struct.Struct("@hhqqi4x")
 _FLOCK_OPERATIONS: Final = {READ_LOCK: fcntl.LOCK_SH, WRITE_LOCK: fcntl.LOCK_EX, UNLOCKED: fcntl.LOCK_UN}
 _WASI_ERRNO_BY_HOST_ERRNO: Final = {
     errno.EAGAIN: abi.EAGAIN,
@@ -89,7 +87,7 @@ def _file_number_of(found: os.stat_result) -> int:
 
 
 def _set_range_lock(file: _HostFileDescriptor, kind: int, start: int, length: int) -> None:
-    fcntl.fcntl(file.descriptor, _F_OFD_SETLK, _FLOCK_LAYOUT.pack(kind, os.SEEK_SET, start, length, 0))
+    range_lock_request(file.descriptor, F_OFD_SETLK, kind, start, length)
 
 
 class HostFiles:
@@ -261,10 +259,7 @@ class HostFiles:
         file = self._files[descriptor]
         holder = self._range_holders.get(file.number, file)
         with _as_file_error():
-            found = fcntl.fcntl(
-                holder.descriptor, _F_OFD_GETLK, _FLOCK_LAYOUT.pack(kind, 0, start, length, 0)
-            )
-        return int(_FLOCK_LAYOUT.unpack(found)[0])
+            return range_lock_request(holder.descriptor, F_OFD_GETLK, kind, start, length)
 
 
 def _move_read_locks(old: _HostFileDescriptor, new: _HostFileDescriptor) -> None:

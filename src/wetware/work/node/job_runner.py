@@ -8,7 +8,6 @@ from __future__ import annotations
 import asyncio
 import os
 import sys
-import tempfile
 import time
 from dataclasses import dataclass, replace
 from functools import partial
@@ -17,6 +16,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from wetware.base import plain_data
 from wetware.base.backoff import exponential_delay
+from wetware.base.private_paths import scratch_folder
 from wetware.errors import LocalError, NodeLostError, WetwareError
 from wetware.process.reasons import NodeLost, Shutdown, Trapped
 from wetware.sandbox import tracing
@@ -373,7 +373,7 @@ async def _run(node: AccountSession, use: QueueConfig, item: Any) -> Result:
     name = f"job{use.suffix}"
     if use.suffix != ".py":  # only Python source is recognised by its file name
         return await run(node, use.source, name=name, args=arguments, **spec)
-    with tempfile.TemporaryDirectory(prefix="ww-job-") as folder:
+    with scratch_folder() as folder:
         program = Path(folder, name)
         await asyncio.to_thread(program.write_bytes, use.source)
         return await run(node, program, args=arguments, **spec)

@@ -1,0 +1,21 @@
+"""Linux's byte-range locks that belong to an open file, rather than to a process."""
+
+from __future__ import annotations
+
+import os
+import struct
+from typing import Final
+
+__all__ = ["F_OFD_GETLK", "F_OFD_SETLK", "READ_LOCK", "UNLOCKED", "WRITE_LOCK", "range_lock_request"]
+
+F_OFD_GETLK, F_OFD_SETLK = 36, 37
+READ_LOCK, WRITE_LOCK, UNLOCKED = range(3)
+_FLOCK_LAYOUT: Final = struct.Struct("@hhqqi4x")
+
+
+def range_lock_request(descriptor: int, command: int, kind: int, start: int, length: int) -> int:
+    """Set or query a lock without waiting, and return the kind in the reply. Raises `OSError`."""
+    import fcntl  # clients import this module on systems that have none
+
+    reply = fcntl.fcntl(descriptor, command, _FLOCK_LAYOUT.pack(kind, os.SEEK_SET, start, length, 0))
+    return int(_FLOCK_LAYOUT.unpack(reply)[0])
