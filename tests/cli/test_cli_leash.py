@@ -67,3 +67,26 @@ def test_missing_rules_file_or_log_folder_is_reported(rules, tmp_path):
         apply_leash_file(None, None, tmp_path / "nothing.toml")
     with pytest.raises(CommandError, match="cannot write the audit log"):
         apply_leash_file(Http("example.org"), None, rules('[http]\nrecord = "no/such/folder.log"'))
+
+
+@pytest.mark.parametrize(
+    ("text", "calls"),
+    [
+        ("[http]\nmax_calls = { POST = 5 }\nask = true", "DELETE, GET, HEAD, OPTIONS, PATCH, PUT"),
+        ("[http]\nonly = ['GET', 'POST']\nmax_calls = { POST = 5 }", "GET"),
+        ("[http]\nonly = ['post']", "POST"),
+        ("[http]\nmax_calls = 5", "nothing"),
+        ("[http]\nask = true", "nothing"),
+        ("", "all calls"),
+    ],
+)
+def test_unrestricted_requests_are_stated_at_the_start(rules, capsys, text, calls):
+    apply_leash_file(Http("example.org"), None, rules(text))
+    assert capsys.readouterr() == ("", f"ww: [http] allows without a limit or approval: {calls}\n")
+
+
+def test_unrestricted_methods_of_an_object_are_stated_at_the_start(rules, capsys, tmp_path, monkeypatch):
+    monkeypatch.syspath_prepend(tmp_path)  # restores the path afterwards
+    (tmp_path / "tools.py").write_text("class Mail:\n def email(self): pass\n def delete(self): pass")
+    apply_leash_file(None, None, rules("[mail]\nobject = 'tools.py:Mail'\nask = ['email']"))
+    assert capsys.readouterr().err == "ww: [mail] allows without a limit or approval: delete\n"

@@ -5,7 +5,7 @@ from web_server import WebServer
 
 from wetware import Http, leash
 from wetware.errors import LocalError, WetwareError
-from wetware.leashes.leash import _warn_about_http_rule
+from wetware.leashes.validation import _warn
 
 URL = "http://site.test/"
 
@@ -39,13 +39,13 @@ async def test_post_and_request_share_one_limit(site):
     [
         ({"max_calls": {"post": 1}}, ["write 'POST'"]),
         ({"ask": {"get": deny}, "only": ["GET"]}, ["write 'GET'"]),
-        ({"max_calls": {"request": 1}}, ["use a rule for all calls, such as max_calls=10"]),
+        ({"max_calls": {"request": 1}}, []),
         ({"max_calls": {"request": 1}, "only": ["request"]}, []),
         ({"max_calls": {"POST": 1}, "only": ["post", "request"]}, []),
     ],
 )
-def test_rule_that_can_be_bypassed_logs_one_warning(caplog, rules, advice):
-    _warn_about_http_rule.cache_clear()
+def test_lower_case_http_rule_logs_one_warning(caplog, rules, advice):
+    _warn.cache_clear()
     for _ in range(2):
         leash(Http("site.test"), **rules)
     assert [message.rpartition(": ")[2] for message in caplog.messages] == advice
@@ -55,6 +55,10 @@ def test_rule_that_can_be_bypassed_logs_one_warning(caplog, rules, advice):
 @pytest.mark.parametrize(
     ("rules", "allowed", "message"),
     [
+        ({"max_calls": {"post": 1}}, 1, "all 1 calls of post"),
+        ({"max_calls": {"request": 1}}, 1, "all 1 calls of request"),
+        ({"ask": {"post": deny}, "max_calls": {"request": 5}}, 0, "did not permit it"),
+        ({"ask": {"request": deny}}, 0, "did not permit it"),
         ({"only": ["GET"]}, 0, "POST was not granted"),
         ({"ask": {"request": lambda _: True, "POST": deny}}, 0, "did not permit it"),
         ({"ask": {"POST": deny}, "max_calls": {"request": 5}}, 0, "did not permit it"),

@@ -230,6 +230,15 @@ ASKED = {
     "request": {"request": {}},
     "narrowed": {"hosts": [], "methods": []},
 }
+# The names whose rules apply to each call above, and the one that applies if the method has no rule itself.
+NAMES = {"get": {"get"}, "post": {"post"}, "request": {"get", "request"}, "narrowed": {"narrowed"}}
+WIDER = {"get": "request", "post": "request"}
+
+
+def matching(method, rule):
+    return (NAMES[method] | {method if method in rule else WIDER.get(method)}) & set(rule)
+
+
 METHODS = st.sampled_from(list(ASKED))
 
 
@@ -254,14 +263,17 @@ def test_refused_calls_never_reach_the_target(only, most, asks, calls):
         holders = [leash(Requests(reached), only=only, most=most, ask=ask).client]
         for holder, method, said in calls:
             answers[:] = [said]
-            asked = asks == "all" or (asks is not None and method in asks)
-            named = isinstance(left, dict) and method in left
+            limits = left if isinstance(left, dict) else {}
+            approvers = matching(method, asks) if isinstance(asks, set) else set()
+            asked = asks == "all" or bool(approvers)
+            always = any(not ({name} | NAMES[method] - {"request"}) & set(limits) for name in approvers)
             passes = only is None or method in only
-            if passes and named:
-                passes = left[method] > 0 or (asked and said)
-                left[method] -= left[method] > 0
-            elif passes and asked and (most is None or asks != "all"):
+            if passes and (always or (asks == "all" and most in (None, {}))):
                 passes = said
+            elif passes and (counted := matching(method, limits)):
+                free = all(left[name] for name in counted)
+                passes = free or (asked and said)
+                left.update({name: left[name] - free for name in counted})
             elif passes and isinstance(left, int):
                 passes = left > 0 or (asked and said)
                 left -= left > 0

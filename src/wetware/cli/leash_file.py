@@ -1,13 +1,15 @@
 """`--leash FILE`: call policies for a program's network access and for Python objects granted to it.
 
     [http]
+    only = ["GET", "POST"]     # without this, PUT and DELETE would be unlimited
     max_calls = { POST = 5 }   # or 10, for all requests
-    ask = true                 # further calls need `ww approve`
+    ask = true                 # further POST requests need `ww approve`
     until = "1h"
     record = "requests.log"    # one line per call; "-" is standard error
 
     [mail]                     # `mail.email(…)` for snippets, `granted("mail")` for programs
     object = "tools.py:Mail"   # relative to this file; a function, a class or an object
+    only = ["email"]
     max_calls = { email = 5 }
 
 Each table is named after a capability, and its keys are the arguments of `leash`.
@@ -35,7 +37,7 @@ if TYPE_CHECKING:
     from wetware.services.http.capability import Http
     from wetware.services.tcp.capability import Tcp
 
-__all__ = ["apply_leash_file", "describe_granted_objects", "leash_option"]
+__all__ = ["apply_leash_file", "describe_granted_objects", "leash_option", "report_unrestricted"]
 
 RULE_KEYS: Final = ("only", "max_calls", "ask", "until", "record", "dry_run")
 
@@ -84,7 +86,20 @@ def apply_leash_file(
                 f'grant it, or define it as a Python object by adding object = "FILE.py:NAME" under [{name}]'
             )
         leashed[name] = _make_leash(held[name], table, f"{rules}: [{name}]", rules.parent, name)
+    report_unrestricted({**held, **leashed, **{name: made for name, (made, _) in objects.items()}})
     return leashed.get("http", http), leashed.get("tcp", tcp), objects
+
+
+def report_unrestricted(granted: Mapping[str, Http | Tcp | Leash | None]) -> None:
+    """State on stderr which calls of each granted capability have neither a limit nor an approver."""
+    from wetware.cli.render import note
+
+    for name, held in granted.items():
+        if held is not None:
+            from wetware.leashes.leash import Leash
+
+            calls = ", ".join(held.unrestricted()) if isinstance(held, Leash) else "all calls"
+            note(f"[{name}] allows without a limit or approval: {calls or 'nothing'}")
 
 
 def _load_object(place: object, where: str, folder: Path) -> object:
@@ -133,27 +148,24 @@ def describe_granted_objects(objects: Mapping[str, tuple[Leash, object]]) -> lis
 def _make_leash(thing: object, table: Any, where: str, folder: Path, name: str) -> Leash:
     from wetware.base.renamed import FORMER_LEASH_RULES, rename_former_keys
     from wetware.errors import LocalError
-    from wetware.leashes.leash import leash
-    from wetware.leashes.rules import check_rule_types
+    from wetware.leashes.leash import leash_from_table
 
     if not isinstance(table, dict):
         raise click.UsageError(f"{where} must be a table")
     try:
         table = rename_former_keys(table, FORMER_LEASH_RULES)
-        check_rule_types(table)
     except LocalError as error:
         raise click.UsageError(f"{where}: {error}") from None
     if unknown := sorted(set(table) - set(RULE_KEYS)):
         raise click.UsageError(
             f"{where} has the unknown rule {unknown[0]!r}; valid rules: {', '.join(RULE_KEYS)}"
         )
-    only, record = table.get("only"), table.get("record")
+    record = table.get("record")
     if not isinstance(record, str | None):
         raise click.UsageError(f"{where}: `record` must be a file name")
-    given = {name: table[name] for name in ("max_calls", "ask", "until", "dry_run") if name in table}
     try:
         recorder = None if record is None else _call_logger(record, folder)
-        made = leash(thing, only=only, record=recorder, shown=True, **given)
+        made = leash_from_table(thing, table, recorder, table.get("until"), shown=True, from_file=True)
     except (LocalError, TypeError) as error:
         raise click.UsageError(f"{where}: {error}") from None
     if made.shown is not None:

@@ -9,7 +9,12 @@ from typing import Any
 import click
 
 from wetware.base.installing import install_command
-from wetware.cli.leash_file import apply_leash_file, describe_granted_objects, leash_option
+from wetware.cli.leash_file import (
+    apply_leash_file,
+    describe_granted_objects,
+    leash_option,
+    report_unrestricted,
+)
 from wetware.cli.network import network_options, pop_network_options
 from wetware.cli.options import Grant, dir_option, limit_arguments_from_options, limit_options
 from wetware.cli.results import SilentResult
@@ -41,7 +46,10 @@ def mcp(
     os.environ["WW_HINTS_FOR"] = "agent"
     # The model needs only the host names, not the addresses that they map to.
     network = [place.partition("=")[0] for place in (*options["http"], *options["connect"])]
-    http, tcp, objects = apply_leash_file(*pop_network_options(options), options.pop("rules"))
+    rules = options.pop("rules")
+    http, tcp, objects = apply_leash_file(*pop_network_options(options), rules)
+    if rules is None:
+        report_unrestricted({"http": http, "tcp": tcp})
     try:
         from wetware.mcp.server import server
     except ModuleNotFoundError as error:

@@ -9,7 +9,7 @@ Invariants:
 2. A client, or a guest of another node, has a client session instead of a root. That session owns the
    processes spawned through it (`client_session.py`), and any parent pid that it sends is ignored.
 3. A child gets the capabilities that its spawner passes. An executor among them is replaced by the child's
-   own facade, which acts for the same account.
+   own facade, which acts for the same account and is on the same leashes (`inherited_executor.py`).
 4. A process's limits never exceed those of the process or account that spawned it.
 5. A method that blocks delays no other call, since each call has its own task. The exception is programs
    written for the Go middleware: as there, their `exec` and `execCached` calls are serialized, and each
@@ -21,7 +21,8 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Any, Final, cast
+from functools import partial
+from typing import TYPE_CHECKING, Any, ClassVar, Final, cast
 
 from wetware.capnp.members import non_null_fields
 from wetware.capnp.rpc.exceptions import FailedError
@@ -34,6 +35,7 @@ from wetware.host.process_capability import ProcessFacade, local_process_of
 from wetware.host.spawn_limits import effective_limits
 from wetware.process.entry import INIT_PID, Entry
 from wetware.schema.core_capnp import Executor_Server, Limits
+from wetware.schema.inheritance_capnp import Inheritable_Server
 from wetware.services.volumes import local_volumes
 from wetware.spawn.process_info import exit_reason_fields, info_fields
 from wetware.spawn.wire import decode_spawn_arguments, session_arguments
@@ -67,6 +69,8 @@ MAX_SESSION_POLLS: Final = 250
 """The maximum number of checks for a session request. After that, the next program starts anyway."""
 SHORT_RUN_SECONDS: Final = 0.25
 """How long a spawn with `SpawnRequest.soon` waits for the process to exit before it returns a handle."""
+INHERITANCE_TIMEOUT_SECONDS: Final = 10
+"""How long a spawn that cannot be cancelled waits for a reply from the executor that it passes on."""
 MAX_CONCURRENT_FETCHES: Final = 4
 """The maximum number of programs that one holder can have this node fetch concurrently."""
 
@@ -86,6 +90,8 @@ class ExecutorFacade(Executor_Server):
         *("_fetch_slots", "_guests", "_start_lock"),
         *("account", "client_session", "root", "tenant", "whole"),
     )
+
+    METHODS: ClassVar = {**Executor_Server.METHODS, **Inheritable_Server.METHODS}
 
     def __init__(
         self,
@@ -208,11 +214,13 @@ class ExecutorFacade(Executor_Server):
         async def begin() -> ProcessFacade:
             program = await self._load_program(source)
             isolated = await self.prepare_spawn(program, asked=False)
+            granted = cast("SpawnPlan", session_arguments(session))
+            await self._inherit_executor(granted, INHERITANCE_TIMEOUT_SECONDS)
             if self.root is None or not self.root.numbered:
-                return self._start(program, isolated, session, ppid, args)
+                return self._start(program, isolated, granted, ppid, args)
             await self._start_lock.acquire()
             try:
-                started = self._start(program, isolated, session, ppid, args)
+                started = self._start(program, isolated, granted, ppid, args)
             except BaseException:
                 self._start_lock.release()
                 raise
@@ -272,13 +280,13 @@ class ExecutorFacade(Executor_Server):
         self,
         program: Program,
         isolated: WorkerCode | None,
-        session: Session,
+        granted: SpawnPlan,
         ppid: int,
         args: Sequence[str],
     ) -> ProcessFacade:
         root, guests = self.root, self._guests
         plan: SpawnPlan = {
-            **cast("SpawnPlan", session_arguments(session)),
+            **granted,
             **cast("SpawnPlan", guests.inherited_outputs(root)),
             "program": program,
             "args": list(args),
@@ -358,6 +366,8 @@ class ExecutorFacade(Executor_Server):
             "isolated": isolated,
             "limits": self.effective_limits(request.limits),
         }
+        if plan.get("executor"):
+            await self._inherit_executor(plan, None)
         process = guests.spawn(self, plan, detached=request.detached, volumes=volumes)
         if request.soon and not request.detached and await _wait_for_quick_exit(process):
             end = {
@@ -376,6 +386,22 @@ class ExecutorFacade(Executor_Server):
         if (reason := process.reason) is not None:
             started["reason"] = exit_reason_fields(reason)
         return {"process": ProcessFacade(self, process), "isolated": isolated is not None, "started": started}
+
+    async def _inherit_executor(self, plan: SpawnPlan, seconds: float | None) -> None:
+        """If the executor in a plan is behind a proxy, arrange for the child's own to be behind it too."""
+        passed: Any = plan.get("executor")
+        if passed and not isinstance(local(passed), ExecutorFacade):
+            inherited = await self._guests.inheritances.request(passed, self.account, seconds)
+            if not isinstance(local(passed), ExecutorFacade):  # else it was a promise, not a proxy
+                plan["executor"] = cast("Any", inherited)
+
+    async def inherit(self, *, token: Any, context: Any) -> Any:
+        """Serve `Inheritable.inherit`."""
+        self.check()
+        create = partial(
+            ExecutorFacade, self._guests, whole=self.whole, account=self.account, tenant=self.tenant
+        )
+        return {"source": self._guests.inheritances.answer(bytes(token), self.account, create)}
 
     async def prepare(self, *, cid: Any, source: BytecodeCache, context: Any) -> Any:
         try:

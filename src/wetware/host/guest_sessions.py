@@ -26,6 +26,7 @@ from wetware.host.client_session import ClientSession
 from wetware.host.executor_capability import ExecutorFacade, ProcessFacade
 from wetware.host.extension import log_extension_errors, shut_down_extensions
 from wetware.host.guest_connection import GUEST_CONNECTION_OPTIONS, GuestConnection
+from wetware.host.inherited_executor import Inheritances, InheritedExecutor
 from wetware.host.process import Process
 from wetware.host.remote_nodes import RemoteNodes
 from wetware.host.spawn_limits import max_limits_for
@@ -90,6 +91,7 @@ class Guests:
         blobs: the node's blobs.
         states: returns an account's saved sessions (`sandbox/snapshots/session_states.py`), given the account
             and its quota in bytes.
+        inheritances: the spawns that are passing a proxied executor to a child.
         extensions: the node's features, in startup order.
         core_only: whether the node runs without the built-in features.
     """
@@ -115,6 +117,7 @@ class Guests:
         self.remote_nodes = RemoteNodes(executor, self._start_task_ignoring_errors, blobs, self._vat)
         self.cap_store: NodeCapStore[PeerId] = NodeCapStore()
         self.channels: NodeChannels[PeerId] = NodeChannels()
+        self.inheritances = Inheritances()
         self.extensions: list[Extension] = []
         # An account's `Owner` lives as long as the account has a session or a process here.
         self._owners: weakref.WeakValueDictionary[PeerId, Owner] = weakref.WeakValueDictionary()
@@ -205,6 +208,8 @@ class Guests:
             executor = ExecutorFacade(
                 self, process, whole=executor == "all", account=account, tenant=plan.get("tenant")
             )
+        elif isinstance(executor, InheritedExecutor):
+            executor = executor.executor_of(process)
         return Session.new(
             local=cast("Any", plan.get("local") or {"host": self.host}),
             # A Go middleware guest would wait forever for the records of a null view.
@@ -250,7 +255,7 @@ class Guests:
         if client_session is not None:
             plan["owner"] = client_session.owner
         executor: Any = plan.get("executor")
-        handed = local(executor) if executor else None
+        handed = local(executor) if executor and not isinstance(executor, InheritedExecutor) else None
         if isinstance(handed, ExecutorFacade):  # leaving it in the plan would keep its processes alive
             plan["executor"], plan["account"] = "all" if handed.whole else True, handed.account
             plan["tenant"] = handed.tenant

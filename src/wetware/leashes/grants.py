@@ -17,13 +17,15 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.renamed import FORMER_LEASH_RULES, rename_former_keys
 from wetware.errors import LimitError, LocalError
-from wetware.leashes.leash import Leash, check_method_names
-from wetware.leashes.rules import Rules, check_rule_types
-from wetware.spawn.host_objects import as_capability
+from wetware.leashes.leash import Leash, client_class
+from wetware.leashes.rules import Rules
+from wetware.leashes.validation import parse_rules
+from wetware.spawn.host_objects import as_capability, exported_method_names
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Collection, Mapping
 
+    from wetware.capnp.client import Client
     from wetware.cluster.core.policy import Grant, Policy
     from wetware.cluster.keys.identity import PeerId
 
@@ -45,10 +47,10 @@ INTERFACES: Final = {
 """The interface in `wetware.schema` of each capability that a policy file can leash. Imported on demand."""
 
 
-def _rules(table: Mapping[str, Any]) -> Rules:
-    table = rename_former_keys(table, FORMER_LEASH_RULES)
-    check_rule_types(table)
-    return Rules(table.get("only"), table.get("max_calls"), table.get("ask"))
+def _rules(
+    table: Mapping[str, object], kind: type[Client] | None, exported: Collection[str] | None = None
+) -> Rules:
+    return parse_rules(rename_former_keys(table, FORMER_LEASH_RULES), kind, exported, from_file=True)
 
 
 def check(policy: Policy) -> None:
@@ -56,9 +58,9 @@ def check(policy: Policy) -> None:
     for grant in (policy.default, *policy.accounts.values()):
         for name, table in ({} if grant is None else grant.leashes).items():
             try:
-                rules = _rules(table)
-                if name in INTERFACES:
-                    check_method_names(rules, resolve_name(f"wetware.schema.{INTERFACES[name]}"))
+                _rules(
+                    table, resolve_name(f"wetware.schema.{INTERFACES[name]}") if name in INTERFACES else None
+                )
             except (LocalError, TypeError) as error:
                 raise LocalError(f"invalid leash for {name}: {error}") from None
 
@@ -85,6 +87,7 @@ class LeashedGrants:
         table = grant.leashes.get(name)
         if table is None or given is None:
             return given
+        held = as_capability(given)
         rules = self._rules.get((account, name))
         if rules is None:
             if len(self._rules) >= MAX_CALL_COUNTERS:
@@ -94,8 +97,9 @@ class LeashedGrants:
                     used=MAX_CALL_COUNTERS,
                     allowed=MAX_CALL_COUNTERS,
                 )
-            rules = self._rules[account, name] = _rules(table)
-        dry_run = table.get("dry_run") is True
-        made = Leash(as_capability(given), rules, None, None, dry_run=dry_run, name=name)
+            rules = self._rules[account, name] = _rules(
+                table, client_class(held), exported_method_names(held)
+            )
+        made = Leash(held, rules, None, None, name=name)
         made.by = f"the account {account}"
-        return made.client
+        return made.hand_over()

@@ -8,8 +8,9 @@ Invariants:
 
 1. A leash is a membrane: capabilities obtained through it are leashed too, even after they are passed on.
    `revoke` revokes all of them at once.
-2. The rules (`rules.py`) name methods of the wrapped object. They also apply, with the same counters, to
-   capabilities of the same interface obtained through it, such as a narrowed `Http`.
+2. The rules (`rules.py`) apply to every call to the wrapped object and its views, such as a narrowed `Http`,
+   whatever interface the call uses. They also apply, with the same counters, to the same methods of other
+   objects that were obtained through it.
 3. A call that is refused, or is part of a dry run, never reaches the target.
 4. Records are sanitised: secrets are redacted by name, and large values are truncated (`calls.py`).
 5. A call that needs approval waits, and the wait does not count against time limits (`membrane.deciding`).
@@ -21,13 +22,13 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import hashlib
 import inspect
-import logging
 import time
 from collections.abc import Mapping
 from copy import copy
-from functools import cache
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast
 
 from wetware.base import plain_data
@@ -35,16 +36,21 @@ from wetware.base.renamed import renamed_keywords
 from wetware.base.units import parse_duration
 from wetware.capnp.client import Client
 from wetware.capnp.rpc.core.limits import NODE_COPIED_POINTERS
-from wetware.capnp.rpc.exceptions import FailedError
+from wetware.capnp.rpc.exceptions import FailedError, UnimplementedError
 from wetware.capnp.rpc.membrane import Membrane
 from wetware.capnp.runtime import outcome
 from wetware.capnp.values import to_dict
+from wetware.capnp.wire.message import MessageBuilder
 from wetware.capnp.wire.message_reader import Sender
 from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.leashes.approvals.local import local_approval_requests, program_name, register_leash
 from wetware.leashes.calls import LeashedCall, sanitize, sanitize_positional
-from wetware.leashes.rules import HTTP_METHODS, NeedsApproval, Rules
+from wetware.leashes.effects import Effect, interface_of
+from wetware.leashes.membrane import LeashMembrane
+from wetware.leashes.rules import LOWER_CASE_HTTP_METHODS, NeedsApproval, Rules
+from wetware.leashes.validation import parse_rules
 from wetware.leashes.visible_leashes import LeashStatus
+from wetware.schema.channel_capnp import Receivable
 from wetware.schema.host_object_capnp import HostObject
 from wetware.schema.http_capnp import Requester
 from wetware.spawn.decoded_arguments import DecodedArguments
@@ -63,19 +69,12 @@ if TYPE_CHECKING:
     from wetware.capnp.runtime import MethodInfo, Server
     from wetware.leashes.rules import ApprovalRule
 
-__all__ = ["Leash", "check_method_names", "leash"]
+__all__ = ["Leash", "client_class", "leash", "leash_from_table"]
 
 Arguments: TypeAlias = "tuple[Any, Any]"
 """The positional and keyword arguments of a call."""
 
-log: Final = logging.getLogger("wetware.leashes")
-
-HTTP_ALTERNATIVES: Final = {
-    "get": ("request", "GET"),
-    "post": ("request", "POST"),
-    "request": ("get", "post", "GET", "POST"),
-}
-"""For each RPC method of `Http`, the names in `only` that let a program send its requests another way."""
+(_RECEIVING,) = Receivable.METHODS
 NO_CONTENT_STATUS: Final = 204
 MAX_APPROVAL_VALUE_LENGTH: Final = 20_000
 """The maximum number of characters or bytes of a value in an approval request."""
@@ -114,14 +113,28 @@ def leash(
     Raises:
         LocalError: The object cannot be exported, or lacks a method that the rules name.
     """
+    table = {"only": only, "max_calls": max_calls, "ask": ask, "dry_run": dry_run}
+    return leash_from_table(thing, table, record, until, shown=shown, from_file=False)
+
+
+def leash_from_table(
+    thing: object,
+    table: Mapping[str, object],
+    record: Callable[[LeashedCall], object] | None,
+    until: float | str | None,
+    *,
+    shown: bool,
+    from_file: bool,
+) -> Leash:
+    """Like `leash`, with the rules as `parse_rules` takes them."""
     held = as_capability(thing)
-    rules = Rules(only, max_calls, ask)
+    rules = parse_rules(table, client_class(held), exported_method_names(held), from_file=from_file)
     name = getattr(thing, "__name__", "call")
     if not shown:
-        return Leash(held, rules, record, until, dry_run=dry_run, name=name)
+        return Leash(held, rules, record, until, name=name)
     seen = LeashStatus(name if name != "call" else type(thing).__name__, program_name())
     recorder = seen.record_call if record is None else _combine_callbacks(seen.record_call, record)
-    made = Leash(held, rules, recorder, until, dry_run=dry_run, name=name)
+    made = Leash(held, rules, recorder, until, name=name)
     made.shown = seen
     return made
 
@@ -136,38 +149,9 @@ def _combine_callbacks(
     return record_both
 
 
-def check_method_names(rules: Rules, kind: type[Client], exported: Collection[str] | None = None) -> None:
-    """Raise `LocalError` if the rules name a method that an interface does not have.
-
-    Also warns about HTTP rules that a program can bypass.
-
-    Args:
-        rules: The rules.
-        kind: The generated class of the interface.
-        exported: The method names of an exported Python object, if they are known.
-    """
-    names = exported if issubclass(kind, HostObject) else {info.name for info in kind.METHODS.values()}
-    if names is None:
-        return
-    valid = [*sorted(names), *(sorted(HTTP_METHODS) if issubclass(kind, Requester) else ())]
-    if unknown := rules.names.difference(valid):
-        raise LocalError(
-            f"the leashed object has no method {min(unknown)!r}; its methods are: {', '.join(valid)}"
-        )
-    if issubclass(kind, Requester):
-        for name, alternatives in HTTP_ALTERNATIVES.items():
-            if rules.restricts(name) and rules.allows_any(*alternatives):
-                _warn_about_http_rule(name)
-
-
-@cache  # a node creates the leashes of its policy again at each login
-def _warn_about_http_rule(name: str) -> None:
-    log.warning(
-        "the leash rule for %r matches only that RPC method, so a program can bypass it by calling %r: %s",
-        name,
-        HTTP_ALTERNATIVES[name][0],
-        "use a rule for all calls, such as max_calls=10" if name == "request" else f"write {name.upper()!r}",
-    )
+def client_class(held: Client | Server) -> type[Client]:
+    """Return the generated class of a capability's interface."""
+    return type(held) if isinstance(held, Client) else held._client  # noqa: SLF001 - of generated classes
 
 
 class Leash:
@@ -185,29 +169,26 @@ class Leash:
         record: Callable[[LeashedCall], object] | None,
         until: float | str | None,
         *,
-        dry_run: bool,
         name: str,
     ) -> None:
         self._name = name  # the method name to record for a plain function
-        kind: Any = type(held) if isinstance(held, Client) else held._client  # noqa: SLF001 - of generated classes
-        self._methods: Mapping[tuple[int, int], MethodInfo] = kind.METHODS
-        if not self._methods:
-            raise LocalError("the capability's interface is unknown: cast it to its generated class")
-        check_method_names(rules, kind, exported_method_names(held))
+        self._interface = interface_of(client_class(held))
+        self._methods = self._interface.methods
         self._rules = rules
         self._record = record
-        self._dry_run = dry_run
+        self._dry_run = rules.dry_run
         self._target = held
         self._functions: Mapping[str, Callable[..., object]] = (
             {} if exported_method_names(held) is None else cast("Any", held).functions
         )
         self._in_flight: dict[Crossing, LeashedCall] = {}
         self._waiting = DecodedArguments()  # of the calls that await approval
-        self._membrane = Membrane(
-            self._check,
+        others = Membrane(
+            partial(self._check, own=False),
             done=None if record is None else self._on_call_finished,
             patient=rules.may_need_approval,
         )
+        self._membrane = LeashMembrane(self._check, others, self._interface)
         self._until: float | None = None
         if until is not None:
             try:
@@ -236,32 +217,64 @@ class Leash:
                 register_leash(self.shown)
         return self._client
 
+    def hand_over(self) -> Client:
+        """Return `client` and forget it, so that the object is released when its last holder releases it.
+
+        Otherwise a child that shares the leash would keep its spawner's session open, and so never be ended.
+        """
+        client = self.client
+        self._client = self._target = Client(None)
+        return client
+
+    def unrestricted(self) -> list[str]:
+        """Return the methods that can be called without a limit or approval; for an `Http`, HTTP methods."""
+        interface = self._interface
+        if self._functions:
+            effects = [Effect(name) for name in self._functions]
+        elif issubclass(client_class(self._target), Requester):
+            from wetware.services.http.core.requests import METHODS
+
+            ways = [*LOWER_CASE_HTTP_METHODS.items(), *((method, "request") for method in METHODS)]
+            effects = [Effect(name, interface.similar[name], (), method) for method, name in ways]
+        else:
+            names = [info.name for key, info in self._methods.items() if key not in interface.views]
+            effects = [Effect(name, interface.similar.get(name, ())) for name in names]
+        found = filter(self._rules.is_unrestricted, effects)
+        return sorted({effect.http_method or effect.method or self._name for effect in found})
+
     def _as_client(self) -> Client:
         """Return the wrapped capability, so that a `Leash` can be passed in RPC parameters and results."""
         return self.client
 
     def revoke(self, reason: str = "the capability was revoked") -> None:
         """Revoke the capability and everything obtained through it, on every node. Calls in flight fail."""
-        if self._loop is None:  # it was never granted
-            self._membrane.revoke(reason)
-        elif asyncio._get_running_loop() is self._loop:  # noqa: SLF001 - documented
+        loop = self._loop
+        if loop is not None and asyncio._get_running_loop() is loop:  # noqa: SLF001 - documented
             self._revoke_on_loop(reason)
-        else:  # `wetware.run` runs its loop in another thread
-            self._loop.call_soon_threadsafe(self._revoke_on_loop, reason)
+            return
+        if loop is not None:  # `wetware.run` runs its loop in another thread
+            with contextlib.suppress(RuntimeError):  # the loop is closed
+                loop.call_soon_threadsafe(self._revoke_on_loop, reason)
+        if loop is None or not loop.is_running():
+            # Waking a caller on a closed loop fails, but only after the capabilities have been disabled.
+            with contextlib.suppress(RuntimeError):
+                self._membrane.revoke(reason)
 
     def _revoke_on_loop(self, reason: str) -> None:
         self._membrane.revoke(reason)
         local_approval_requests().drop(self)
 
     # --- calls
-    def _check(self, crossing: Crossing) -> Content | Awaitable[Content | None] | None:
-        """Apply the rules to a call; see `membrane.Check`."""
-        if not crossing.inward:
-            return None
+    def _check(self, crossing: Crossing, *, own: bool = True) -> Content | Awaitable[Content | None] | None:
+        """Apply the rules to a call (`membrane.Check`). `own` is true for the object and its views."""
         key = crossing.interface_id, crossing.method_id
-        info = self._methods.get(key)
-        own = info is not None
-        info = info or _method_info(*key)
+        if not crossing.inward or key in self._interface.exempt:
+            return None
+        known = self._methods.get(key)
+        ruled = self._rules.restrictive and (own or key in self._interface.shared)
+        if ruled and key == _RECEIVING:  # one such call would receive any number of values
+            raise UnimplementedError("a leashed channel delivers one value per call: use `take`")
+        info = known or _method_info(*key)
         needed = self._record is not None or self._rules.may_need_approval or key[0] == Requester._id  # noqa: SLF001 - of a generated class
         try:
             name, arguments = _decode_call(crossing, info, with_arguments=needed)
@@ -269,7 +282,15 @@ class Leash:
             if self._record is not None and info is not None:
                 self._record(self._new_call_record(info.name, ([], {}), error=str(error), done=False))
             raise
-        verdict = self._rules.decide(name, _http_method(info, arguments)) if own else ""
+        verdict: str | NeedsApproval = ""
+        if ruled:
+            if known is None:  # its bare name could equal one that the rules allow
+                effect = Effect(name if info is None else f"{info.interface_name}.{info.name}")
+            elif key[0] == HostObject._id:  # noqa: SLF001 - of a generated class
+                effect = Effect(name)
+            else:
+                effect = self._interface.effect(known, crossing.params, _http_method(known, arguments))
+            verdict = self._rules.decide(effect)
         if isinstance(verdict, str) or self._dry_run or self._membrane.revoked is not None:
             return self._forward_or_respond(
                 crossing, info, (name, arguments), verdict if isinstance(verdict, str) else ""
@@ -455,6 +476,8 @@ def _dry_run_results(info: MethodInfo | None) -> Content:
     """Return the results of a dry-run call. Raises `FailedError` if they would contain a capability."""
     if info is not None and info.interface_id == Requester._id and info.name != "narrowed":  # noqa: SLF001 - as above
         return _build_results(info, {"response": {"status": NO_CONTENT_STATUS}})
+    if info is not None and info.streaming:  # it has no struct for results
+        return MessageBuilder()
     results = None if info is None else _build_results(info, {})
     if results is None or info is None or _results_contain_capabilities(info):
         raise FailedError(f"{'the call' if info is None else info.name} was skipped: this is a dry run")

@@ -9,6 +9,8 @@ Invariants:
    not set, this applies to all methods that `ask` covers. Approved calls are not counted.
 4. An HTTP request also has its HTTP method, such as POST, as a second name. A rule for either name applies.
    A rule for `request`, which sends any HTTP method, never overrides the approver of one HTTP method.
+5. A limit or an approver extends to the methods with the same effect (`effects.py`), unless those have their
+   own. `only` never does. The approver for one of a call's effects does not lift the limit of another.
 """
 
 from __future__ import annotations
@@ -19,14 +21,17 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 
 from wetware.base.allowance import UsageLimiter
 from wetware.base.records import record
-from wetware.errors import LimitError, LocalError
+from wetware.errors import LimitError
 
 if TYPE_CHECKING:
     from wetware.leashes.calls import LeashedCall
+    from wetware.leashes.effects import Effect
 
-__all__ = ["HTTP_METHODS", "ApprovalRule", "Approver", "NeedsApproval", "Rules", "check_rule_types"]
+__all__ = ["HTTP_METHODS", "LOWER_CASE_HTTP_METHODS", "ApprovalRule", "Approver", "NeedsApproval", "Rules"]
 
 HTTP_METHODS: Final = frozenset(HTTPMethod.__members__)
+LOWER_CASE_HTTP_METHODS: Final = {"GET": "get", "POST": "post"}
+"""The RPC methods whose limits and approvers are read as those of an HTTP method."""
 
 Approver: TypeAlias = "str | bool | Callable[[LeashedCall], object | Awaitable[object]]"
 """An approver: an account name, True for the user who runs this program, or a function of the call."""
@@ -51,87 +56,110 @@ class Rules:
     Args:
         only: The names of the methods that can be called; None for all.
         max_calls: The maximum number of calls, in total or per method.
-        ask: Who approves which calls.
+        default_approver: The approver for all methods.
+        approvers: The approvers for individual methods.
+        same: See `Interface.same`.
+        dry_run: Whether calls are recorded without being performed.
+
+    Attributes:
+        may_need_approval: Whether any call can need approval.
+        restrictive: Whether any call can be refused.
 
     Raises:
-        LocalError: A rule is invalid.
+        LocalError: A limit is invalid.
     """
 
     def __init__(
-        self, only: Collection[str] | None, max_calls: int | Mapping[str, int] | None, ask: ApprovalRule
+        self,
+        only: frozenset[str] | None,
+        max_calls: int | Mapping[str, int] | None,
+        default_approver: NeedsApproval | None,
+        approvers: Mapping[str, NeedsApproval],
+        same: Mapping[str, frozenset[str]],
+        *,
+        dry_run: bool,
     ) -> None:
-        if only and isinstance(only, str):
-            raise LocalError(f"`only` must be a list of names, such as [{only!r}]")
-        self._allowed_methods = None if only is None else frozenset(only)
-        self._has_call_limit = max_calls is not None
+        self._allowed_methods = only
+        self._has_total_limit = isinstance(max_calls, int)
         self._allowance = UsageLimiter(max_calls, "calls")
-        self._approvers: dict[str, NeedsApproval] = {}
-        self._default_approver: NeedsApproval | None = None
-        if isinstance(ask, Mapping):
-            self._approvers = {name: _parse_approver(who) for name, who in ask.items()}
-        elif isinstance(ask, str | bool) or callable(ask):
-            self._default_approver = None if ask is False else _parse_approver(ask)
-        elif ask is not None:
-            self._approvers = {name: NeedsApproval("") for name in ask}
-        self.names = {*(only or ()), *(max_calls if isinstance(max_calls, Mapping) else ()), *self._approvers}
+        self._approvers = approvers
+        self._default_approver = default_approver
+        self._approver_of_every_call = default_approver if max_calls is None else None
+        self._same = same
+        self.dry_run = dry_run
+        self.may_need_approval = default_approver is not None or bool(approvers)
+        self.restrictive = only is not None or max_calls is not None or self.may_need_approval
 
-    @property
-    def may_need_approval(self) -> bool:
-        """Whether any call can need approval."""
-        return self._default_approver is not None or bool(self._approvers)
-
-    def allows_any(self, *names: str) -> bool:
-        """Return whether `only` allows at least one of the methods."""
-        return self._allowed_methods is None or not self._allowed_methods.isdisjoint(names)
-
-    def restricts(self, name: str) -> bool:
-        """Return whether a method has its own limit or approver."""
-        return name in self._approvers or self._allowance.has_limit_for(name)
-
-    def decide(self, name: str, http_method: str | None = None) -> str | NeedsApproval:
+    def decide(self, effect: Effect) -> str | NeedsApproval:
         """Decide on a call: return "" if it is allowed, the reason if it is refused, or else `NeedsApproval`.
 
-        An allowed call is counted. `http_method` is given, in upper case, if the call sends an HTTP request.
+        An allowed call is counted.
         """
-        names = (name,) if http_method is None else (http_method, name)
-        if not self.allows_any(*names):
+        if not self._allows(effect):
             granted = ", ".join(sorted(self._allowed_methods or ())) or "nothing"
-            refused = http_method if http_method in HTTP_METHODS else name or "the call"
-            return f"{refused} was not granted; granted: {granted}"
-        named = next((self._approvers[each] for each in names if each in self._approvers), None)
-        # Otherwise `max_calls={"request": 10}` would let ten POST requests skip the approver for POST.
-        exempting = names[:1] if name == "request" and http_method in self._approvers else names
-        if named is not None and not self._allowance.has_limit_for(*exempting):
-            return named
-        if self._default_approver is not None and not self._has_call_limit:
-            return self._default_approver
+            refused = effect.http_method if effect.http_method in HTTP_METHODS else effect.method
+            return f"{refused or 'the call'} was not granted; granted: {granted}"
+        if self._approver_of_every_call is not None:
+            return self._approver_of_every_call
+        asked = self._names_with_approvers(effect) if self._approvers else ()
+        counted = self._counted_names(effect)
+        if asked and effect.http_method is None and not self._is_among(effect.method, asked):
+            # Otherwise the approver for `get` could allow any number of commits that also read.
+            try:
+                self._allowance.consume(*(name for name in counted if not self._is_among(name, asked)))
+            except LimitError as error:
+                return str(error)
+            counted = tuple(name for name in counted if self._is_among(name, asked))
+        for name in asked:
+            if not self._has_free_calls(name, effect):
+                return self._approvers[name]
         try:
-            self._allowance.consume(*names)
+            self._allowance.consume(*counted)
         except LimitError as error:
-            return named or self._default_approver or str(error)
+            return self._approvers[asked[0]] if asked else self._default_approver or str(error)
         return ""
 
+    def is_unrestricted(self, effect: Effect) -> bool:
+        """Return whether any number of such calls are performed without approval."""
+        return self._allows(effect) and not (
+            self.dry_run
+            or self._has_total_limit
+            or self._approver_of_every_call
+            or self._names_with_approvers(effect)
+            or self._allowance.has_limit_for(*self._counted_names(effect))
+        )
 
-def check_rule_types(table: Mapping[str, object]) -> None:
-    """Raise `LocalError` if a rule in a leash file or a policy has a type that would be misread."""
-    only, ask = table.get("only"), table.get("ask")
-    if only is not None and not _is_list_of_names(only):
-        raise LocalError(f"`only` must be a list of names, not {only!r}")
-    if isinstance(ask, list) and not _is_list_of_names(ask):
-        raise LocalError(f"`ask` must be an approver or a list of names, not {ask!r}")
-    if not isinstance(dry_run := table.get("dry_run", False), bool):
-        raise LocalError(f"`dry_run` must be true or false, without quotes, not {dry_run!r}")
+    def _is_among(self, name: str, names: Collection[str]) -> bool:
+        return any(each in names for each in self._same.get(name, (name,)))
+
+    def _allows(self, effect: Effect) -> bool:
+        allowed = self._allowed_methods
+        return allowed is None or effect.method in allowed or effect.http_method in allowed
+
+    def _counted_names(self, effect: Effect) -> tuple[str, ...]:
+        # `{"spawn": 1, "exec": 0}` evidently allows one spawn.
+        if not effect.similar or self._allowance.has_limit_for(effect.method):
+            return _direct_names(effect)
+        return _direct_names(effect) + effect.similar
+
+    def _names_with_approvers(self, effect: Effect) -> list[str]:
+        similar = () if effect.method in self._approvers else effect.similar
+        return [name for name in _direct_names(effect) + similar if name in self._approvers]
+
+    def _has_free_calls(self, name: str, effect: Effect) -> bool:
+        """Return whether the approver for `name` is asked about this call only beyond a limit."""
+        # Otherwise `max_calls={"request": 10}` would let ten POST requests skip the approver for POST.
+        own = (effect.method,) if name in effect.similar else ()
+        return self._allowance.has_limit_for(name, *own, *_http_names(effect))
 
 
-def _is_list_of_names(value: object) -> bool:
-    return isinstance(value, list | tuple | set | frozenset) and all(isinstance(name, str) for name in value)
+def _http_names(effect: Effect) -> tuple[str, ...]:
+    method = effect.http_method
+    return () if method is None else (method, LOWER_CASE_HTTP_METHODS.get(method, method))
 
 
-def _parse_approver(who: Approver) -> NeedsApproval:
-    if who is True:
-        return NeedsApproval("")
-    if isinstance(who, str) and who:
-        return NeedsApproval(who)
-    if callable(who):
-        return NeedsApproval(who)
-    raise LocalError(f"invalid approver {who!r}: use an account name, true for yourself, or a function")
+def _direct_names(effect: Effect) -> tuple[str, ...]:
+    """Return the names whose rules always apply, the most specific first, and each once."""
+    if effect.http_method is None:
+        return (*effect.included, effect.method)
+    return tuple(dict.fromkeys((*_http_names(effect), effect.method)))

@@ -16,9 +16,9 @@ if TYPE_CHECKING:
     from wetware.capnp.client import Client
     from wetware.capnp.hooks import Answer
 
-__all__ = ["final_target", "is_alive", "is_lost", "is_remote", "probe"]
+__all__ = ["UNIMPLEMENTED_INTERFACE_ID", "final_target", "is_alive", "is_lost", "is_remote", "probe"]
 
-_UNIMPLEMENTED_INTERFACE_ID: Final = 0x8E3C5E0A1F8B7D42
+UNIMPLEMENTED_INTERFACE_ID: Final = 0x8E3C5E0A1F8B7D42
 """An interface id that no object implements, so a live provider responds with `unimplemented`."""
 
 
@@ -52,7 +52,7 @@ def probe(capability: Client, lost: Callable[[], object]) -> Answer:
         if isinstance(answer.failure, BrokenError):
             lost()
 
-    sent = hook.send(_UNIMPLEMENTED_INTERFACE_ID, 0, MessageBuilder())
+    sent = hook.send(UNIMPLEMENTED_INTERFACE_ID, 0, MessageBuilder())
     sent.listen(answered)
     return sent
 

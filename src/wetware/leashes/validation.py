@@ -1,0 +1,130 @@
+"""Validates the rules of `leash()`, of leash files and of policies.
+
+A rule without a meaning is an error. One that is probably a slip gets its evident reading, and a warning.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Collection, Iterable, Mapping
+from functools import lru_cache
+from typing import TYPE_CHECKING, Final, cast
+
+from wetware.errors import LocalError
+from wetware.leashes.effects import interface_of
+from wetware.leashes.rules import HTTP_METHODS, LOWER_CASE_HTTP_METHODS, NeedsApproval, Rules
+from wetware.schema.host_object_capnp import HostObject
+from wetware.schema.http_capnp import Requester
+
+if TYPE_CHECKING:
+    from wetware.capnp.client import Client
+
+__all__ = ["parse_rules"]
+
+log: Final = logging.getLogger("wetware.leashes")
+
+_BOOLEANS: Final = {"true": True, "false": False}
+
+
+def parse_rules(
+    table: Mapping[str, object],
+    kind: type[Client] | None,
+    exported: Collection[str] | None = None,
+    *,
+    from_file: bool,
+) -> Rules:
+    """Return the rules in a table. Raises `LocalError` if one is invalid.
+
+    Args:
+        table: The values of `only`, `max_calls`, `ask` and `dry_run`.
+        kind: The generated class of the object's interface, if it is known.
+        exported: The method names of an exported Python object, if they are known.
+        from_file: Whether the values are TOML, in which no other type stands in for a list or a boolean.
+    """
+    only, max_calls, dry_run = table.get("only"), table.get("max_calls"), table.get("dry_run", False)
+    if from_file and not isinstance(dry_run, bool):
+        raise LocalError(f"`dry_run` must be true or false, without quotes, not {dry_run!r}")
+    if (dry_run := _unquote("dry_run", dry_run)) and isinstance(dry_run, str):
+        _warn(f"dry_run={dry_run!r} is read as true: write a boolean")
+    if (only and isinstance(only, str)) or (from_file and isinstance(only, str | Mapping)):
+        raise LocalError(f"`only` must be a list of names, not {only!r}")
+    allowed = None if only is None else _names(only, "`only` must be a list of names")
+    if isinstance(max_calls, Mapping) and not max_calls:
+        _warn("an empty `max_calls` is read as if it were not set: remove it, or write 0 to allow no calls")
+        max_calls = None
+    limited = _names(
+        max_calls if isinstance(max_calls, Mapping) else (), "`max_calls` must have names as keys"
+    )
+    default, approvers = _parse_ask(_unquote("ask", table.get("ask")))
+    limits = cast("int | Mapping[str, int] | None", max_calls)  # `Rules` checks the numbers
+    same = {} if kind is None else interface_of(kind).same
+    rules = Rules(allowed, limits, default, approvers, same, dry_run=bool(dry_run))
+    if kind is not None:
+        _check_names({*(allowed or ()), *limited, *approvers}, kind, exported)
+        _warn_about_names(limited, approvers.keys(), kind)
+    return rules
+
+
+def _names(value: object, requirement: str) -> frozenset[str]:
+    names = list(value) if isinstance(value, Iterable) else None
+    if names is None or not all(isinstance(name, str) for name in names):
+        raise LocalError(f"{requirement}, not {value!r}")
+    return frozenset(names)
+
+
+def _unquote(key: str, value: object) -> object:
+    if isinstance(value, str) and value.lower() in _BOOLEANS:
+        _warn(f"{key}={value!r} is read as the boolean: remove the quotes")
+        return _BOOLEANS[value.lower()]
+    return value
+
+
+def _parse_ask(ask: object) -> tuple[NeedsApproval | None, dict[str, NeedsApproval]]:
+    """Return the approver for all methods, and those for individual methods."""
+    if ask is None or ask is False:
+        return None, {}
+    if isinstance(ask, str | bool) or callable(ask):
+        return _parse_approver(ask), {}
+    names = _names(ask, "`ask` must be an approver or a list of names")
+    if not names:
+        _warn("an empty `ask` requires no approval: name the methods, or write true for all")
+    given = {name: _unquote("ask", ask[name]) if isinstance(ask, Mapping) else True for name in names}
+    return None, {name: _parse_approver(who) for name, who in given.items() if who is not False}
+
+
+def _parse_approver(who: object) -> NeedsApproval:
+    if who is True:
+        return NeedsApproval("")
+    if (isinstance(who, str) and who) or callable(who):
+        return NeedsApproval(who)
+    raise LocalError(f"invalid approver {who!r}: use an account name, true for yourself, or a function")
+
+
+def _check_names(named: set[str], kind: type[Client], exported: Collection[str] | None) -> None:
+    if not kind.METHODS:
+        raise LocalError("the capability's interface is unknown: cast it to its generated class")
+    methods = interface_of(kind).methods.values()
+    names = exported if issubclass(kind, HostObject) else {info.name for info in methods}
+    if names is None:
+        return
+    valid = [*sorted(names), *(sorted(HTTP_METHODS) if issubclass(kind, Requester) else ())]
+    if unknown := named.difference(valid):
+        raise LocalError(
+            f"the leashed object has no method {min(unknown)!r}; its methods are: {', '.join(valid)}"
+        )
+
+
+def _warn_about_names(limited: Collection[str], asked: Collection[str], kind: type[Client]) -> None:
+    if issubclass(kind, Requester):
+        for upper, name in LOWER_CASE_HTTP_METHODS.items():
+            if name in limited or name in asked:
+                _warn(f"the rule for {name!r} applies to every {upper} request: write {upper!r}")
+    for same in interface_of(kind).same.values():
+        if len(named := same.intersection(limited)) > 1:
+            listed = ", ".join(sorted(named))
+            _warn(f"{listed} have the same effect, so their limits add up: name only one of them")
+
+
+@lru_cache(maxsize=256)  # a node reads the rules of its policy again for each account
+def _warn(message: str) -> None:
+    log.warning("in the rules of a leash, %s", message)
