@@ -24,7 +24,7 @@ MAX_ITEMS: Final = 20
 MAX_DEPTH: Final = 5
 _SCALAR_TYPES: Final = (str, bytes, int, float, type(None))
 _SECRET_NAME_PATTERN: Final = re.compile(
-    r"pass(word|wd|phrase)|secret|token|credential|auth|cookie|api.?key|private", re.IGNORECASE
+    r"pass(word|wd|phrase)|secret|token|credential|auth|cookie|(api|dial).?key|private", re.IGNORECASE
 )
 
 

@@ -1,6 +1,7 @@
 """Applies the call restrictions (leashes) in a node's policy to the capabilities of accounts.
 
     [accounts."12D3KooW…".leash.http]
+    only = ["GET", "POST"]
     max_calls = { POST = 5 }
     ask = "ada"
 
