@@ -26,7 +26,7 @@ from wetware.base.quota import AccountQuotas, Quota
 from wetware.capnp.hooks import LATER
 from wetware.cluster.core.policy import tenant_prefix
 from wetware.errors import BrokenError, LimitError, LocalError, OutcomeUnknownError, RemoteError, WetwareError
-from wetware.kv.core.transaction import MAX_PAGE_ITEMS, CompactedError, Lease
+from wetware.kv.core.transaction import MAX_KEY_BYTES, MAX_PAGE_ITEMS, CompactedError, Lease
 from wetware.kv.embedded import decode_commit_result
 from wetware.kv.transaction_reader import read_transaction
 from wetware.kv.usage import Usage
@@ -332,6 +332,8 @@ class StoreHandle(Store_Server):
 
     # --- reading
     async def get(self, *, keys: Sequence[str], context: Any) -> Any:
+        if len(keys) * len(self._prefix) > MAX_RESPONSE_BYTES:  # each key gets a copy of the prefix
+            raise LimitError(f"cannot get {len(keys)} keys in one call: request fewer keys", limit="keys")
         full = list(dict.fromkeys(self._prefix + key for key in keys))
         found, revision = await self._engine(full).get(full)
         size = sum(len(item.value) for item in found)
@@ -454,6 +456,11 @@ class StoreHandle(Store_Server):
         return {"lease": lease, "number": number}
 
     async def narrow(self, *, prefix: str, read_only: bool, context: Any) -> Any:
+        if len(self._prefix) + len(prefix) > MAX_KEY_BYTES:  # every derived handle keeps a copy
+            raise LocalError(
+                f"the prefix {prefix[:80]!r} is too long: a key and its prefixes can have "
+                f"{MAX_KEY_BYTES} bytes together"
+            )
         if not self._is_visible(self._prefix + prefix):
             raise RemoteError(_RESERVED_KEY_MESSAGE)
         return {"store": self.narrowed(prefix, write=not read_only)}

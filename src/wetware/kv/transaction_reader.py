@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.capnp.wire.list_at import list_at
 from wetware.capnp.wire.pointers import blob_at, text_of
-from wetware.errors import LocalError
-from wetware.kv.core.transaction import Transaction
+from wetware.errors import LimitError, LocalError
+from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS, Transaction
 
 if TYPE_CHECKING:
     from wetware.capnp.wire.list_at import ListLocation
@@ -27,6 +27,8 @@ _PUTS_OFFSET: Final = 8
 _DELETES_OFFSET: Final = 16
 _BLOBS_OFFSET: Final = 24
 """Byte offsets in the pointer section."""
+_MAX_LIST_LENGTH: Final = 1 << 14
+"""Longer lists are refused unread, since each key gets a copy of the prefix before `Transaction.check`."""
 
 
 def read_transaction(message: Any, prefix: str) -> tuple[Transaction, list[bytes]]:
@@ -38,6 +40,7 @@ def read_transaction(message: Any, prefix: str) -> tuple[Transaction, list[bytes
 
     Raises:
         LocalError: a key appears twice.
+        LimitError: a list is far too long.
         DecodeError: the message is damaged.
     """
     m: Any = message._m  # noqa: SLF001 - slots of the wire layer, here and below
@@ -83,7 +86,14 @@ def read_transaction(message: Any, prefix: str) -> tuple[Transaction, list[bytes
 
 
 def _locate_list_field(m: Any, s: Segment, p: int, end: int, depth: int) -> ListLocation | None:
-    return list_at(m, s, p, depth + 1) if p < end else None
+    found = list_at(m, s, p, depth + 1) if p < end else None
+    if found is not None and found[2] > _MAX_LIST_LENGTH:
+        raise LimitError(
+            f"the transaction lists {found[2]} keys or blobs, but the maximum is {MAX_TRANSACTION_KEYS} keys "
+            f"and {_MAX_LIST_LENGTH} blobs: split it",
+            limit="keys of a transaction",
+        )
+    return found
 
 
 def _text(m: Any, s: Segment, p: int, end: int, depth: int) -> str:

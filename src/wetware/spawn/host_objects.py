@@ -95,8 +95,10 @@ def exported(
     """
     target = _instantiate_without_arguments(what) if inspect.isclass(what) else what
     methods: dict[str, Callable[..., Any]] = {}
+    allowances = [] if max_calls is None else [UsageLimiter(max_calls, "calls")]
     if isinstance(own := capability_of(target), _ExportedObject):
         methods = dict(own.functions)  # a queue, for example, exposes only its guest-safe methods
+        allowances += own.allowances  # or narrowing an object would remove its limits
     elif inspect.isroutine(target):
         methods[""] = target
     elif type(target).__module__ != "builtins":  # builtins have methods, too, but are data
@@ -115,7 +117,7 @@ def exported(
             f"cannot grant a value of type {type(target).__name__} as a capability, because it has no method "
             "that could be called; to give a program plain data, use the `values` of a run, or arguments"
         )
-    return _ExportedObject(methods, UsageLimiter(max_calls, "calls"))
+    return _ExportedObject(methods, allowances)
 
 
 def _instantiate_without_arguments(kind: type) -> object:
@@ -137,7 +139,7 @@ def as_capability(given: object) -> Client | Server:
     other value goes through `exported`, which raises `LocalError` if it cannot be exported.
     """
     if isinstance(given, FunctionType):  # the usual grant of a run, for which `exported` has nothing to check
-        return _ExportedObject({"": given}, UsageLimiter(None, "calls"))
+        return _ExportedObject({"": given}, ())
     if isinstance(given, Client | Server):
         return given
     found = capability_of(given)
@@ -155,13 +157,13 @@ def exported_method_names(held: Client | Server) -> Collection[str] | None:
 class _ExportedObject(HostObject_Server):
     """The RPC server for an exported object or function. A function is served as a method named ""."""
 
-    __slots__ = ("_allowance", "_context", "_decoded", "_methods", "_semaphore")
+    __slots__ = ("_context", "_decoded", "_methods", "_semaphore", "allowances")
 
     HANDOFF = True
 
-    def __init__(self, methods: dict[str, Callable[..., Any]], allowance: UsageLimiter) -> None:
+    def __init__(self, methods: dict[str, Callable[..., Any]], allowances: Collection[UsageLimiter]) -> None:
         self._methods = methods
-        self._allowance = allowance
+        self.allowances = allowances
         self._context = copy_context()
         self._semaphore = asyncio.Semaphore(MAX_CONCURRENT_CALLS)
         self._decoded: DecodedArguments | None = None  # most objects never get a large call
@@ -200,7 +202,8 @@ class _ExportedObject(HostObject_Server):
             try:
                 positional, named = plain_data.decode(bytes(arguments))
                 args, kwargs = convert_arguments(function, positional, named)
-                self._allowance.consume(method)
+                for allowance in self.allowances:
+                    allowance.consume(method)
             except LimitError as error:
                 return _error_reply(PermissionError(str(error)))
             except (TypeError, ValueError) as error:

@@ -343,11 +343,14 @@ class BlobsServer(SourceServer, Blobs_Server):
     async def missing(self, *, manifest: Any, context: Any) -> Any:
         self._check_access(self._only_cid)
         store, content = (await self._blobs.ensure_open()).store, bytes(manifest)
-        return {
-            "size": await self._reads.run(
-                lambda: store.missing_bytes(Manifest.parse(content), self._principal)
-            )
-        }
+
+        def count() -> int:
+            parsed = Manifest.parse(content)
+            if self._only_cid is not None:  # or its holder could test for the content of other blobs
+                self._check_access(parsed.cid)
+            return store.missing_bytes(parsed, self._principal)
+
+        return {"size": await self._reads.run(count)}
 
     async def read_only(self, *, context: Any) -> Any:
         return {"blobs": BlobsServer(self._blobs, self._holder, write=False, only=self._only_cid)}

@@ -131,7 +131,7 @@ class NetworkScope:
 
     def revoke(self, why: str = "the capability was revoked") -> None:
         """Refuse all further connections, and close the open ones."""
-        self._revoked = why
+        self._revoked = why or "the capability was revoked"  # empty text would mean that it was not
         for close in list(self._close_callbacks):
             close()
 
