@@ -41,11 +41,15 @@ def python():
         INSTALL_DIR.mkdir(parents=True)
         _unpack(INSTALL_DIR / "debian")
         _install(INSTALL_DIR / "site")
-        program.write_text(
-            f'#!/bin/sh\nexport PYTHONPATH="{ROOT / "src"}:{INSTALL_DIR / "site"}"\n'
-            f'exec qemu-aarch64 -L "{INSTALL_DIR}/debian" "{INSTALL_DIR}/debian/usr/bin/python3" "$@"\n'
-        )
-        program.chmod(0o755)
+    # With qemu's option -L, opening "/" would open the Debian tree, and no granted directory would be found.
+    debian = INSTALL_DIR / "debian"
+    libraries = [f"{debian}/{each}/aarch64-linux-gnu" for each in ("lib", "usr/lib")]
+    program.write_text(
+        f'#!/bin/sh\nexport PYTHONPATH="{ROOT / "src"}:{INSTALL_DIR / "site"}"\n'
+        f'exec qemu-aarch64 "{libraries[0]}/ld-linux-aarch64.so.1" --library-path "{":".join(libraries)}" '
+        f'"{debian}/usr/bin/python3" "$@"\n'
+    )
+    program.chmod(0o755)
     return program
 
 
