@@ -196,3 +196,20 @@ def test_leash_can_be_revoked_after_its_event_loop_has_closed():
     held.revoke()
     with pytest.raises(WetwareError, match="revoked"):
         asyncio.run(call(held))
+
+
+def test_leash_keeps_its_counters_on_a_later_event_loop():
+    calls = []
+    held = leash(lambda: "paid", max_calls=2, record=calls.append)
+
+    async def use():
+        await held.client.call(arguments=plain_data.encode([[], {}]))
+
+    for _ in range(3):
+        asyncio.run(asyncio.wait_for(use(), 30))
+    assert [each.result for each in calls] == ["paid", "paid", None]
+
+
+async def test_leash_that_expired_before_its_first_use_allows_no_call():
+    with pytest.raises(WetwareError, match="expired"):
+        await call(leash(lambda: "paid", until=0))

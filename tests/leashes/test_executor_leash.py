@@ -2,6 +2,7 @@
 
 import pytest
 from memory_cluster import SLEEP, Cluster, key_of, until
+from tenant_cluster import tenant_cluster
 
 from wetware import leash
 from wetware.capnp.client import hook_of
@@ -115,3 +116,20 @@ async def test_token_works_once_for_one_account_and_only_for_the_new_process(clu
     assert [bool(each) for each in outcomes] == [False, True, False]
     with pytest.raises(WetwareError, match="not waiting"):
         await outcomes[1].executor_of(pid=other.pid)
+
+
+async def test_policys_leash_follows_a_child_to_the_node_that_it_dials(tmp_path):
+    async with tenant_cluster(
+        tmp_path, 2, ada='grant = "all"\nleash.exec.max_calls = { spawn = 3 }'
+    ) as cluster:
+        remote = (await cluster.login("ada")).node
+        here, there = sorted(
+            cluster.nodes, key=lambda node: node.guests.remote_nodes.name != str(remote.peer)
+        )
+        _, child = await start(here, remote.executor, {"exec": remote.executor})
+        dialled = (await child.exec.dial_peer(peer_id=there.guests.remote_nodes.name.encode())).session.exec
+        parent, grandchild = await start(there, dialled, {"exec": dialled})
+        last, _ = await start(there, grandchild.exec, {})
+        assert last.info().ppid == parent.pid
+        with pytest.raises(WetwareError, match="all 3 calls of spawn"):  # its own node has counted only two
+            await start(there, grandchild.exec, {})

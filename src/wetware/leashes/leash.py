@@ -204,11 +204,16 @@ class Leash:
     @property
     def client(self) -> Client:
         """The capability for this proxy, which can be granted to a guest."""
-        if self._client is None:
+        # On a closed loop, calls would wait forever, and the leash would never expire.
+        if self._client is None or (self._loop is not None and self._loop.is_closed()):
+            self._client = None  # first, so that the object gets a capability on this loop
             self._loop = asyncio.get_running_loop()
             self._client = self._membrane.wrap(self._target)
             if self._until is not None:
-                self._membrane.expire(max(0.0, self._until - time.monotonic()))
+                if (left := self._until - time.monotonic()) > 0:
+                    self._membrane.expire(left)
+                else:  # a timer would let the first call through
+                    self._membrane.revoke("the capability has expired")
             if self.shown is not None:
                 self.shown.revoke, self.shown.revoked = (
                     self.revoke,
