@@ -22,7 +22,6 @@ import logging
 import weakref
 from typing import TYPE_CHECKING, Final
 
-from wetware.capnp.rpc.exceptions import FailedError
 from wetware.process.stimuli import Kill
 from wetware.wasm.limits import DEFAULT_LIMITS
 
@@ -53,13 +52,9 @@ class ClientSession:
 
     Attributes:
         account, owner, limits, blobs, isolation: as passed to the constructor.
-        revoked: why the account's access was revoked; empty if it was not.
     """
 
-    __slots__ = (
-        *("__weakref__", "_executors", "_holders", "_narrowed_sessions"),
-        *("account", "blobs", "isolation", "limits", "owner", "revoked"),
-    )
+    __slots__ = ("_executors", "_holders", "account", "blobs", "isolation", "limits", "owner")
 
     def __init__(
         self,
@@ -74,29 +69,13 @@ class ClientSession:
         self.limits = limits
         self.blobs = blobs
         self.isolation = isolation
-        self.revoked = ""
         self._executors = 0
         # process spawned through this session -> number of live capabilities to it, or None if it is detached
         self._holders: weakref.WeakKeyDictionary[Process, int | None] = weakref.WeakKeyDictionary()
-        self._narrowed_sessions: weakref.WeakSet[ClientSession] = weakref.WeakSet()
 
     def narrowed(self) -> ClientSession:
         """Return a new session for the same account, which can access only the processes that it spawns."""
-        inner = ClientSession(self.account, self.owner, self.limits, self.blobs, self.isolation)
-        inner.revoked = self.revoked
-        self._narrowed_sessions.add(inner)
-        return inner
-
-    def check(self) -> None:
-        """Raise `FailedError` if the account's access was revoked."""
-        if self.revoked:
-            raise FailedError(self.revoked)
-
-    def revoke(self, why: str) -> None:
-        """Reject all further calls, including those of narrowed sessions."""
-        self.revoked = why
-        for inner in list(self._narrowed_sessions):
-            inner.revoke(why)
+        return ClientSession(self.account, self.owner, self.limits, self.blobs, self.isolation)
 
     # --- processes ---
     def record_spawned_process(self, process: Process, *, detached: bool) -> None:

@@ -84,11 +84,12 @@ class ExecutorFacade(Executor_Server):
         tenant: if set, `whole` gives access only to the processes of this account.
         client_session: the session of a holder that is a client or a guest of another node; else None.
         account: the account that the executor acts for on other nodes; None for this node itself.
+        owner: the holder's account, whose revocation ends this executor; None for this node itself.
     """
 
     __slots__ = (
-        *("_fetch_slots", "_guests", "_start_lock"),
-        *("account", "client_session", "root", "tenant", "whole"),
+        *("_fetch_slots", "_guests", "_revocations", "_start_lock"),
+        *("account", "client_session", "owner", "root", "tenant", "whole"),
     )
 
     METHODS: ClassVar = {**Executor_Server.METHODS, **Inheritable_Server.METHODS}
@@ -111,8 +112,11 @@ class ExecutorFacade(Executor_Server):
         self.whole = whole or (root is None and client_session is None)
         self.client_session = client_session
         self.account = account if client_session is None else client_session.account
+        self.owner: Owner | None = None if root is None else root.entry.owner
         if client_session is not None:
+            self.owner = client_session.owner
             client_session.acquire_executor()
+        self._revocations: int = 0 if self.owner is None else self.owner.revocations
 
     def released(self) -> None:
         """Tell the client session that the holder has released this executor capability."""
@@ -159,8 +163,8 @@ class ExecutorFacade(Executor_Server):
 
     def check(self) -> None:
         """Raise `FailedError` if the account that holds this capability has been revoked."""
-        if self.client_session is not None:
-            self.client_session.check()
+        if self.owner is not None and self.owner.revocations != self._revocations:
+            raise FailedError(self.owner.revocation_reason)
 
     def is_visible(self, entry: Entry | None) -> bool:
         """Return whether the client or process that holds this capability may see a process."""
@@ -318,7 +322,7 @@ class ExecutorFacade(Executor_Server):
 
     async def bytecode_cache(self, *, context: Any) -> Any:
         self.check()
-        return {"cache": BytecodeFacade(self._guests.bytecode)}
+        return {"cache": BytecodeFacade(self._guests.bytecode, self.check)}
 
     async def dial_peer(self, *, peer_id: Any, context: Any) -> Any:
         self.check()
@@ -450,10 +454,10 @@ class ExecutorFacade(Executor_Server):
             raise LocalError(
                 "cannot snapshot the process: it is on another node, or not visible to this session"
             )
-        return {"state": await states.capture_when_idle(found)}
+        return {"state": await states.capture_when_idle(found, self.check)}
 
     async def saved(self, *, cid: Any, context: Any) -> Any:
-        return {"state": await self._session_states().state_for_cid(bytes(cid))}
+        return {"state": await self._session_states().state_for_cid(bytes(cid), self.check)}
 
     async def _resumed_program(self, request: SpawnRequest) -> Program:
         """Return the program to spawn in order to resume the saved session that the request specifies."""

@@ -121,7 +121,6 @@ class Guests:
         self.extensions: list[Extension] = []
         # An account's `Owner` lives as long as the account has a session or a process here.
         self._owners: weakref.WeakValueDictionary[PeerId, Owner] = weakref.WeakValueDictionary()
-        self._client_sessions: weakref.WeakSet[ClientSession] = weakref.WeakSet()
         self._tasks: set[asyncio.Task[Any]] = set()
         self._detached: dict[int, tuple[Process, Owner | None]] = {}
         self._in_use = DirectoriesInUse()
@@ -151,7 +150,6 @@ class Guests:
             owner = self._owners[account] = Owner(account)
         owner.max_processes = limits.processes
         client_session = ClientSession(account, owner, max_limits_for(limits), limits.blobs, isolation)
-        self._client_sessions.add(client_session)
         return ExecutorFacade(
             self, None, whole=True, client_session=client_session, tenant=owner if own_only else None
         )
@@ -169,9 +167,10 @@ class Guests:
             raise LocalError(f"account must be an id, such as `key.peer`, not {type(account).__name__}")
         if isinstance(account, str):
             account = PeerId.parse(account.strip())
-        for client_session in list(self._client_sessions):
-            if client_session.account == account:
-                client_session.revoke(why)
+        why = why or f"the access of the account {account} was revoked"  # empty text means "not revoked"
+        if (owner := self._owners.get(account)) is not None:
+            owner.revocations += 1
+            owner.revocation_reason = why
         self.cap_store.revoke(account, why)
         self.channels.revoke(account, why)
         self.blobs.revoke(account, why)
@@ -257,6 +256,7 @@ class Guests:
         executor: Any = plan.get("executor")
         handed = local(executor) if executor and not isinstance(executor, InheritedExecutor) else None
         if isinstance(handed, ExecutorFacade):  # leaving it in the plan would keep its processes alive
+            handed.check()  # or the child would get a working copy of a revoked executor
             plan["executor"], plan["account"] = "all" if handed.whole else True, handed.account
             plan["tenant"] = handed.tenant
         if volumes:

@@ -59,7 +59,8 @@ class _InheritanceServer(Inheritance_Server):
         self._children = children
 
     async def executor_of(self, *, pid: int, context: object) -> Inheritance_ExecutorOfResults_Fields:
-        if (process := self._children.pop(pid, None)) is None:
+        # An executor that is made after its process has ended would miss the revocation that ended it.
+        if (process := self._children.pop(pid, None)) is None or not process.entry.live:
             raise FailedError(f"process {pid} is not waiting for this executor")
         return {"executor": self._create(process)}
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 
 from wetware.capnp.rpc.vat import local
 from wetware.errors import BrokenError, LocalError
@@ -13,12 +13,17 @@ from wetware.schema.process_capnp import Process_Server
 from wetware.spawn.process_info import exit_reason_fields, info_fields
 
 if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
     from wetware.host.executor import Executor
     from wetware.host.executor_capability import ExecutorFacade
     from wetware.host.process import Process
     from wetware.schema.process_capnp import Process as ProcessClient
 
 __all__ = ["ProcessFacade", "local_process_of"]
+
+P = ParamSpec("P")
+T = TypeVar("T")
 
 
 class ProcessFacade(Process_Server):
@@ -28,13 +33,14 @@ class ProcessFacade(Process_Server):
         process: the underlying process.
     """
 
-    __slots__ = ("_executor_facade", "process")
+    __slots__ = ("_executor_facade", "_foreign", "process")
 
     SERIAL_STREAMS = False  # so that a process whose stdin is full can still be killed
 
     def __init__(self, view: ExecutorFacade, process: Process) -> None:
         self._executor_facade = view
         self.process = process
+        self._foreign = view.guests.owner_of(process.entry) is not view.owner
         if view.client_session is not None:
             view.client_session.acquire_process(process)
 
@@ -96,25 +102,28 @@ class ProcessFacade(Process_Server):
         return {"id": self.process.id}
 
     async def info(self, *, context: Any) -> Any:
+        self._check_access()
         return {"info": info_fields(self.process.info(), self._executor_facade.remote_nodes.name)}
 
     async def write_stdin(self, *, content: Any, context: Any) -> Any:
+        self._check_access()
         if self.process.stdin is None:
             raise LocalError("this process was not spawned with a pipe to its stdin")
         await self.process.stdin.write(bytes(content))
 
     async def close_stdin(self, *, context: Any) -> Any:
+        self._check_access()
         if self.process.stdin is not None:
             self.process.stdin.write_eof()
 
     async def read_stdout(self, *, limit: int, context: Any) -> Any:
-        return {"content": await _read_output(self.process.stdout, limit)}
+        return {"content": await self._checked(_read_output, self.process.stdout, limit)}
 
     async def read_stderr(self, *, limit: int, context: Any) -> Any:
-        return {"content": await _read_output(self.process.stderr, limit)}
+        return {"content": await self._checked(_read_output, self.process.stderr, limit)}
 
     async def bootstrap(self, *, context: Any) -> Any:
-        return {"capability": await self.process.capability()}
+        return {"capability": await self._checked(self.process.capability)}
 
     async def log(self, *, stderr: bool, offset: int, limit: int, wait: bool, context: Any) -> Any:
         stream = self.process.stderr if stderr else self.process.stdout
@@ -122,12 +131,23 @@ class ProcessFacade(Process_Server):
             raise LocalError(
                 "the output of this process is not retained; spawn the process in detached mode to get logs"
             )
-        at, content, ended = await stream.peek(offset, min(limit, 1 << 20), wait=wait)
+        at, content, ended = await self._checked(stream.peek, offset, min(limit, 1 << 20), wait=wait)
         return {"content": content, "offset": at, "ended": ended}
 
     async def address(self, *, context: Any) -> Any:
         self._executor_facade.check()
         return self._executor_facade.remote_nodes.address_of(self)
+
+    def _check_access(self) -> None:
+        """Refuse a revoked account, unless the process is its own: that has ended, and it may learn how."""
+        if self._foreign:
+            self._executor_facade.check()
+
+    async def _checked(self, wait: Callable[P, Awaitable[T]], /, *args: P.args, **named: P.kwargs) -> T:
+        self._check_access()
+        found = await wait(*args, **named)
+        self._check_access()  # or calls that were sent in advance would keep reading
+        return found
 
     def _send_to_process_table(self, stimulus: Any) -> None:
         self._executor_facade.check()

@@ -6,7 +6,7 @@ Invariants:
    Ownership is therefore inherited at any depth (test_descendants_inherit_the_owner).
 2. A process counts from its spawn until it is released
    (test_spawn_beyond_the_process_limit_of_the_owning_account_is_refused).
-3. Only the table modifies an owner, except for its limit.
+3. Only the table modifies an owner, except for its limit and its revocations.
 
 The named tests are in `tests/process/test_owners.py`.
 """
@@ -33,11 +33,16 @@ class Owner:
         name: the account.
         max_processes: the maximum number of live processes; None if only the table's limit applies.
         entries: the processes of the account, in spawn order.
+        revocations: how often the account's access was revoked. A capability that was made before the latest
+            revocation is invalid; the account may get new ones by logging in again.
+        revocation_reason: the reason for the latest revocation.
     """
 
-    __slots__ = ("__weakref__", "entries", "max_processes", "name")
+    __slots__ = ("__weakref__", "entries", "max_processes", "name", "revocation_reason", "revocations")
 
     def __init__(self, name: Hashable, max_processes: int | None = None) -> None:
         self.name = name
         self.max_processes = max_processes
         self.entries: dict[Entry, None] = {}
+        self.revocations = 0
+        self.revocation_reason = ""

@@ -14,7 +14,7 @@ from wetware.schema.core_capnp import State_Server
 from wetware.services.blobs.core.blob_cid import BlobCid
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Coroutine
+    from collections.abc import Awaitable, Callable, Coroutine
 
     from wetware.sandbox.snapshots.held_snapshots import HeldSnapshots
     from wetware.sandbox.snapshots.saved import SavedSession
@@ -46,7 +46,7 @@ class SessionStates:
             raise error.with_traceback(None) from None
         return loaded
 
-    async def capture_when_idle(self, process: Any) -> State_Server:
+    async def capture_when_idle(self, process: Any, check: Callable[[], None]) -> State_Server:
         """Return a `State` capability for a snapshot that will be taken when the process is next idle.
 
         After this call, the process's spawner must ask the interpreter to prepare for the snapshot.
@@ -60,31 +60,37 @@ class SessionStates:
             capture = await self._store.capture_when_idle(process, request_snapshot())
             return await self._store.snapshot_from_capture(capture, process.fiber.limits)
 
-        state = _SnapshotCapability(self._store, self._charged(take()))
+        state = _SnapshotCapability(self._store, self._charged(take()), check)
         await asyncio.wait(
             [state.task, waiting := asyncio.ensure_future(ready.wait())], return_when="FIRST_COMPLETED"
         )
         waiting.cancel()
         return state
 
-    async def state_for_cid(self, cid: bytes) -> State_Server:
+    async def state_for_cid(self, cid: bytes, check: Callable[[], None]) -> State_Server:
         """Return a `State` capability for the session with this CID. See `Sessions.find` for errors."""
-        state = _SnapshotCapability(self._store, self._charged(self._store.open(BlobCid(cid))))
+        state = _SnapshotCapability(self._store, self._charged(self._store.open(BlobCid(cid))), check)
         await state.wait_for_snapshot()
         return state
 
 
 def state_of(store: SessionStore, saved: SavedSession) -> State_Server:
     """Return a `State` capability for a saved session that the node itself has looked up."""
-    return _SnapshotCapability(store, store.find(saved))
+    return _SnapshotCapability(store, store.find(saved), lambda: None)
 
 
 class _SnapshotCapability(State_Server):
-    """The capability for one snapshot, which is available once `task` finishes."""
+    """The capability for one snapshot, which is available once `task` finishes.
 
-    __slots__ = ("_store", "_stored_session", "task")
+    `check` raises once the holder's access is revoked.
+    """
 
-    def __init__(self, store: SessionStore, finding: Coroutine[Any, Any, SavedSession]) -> None:
+    __slots__ = ("_check", "_store", "_stored_session", "task")
+
+    def __init__(
+        self, store: SessionStore, finding: Coroutine[Any, Any, SavedSession], check: Callable[[], None]
+    ) -> None:
+        self._check = check
         self._store = store
         self._stored_session: SavedSession | None = None
         self.task = asyncio.ensure_future(finding)
@@ -92,6 +98,7 @@ class _SnapshotCapability(State_Server):
 
     async def wait_for_snapshot(self) -> SavedSession:
         """Wait for the snapshot, raising any error from capturing or finding it."""
+        self._check()
         return await asyncio.shield(self.task)
 
     async def program(self, limits: Limits) -> Program:
@@ -109,4 +116,5 @@ class _SnapshotCapability(State_Server):
         return {"cid": kept.cid.binary}
 
     async def forget(self, *, context: Any) -> None:
+        self._check()
         await self._store.remove(self._stored_session or await self.wait_for_snapshot())

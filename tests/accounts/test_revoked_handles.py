@@ -1,0 +1,58 @@
+"""Revoking an account also ends the handles that were derived from its executor."""
+
+import pytest
+from tenant_cluster import SLEEPER, tenant_cluster
+
+from wetware.capnp.client import hook_of
+from wetware.cluster.core.policy import AccountLimits
+from wetware.errors import WetwareError
+from wetware.host.executor_capability import ExecutorFacade
+from wetware.schema.core_capnp import Executor
+
+
+@pytest.fixture
+async def cluster(tmp_path):
+    async with tenant_cluster(tmp_path, ada='grant = ["exec"]', bob='grant = ["exec"]') as cluster:
+        yield cluster
+
+
+async def assert_revoked(*calls):
+    for call in calls:
+        with pytest.raises(WetwareError, match="revoked"):
+            await call
+
+
+@pytest.mark.parametrize("why", ["revoked", ""])
+async def test_executor_that_was_narrowed_twice_is_revoked(cluster, why):
+    ada = await cluster.login("ada")
+    held = ada.session.exec
+    for _ in range(2):
+        held = (await held.narrowed()).executor
+    cache = (await held.bytecode_cache()).cache
+    cluster.nodes[0].guests.revoke(ada.id, why)
+    await assert_revoked(held.exec(bytecode=SLEEPER), cache.put(bytecode=SLEEPER))
+    assert await (await cluster.login("ada")).node.ps() == []
+
+
+@pytest.mark.parametrize("holder", ["account", "program"])
+async def test_revoked_account_loses_the_processes_of_others(cluster, holder):
+    node, ada = cluster.nodes[0], await cluster.login("ada")
+    other, own = await node.spawn(SLEEPER, stdin="pipe", stdout="capture"), await ada.node.spawn(SLEEPER)
+    executor = ada.session.exec
+    if holder == "program":
+        executor = Executor(hook_of(ExecutorFacade(node.guests, node.find(own.pid), whole=True)))
+    held = (await executor.find(pid=other.pid)).process
+    reading = held.read_stdout(limit=1)
+    await held.id()
+    node.guests.revoke(ada.id, "revoked")
+    await assert_revoked(executor.ps(), held.info(), held.close_stdin(), held.log(), held.bootstrap())
+    other.kill()
+    await assert_revoked(reading)
+    assert (await own.capability.info()).info.pid == own.pid
+
+
+async def test_revoked_executor_does_not_come_back_in_a_child(cluster):
+    guests, ada, bob = cluster.nodes[0].guests, cluster.keys["ada"].peer, cluster.keys["bob"].peer
+    lent, own = (guests.executor_for_account(account, AccountLimits()) for account in (ada, bob))
+    guests.revoke(ada, "revoked")
+    await assert_revoked(Executor(hook_of(own)).exec(bytecode=SLEEPER, session={"exec": lent}))
