@@ -9,6 +9,8 @@ import json
 import os
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.data_file_names import DATA_FILE_PREFIX
+
 if TYPE_CHECKING:
 
     class _Host:
@@ -279,6 +281,10 @@ def put_file(path: str, content: bytes) -> None:
 
     `changed_files` does not report the new file.
     """
+    if path.startswith(DATA_FILE_PREFIX):
+        from wetware.guest.runner.data_files import hide_from_imports
+
+        hide_from_imports()
     _host.put_file(path, str(content, "latin-1"))
 
 

@@ -50,6 +50,8 @@ struct Account {
   usage @4 :List(Usage);
   isolation @5 :Text;
   # The least isolation that this node's policy requires. Empty means "shared".
+  packagesListed @6 :Bool;
+  # Whether this node's policy lists the packages that the account's work may have.
 
   struct Usage {
     resource @0 :Text;

@@ -309,6 +309,7 @@ class Account(_rt.StructReader, size=(1, 5), id=0x942422ab3a00b894):
     grants: _rt.TextList = _rt.at(2)
     usage: _rt.StructList[Account_Usage, Account_Usage_Builder, Account_Usage_Fields] = _rt.at(3)
     isolation: _rt.Text = _rt.at(4, doc="""The least isolation that this node's policy requires. Empty means "shared".""")
+    packages_listed: _rt.Bool = _rt.at(1, doc="""Whether this node's policy lists the packages that the account's work may have.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Account_Fields]) -> Account_Builder:
         return _rt.new_message(Account_Builder, fields)
@@ -364,4 +365,5 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     Account_Fields = _rt.TypedDict("Account_Fields", {
         "id": "str", "name": "str", "admitted": "bool", "grants": "_rt.Iterable[str]",
         "usage": "_rt.Iterable[Account_Usage | Account_Usage_Fields]", "isolation": "str",
+        "packages_listed": "bool",
     }, total=False)

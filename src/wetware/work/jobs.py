@@ -65,6 +65,7 @@ from wetware.work.job_checks import (
     validate_files,
     validate_job_items,
 )
+from wetware.work.job_files import may_be_data_only, storable_job_files
 from wetware.work.job_records import (
     read_attempt_history,
     read_attempts,
@@ -112,20 +113,22 @@ class Jobs(QueueRecords):
     Args:
         access: the connection to the account's work.
         name: the name of the queue.
+        data_only: whether the files of added jobs are only data, because they come from a guest.
     """
 
-    def __init__(self, access: Access, name: str) -> None:
+    def __init__(self, access: Access, name: str, *, data_only: bool = False) -> None:
         check_types(str, name=name)
         if not name or "/" in name:
             raise LocalError(f"invalid queue name {name!r}: use a non-empty string without a slash")
         check_key("", name, reserve=1)
         super().__init__(access, name)
+        self._data_only = data_only
         self._program_just_set = False
 
     @property
     def capability(self) -> Server:
         """The capability that a guest receives for this queue; see `QueueObject`."""
-        return exported(QueueObject(self))
+        return exported(QueueObject(Jobs(self._access, self.name, data_only=True)))
 
     @renamed_keywords(tries="max_attempts", at_once="concurrency")
     async def use(
@@ -298,7 +301,8 @@ class Jobs(QueueRecords):
         if large:
             job = replace(job, item=None, large=await stored(job.item))
         if files:
-            job = replace(job, files=await stored(files))
+            cid = await stored(storable_job_files(files, data_only=self._data_only))
+            job = replace(job, files=cid, data_only=self._data_only)
         return int(await self._put_job(key, job, {f"{JOB_PREFIX}{key}": 0, f"{DONE_PREFIX}{key}": 0}, []))
 
     async def _put_job(self, key: str, job: Job, expect: dict[str, int], delete: list[str]) -> bool:
@@ -371,6 +375,8 @@ class Jobs(QueueRecords):
             ).ok:
                 before = read_attempt_history(runs.get(key), item.version)
                 job = Job(item=done.item, priority=before.priority, files=before.files)
+                if job.files and await self._access.blobs(partial(may_be_data_only, job.files)):
+                    job = replace(job, data_only=True)
                 if isinstance(done.item, BlobCid):
                     job = replace(job, item=None, large=str(done.item))
                 gone = [f"{kind}{key}" for kind in (DONE_PREFIX, EXPIRY_PREFIX, ATTEMPT_HISTORY_PREFIX)]

@@ -88,6 +88,8 @@ def run_command(caller: Caller, at: Descriptor, request: str) -> str:
             return " ".join(sorted(at.flags & {"read", "write"})) or "none"
         case ["number"]:
             return str(number)
+        case ["data-only"]:
+            return str(int(isinstance(files, FileTree) and files.is_data_only(number)))
         case ["describe"]:
             return _encode_reopen_state(at)
         case ["zone", moment, *zone]:

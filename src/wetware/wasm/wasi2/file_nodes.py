@@ -91,11 +91,12 @@ class Node:
         names: The number of hard links.
         users: The number of open descriptors.
         version: The number of modifications.
+        data_only: Whether `FileTree.add_data_file` created it. Rewriting the content does not change this.
     """
 
     __slots__ = (
         *("accessed", "changed", "content", "inode", "kind", "mode", "modified", "names", "packed", "space"),
-        *("users", "version"),
+        *("data_only", "users", "version"),
     )
 
     def __init__(self, space: StorageSpace, inode: int, kind: int, content: Any, moment: int) -> None:
@@ -108,6 +109,7 @@ class Node:
         self.names = 1
         self.users = 0
         self.version = 0
+        self.data_only = False
         self.accessed = self.modified = self.changed = moment
 
     @property

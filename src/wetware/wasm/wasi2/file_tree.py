@@ -118,6 +118,23 @@ class FileTree:
         if node.space is self._top.space:
             self.changed.mark_unchanged(posixpath.normpath(path).lstrip("/"), node)
 
+    def add_data_file(self, path: str, content: bytes) -> None:
+        """Like `add_initial_file`, for a file that replaces nothing and must never be found as code."""
+        existing = self._storage.inodes
+        above, name = self._make_parents(path)
+        if name in above[-1].content:
+            raise FileError(abi.EEXIST)
+        self.add_initial_file(path, content)
+        for node in (*above, above[-1].content[name]):
+            # Also new folders: even an empty one can be imported, as a namespace package.
+            if node.space.writable and node.inode > existing:
+                node.data_only = True
+
+    def is_data_only(self, descriptor: int) -> bool:
+        """Return whether `add_data_file` created an open file, or an open folder and everything in it."""
+        node = self._open[descriptor].node
+        return node.data_only and (not node.is_folder or all(each.data_only for _, each in walk("", node)))
+
     def saved_files(self) -> list[SavedFile]:
         """Return the writable files and folders, parents first, for `restore`. Raises `LocalError`."""
         found, length = [], 0

@@ -12,6 +12,7 @@ import posixpath
 import time
 from typing import TYPE_CHECKING, Final, NoReturn
 
+from wetware.base.data_file_names import DATA_FILE_PREFIX
 from wetware.process.reasons import Exited, Limit
 from wetware.wasm.component.hostcall import BLOCKED, Blocked, ComponentFunction, NoArgumentFunction
 from wetware.wasm.streams.channel import Writer
@@ -249,12 +250,13 @@ def _file_usage_flags(caller: Caller) -> int:
 
 
 def _put_file(caller: Caller, path: str, content: bytes) -> None:
-    tree = tree_of(caller)
+    tree, name = tree_of(caller), path.removeprefix(DATA_FILE_PREFIX)
     if tree is not None:
         try:
-            tree.add_initial_file(path, content)
+            (tree.add_initial_file if name == path else tree.add_data_file)(name, content)
         except FileError as error:
-            raise trap(f"{path[:200]!r} cannot be written: {error.code}") from None
+            why = "the queue has that path: use another name" if error.code == "exist" else error.code
+            raise trap(f"{name[:200]!r} cannot be written: {why}") from None
 
 
 def _encode_file_list(caller: Caller, rows: Iterable[Sequence[object]]) -> str:

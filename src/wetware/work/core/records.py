@@ -164,11 +164,13 @@ class Job(Task):
         item: the job's input value, which is passed to the program.
         large: the CID of the blob with the item, if the item is large.
         files: the CID of the blob with the job's own files, if it has any. Older nodes skip such a job.
+        data_only: True if these files are only data (`job_files.py`), so that nodes of format 5 skip the job.
     """
 
     item: Any = None
     large: str = ""
     files: str = ""
+    data_only: bool = False
 
 
 @dataclass(frozen=True, slots=True)

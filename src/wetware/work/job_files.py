@@ -1,0 +1,47 @@
+"""The format of the blob with a job's own files.
+
+    {NAME: CONTENT}      files that the account added
+    [{NAME: CONTENT}]    files that a program added through a queue capability, which are only data
+
+The mark is in the blob, because an older client's `retry` keeps nothing of the files but the blob's CID. An
+older node cannot read the second form, so it never imports such a file.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from wetware.base import plain_data
+from wetware.base.data_file_names import DATA_FILE_PREFIX
+from wetware.errors import LocalError, WetwareError
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from wetware.services.blobs.client import Blobs
+
+__all__ = ["decode_job_files", "may_be_data_only", "storable_job_files"]
+
+
+def storable_job_files(files: Mapping[str, bytes], *, data_only: bool) -> object:
+    """Return the content of the blob, as plain data."""
+    return [files] if data_only else files
+
+
+def decode_job_files(content: bytes) -> dict[str, object]:
+    """Return the files in a blob, as `run` takes them. Raises `LocalError`."""
+    match plain_data.decode(content):
+        case dict(files):
+            return files
+        case [dict(files)]:
+            return {f"{DATA_FILE_PREFIX}{name}": each for name, each in files.items()}
+    raise LocalError("the stored files of the job are damaged: remove the job, and add it again")
+
+
+async def may_be_data_only(cid: str, blobs: Blobs) -> bool:
+    """Return False if a blob is known to hold the account's own files, which older nodes can use too."""
+    try:
+        await blobs.fetch(cid)
+        return await blobs.read(cid, size=1) == b"["
+    except WetwareError:  # the node that claims the job reports a missing blob
+        return True

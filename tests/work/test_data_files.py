@@ -1,0 +1,119 @@
+"""Files that a program adds through a queue capability are data, never code."""
+
+import asyncio
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+
+from wetware import Cluster, Node
+from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.work.core.records import Job
+
+pytestmark = PYTHON_GUESTS
+
+ADD_CODE_OF_EVERY_KIND = """
+import importlib.util, io, marshal, zipfile
+code = "import sys; print('ran')"
+unchecked = importlib.util.MAGIC_NUMBER + b"\\1" + bytes(11) + marshal.dumps(compile(code, "x", "exec"))
+with zipfile.ZipFile(archive := io.BytesIO(), "w") as zipped:
+    zipped.writestr("zipped.py", code)
+    zipped.writestr("z-1.dist-info/entry_points.txt", "[plugins]\\nz = os:abort")
+sources = "plain.py old.py rules/__init__.py own/__init__.py own/extra.py space/a.py tmp/t.py x.pth in/data"
+files = dict.fromkeys(sources.split(), code) | {
+    "compiled.pyc": unchecked,
+    importlib.util.cache_from_source("rules.py"): unchecked,
+    "lib.zip": archive.getvalue(),
+    "x-1.dist-info/entry_points.txt": "[plugins]\\nx = os:abort",
+}
+await jobs.add(["k"], files={"k": files})
+"""
+IMPORT_IN_EVERY_WAY = """
+import contextlib, importlib.metadata, importlib.util, os, runpy, site, sys
+os.rename("old.py", "renamed.py")
+os.symlink("plain.py", "linked.py")
+with open("in/generated.py", "w") as file:
+    file.write("N = 3")
+sys.path += ["/", "//own/../.", "lib.zip", "/tmp", "space", "in"]
+site.addsitedir(".")
+names = "plain renamed linked compiled zipped space a t own.extra".split()
+found = [name for name in names if importlib.util.find_spec(name)]
+found += importlib.metadata.entry_points(group="plugins").names
+with contextlib.suppress(ImportError):
+    runpy.run_module("plain")
+with contextlib.suppress(PermissionError):
+    spec = importlib.util.spec_from_file_location("plain", "plain.py")
+    spec.loader.exec_module(importlib.util.module_from_spec(spec))
+import generated, own.part, rules
+found, rules.N, own.part.N, generated.N, open("plain.py").read()
+"""
+
+
+@pytest.fixture
+async def node(tmp_path):
+    where = {"ns": "data", "runtime": RuntimeDirectory(tmp_path / "run")}
+    async with asyncio.timeout(120), Node(data=tmp_path / "data") as node, Cluster(node, **where):
+        yield node
+
+
+async def add_as_guest(node, jobs, files=None, source="await jobs.add(['k'], files={'k': files})"):
+    added = await node.run(source, values={"files": files}, capabilities={"jobs": jobs})
+    assert added.ok, added.stderr
+
+
+async def results(jobs):
+    return {done.key: done async for done in jobs.results()}
+
+
+@pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])
+async def test_files_from_a_queue_holder_are_never_imported(node, isolation):
+    jobs = await node.jobs("q")
+    files = {"rules.py": "N = 1", "own/part.py": "N = 2"}
+    await jobs.use(IMPORT_IN_EVERY_WAY, files=files, isolation=isolation)
+    await add_as_guest(node, jobs, source=ADD_CODE_OF_EVERY_KIND)
+    done = (await results(jobs))["k"]
+    assert (done.stdout, done.value) == ("", [[], 1, 2, 3, "import sys; print('ran')"]), done.stderr
+
+
+async def test_only_the_account_can_replace_a_file_of_the_queue(node):
+    jobs = await node.jobs("q")
+    await jobs.use("import rules\nrules.N", files={"rules.py": "N = 1"})
+    await add_as_guest(node, jobs, {"rules.py": "N = 2"})
+    await jobs.add(["own"], files={"own": {"rules.py": "N = 3"}})
+    done = await results(jobs)
+    assert "'rules.py' cannot be written: the queue has that path" in str(done["k"].reason)
+    assert done["own"].value == 3
+
+
+@pytest.mark.parametrize("place", ["/", "/lib"])
+async def test_data_file_does_not_shadow_a_directory_of_the_queue(node, tmp_path, place):
+    (folder := tmp_path / "lib").mkdir()
+    (folder / "own.py").write_text("N = 1")
+    jobs = await node.jobs("q")
+    source = f"import importlib.util, os\nos.chdir({place!r})\nimport own\n"
+    await jobs.use(
+        f"{source}own.N, importlib.util.find_spec('x')", dirs={place: await node.blobs.put(folder)}
+    )
+    await add_as_guest(node, jobs, {f"{place}/{name}.py".lstrip("/"): "N = 2" for name in ("own", "x")})
+    done = (await results(jobs))["k"]
+    assert done.value == [1, None], done.stderr
+
+
+async def test_retried_files_stay_data_and_are_kept_from_older_nodes(node):
+    jobs = await node.jobs("q")
+    await add_as_guest(node, jobs, {"extra.py": ""})
+    await jobs.add(["own"], files={"own": {"extra.py": ""}})
+    for _ in range(2):
+        records = await jobs._records_by_key("job/")
+        assert [key for key, item in records.items() if Job.read(item.value).data_only] == ["k"]
+        assert await jobs.cancel("k", "own") == await jobs.retry() == 2
+    await jobs.use("import extra")
+    done = await results(jobs)
+    assert done["own"].ok
+    assert "No module named 'extra'" in done["k"].stderr
+
+
+async def test_queue_can_run_a_data_file_on_purpose(node):
+    jobs = await node.jobs("q")
+    await jobs.use("import runpy\nrunpy.run_path('script.py')['N']")
+    await add_as_guest(node, jobs, {"script.py": "N = 4"})
+    assert (await results(jobs))["k"].value == 4
