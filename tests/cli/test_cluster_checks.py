@@ -43,6 +43,14 @@ async def test_health_checks_pass_on_a_healthy_cluster_and_fail_if_a_job_cannot_
     )
 
 
+async def test_tenant_without_a_list_of_packages_is_reported(tmp_path):
+    entries = {"root": 'grant = "all"', "ada": 'grant = "tenant"', "bob": 'grant = "tenant"\npackages = []'}
+    async with tenant_cluster(tmp_path, **entries) as cluster:
+        health = ClusterHealth(Fleet((await cluster.login("root")).client, [], 60.0))
+        state, found, _ = await CLUSTER_CHECKS["tenant packages"](health)
+    assert (state, found) == ("missing", "nodes fetch any package of their index for ada")
+
+
 @pytest.mark.parametrize("offset", [600, -600])
 async def test_clock_skew_is_reported(health, monkeypatch, offset):
     monkeypatch.setattr("wetware.accounts.monitor.time", SimpleNamespace(time=lambda: time.time() + offset))
@@ -79,7 +87,7 @@ async def test_check_that_lacks_a_grant_names_the_missing_grant(tmp_path, monkey
             "wetware.cli.connection_options.cluster_connection", lambda **_: contextlib.nullcontext(client)
         )
         outcomes = await ClusterCheckRunner({"peers": ("node",), "timeout": 60.0})._check("ww")
-    assert [(state, "grant" in found) for state, found, _ in outcomes.values()] == [("missing", True)] * 4
+    assert [(state, "grant" in found) for state, found, _ in outcomes.values()] == [("missing", True)] * 5
     assert "'view'" in outcomes["node versions"][1]
 
 

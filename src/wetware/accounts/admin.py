@@ -107,6 +107,7 @@ class AccountsServer(Accounts_Server):
             "admitted": grant is not None,
             "grants": [] if grant is None else ["all"] if grant.everything else sorted(grant.names),
             "isolation": "" if grant is None else grant.isolation,
+            "packages_listed": grant is not None and grant.packages is not None,
             "usage": [
                 {"resource": resource, "used": used[resource], "limit": -1 if limit is None else limit}
                 for resource, limit in allowed.items()
@@ -166,10 +167,13 @@ async def _delete_all_keys(store: Store) -> None:
 
 
 def _remove_blobs(store: BlobStore, account: str) -> None:
+    from wetware.work.node.package_programs import forget_package_programs  # it loads the code that runs pip
+
     def owned(hold: Hold) -> bool:
         # A shared key survives the purge, and so must the blobs that it names.
         return hold.owner == account and (hold.private or hold.kind != "named")
 
+    forget_package_programs(store, account)
     sessions = SessionIndex(store, account)
     for session in sessions.all():
         with contextlib.suppress(LocalError):  # it has expired meanwhile

@@ -10,6 +10,7 @@ from wetware.host.direct_start import can_start_directly, start_directly
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
+    from pathlib import Path
 
     from wetware.work.node.names import Accounts
 
@@ -17,20 +18,24 @@ __all__ = ["WorkSession"]
 
 
 class WorkSession(RemoteNode):
-    """Implements `AccountSession`. Unlike a client's session, it can read secrets.
-
-    Attributes:
-        max_output: the policy's limit on the output of a process, which `run` stays within.
-    """
+    """Implements `AccountSession`. Unlike a client's session, it can read secrets."""
 
     def __init__(self, accounts: Accounts, account: str) -> None:
         super().__init__(accounts.create_session(account))
         self._accounts = accounts
         self._account = account
-        self.max_output = accounts.grant_of(account).limits.output
+        self._programs: dict[tuple[object, ...], Path] = {}
 
     async def secret(self, name: str) -> str:
         return await self._accounts.secret(self._account, name)
+
+    async def package_program(self, requirements: list[str], imports: bytes) -> tuple[Path, bool]:
+        key, made = (*requirements, imports), False
+        if key not in self._programs or not self._programs[key].is_file():
+            self._programs[key], made = await self._accounts.package_program(
+                self._account, requirements, imports
+            )
+        return self._programs[key], made
 
     def http_with(self, headers: Mapping[str, Mapping[str, str]]) -> object:
         return self._accounts.http_capability(self._account, headers)

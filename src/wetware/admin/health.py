@@ -132,6 +132,21 @@ class ClusterHealth:
             row["node"] = self.node_name(row.get("node", ""))
         return report
 
+    async def tenants_without_package_list(self) -> list[str]:
+        """Return the tenants for which a node would fetch any package. Needs the grant `accounts`."""
+
+        async def ask(node: RemoteNode) -> list[str]:
+            if not node.session.accounts:
+                raise UnimplementedError("the node does not support account administration")
+            listed = (await node.session.accounts._as(Accounts).list()).accounts  # noqa: SLF001 - a cast
+            return [
+                each.name or each.id
+                for each in listed
+                if "tenant" in list(each.grants) and not each.packages_listed
+            ]
+
+        return await self._call_with_node_fallback(ask)
+
     # --- the key-value store
     async def kv_store_status(self) -> Status:
         """Return the status of the key-value store. Raises `WetwareError` if the account may not see it."""

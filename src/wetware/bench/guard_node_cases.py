@@ -181,7 +181,7 @@ async def job_case(folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
     service.home, policy = f"{_ACCOUNT}/1", Policy("allow", Grant(frozenset({"exec"})))
     async with _node_without_guests(folder) as (node, program, clock):
         sessions = AccountSessions(lambda: node.guests, (_ACCOUNT, 1, "anna"), policy, unused, {})
-        admission = AdmissionControl(WorkAccounts(policy, sessions, service, unused, ()), WorkSession)
+        admission = AdmissionControl(WorkAccounts(policy, sessions, service, unused, (), unused), WorkSession)
         kinds = [lambda worker: JobRunner(worker, admission.recent_session, _JOB_SLOTS)]
         working = asyncio.create_task(Worker(InternalRecords(service), "anna", kinds, None, admission).run())
         jobs, numbers = Jobs(NodeAccess(service, unused), "q"), itertools.count()

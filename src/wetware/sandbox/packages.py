@@ -4,17 +4,19 @@ Invariants:
 
 1. Requirements come from the caller, never from the snippet. They are resolved like those of `ww build`, from
    wheels, and none of their code runs on the host.
-2. The same list gives the same program until the cache is cleared, even if the index has a newer version.
+2. The same list gives the same program for as long as it is cached, even if the index has a newer version.
    Changing a wheel in one of the caller's directories, or installing an extra, triggers a rebuild.
 3. Modules to preload are listed in the program (`wasm/python/preloading.py`).
 4. Compiling the modules of a large package can exceed a run's time limit. So a separate run without
    capabilities imports, and thereby compiles, them before the first real run. The extras' modules are
    already compiled.
+5. A node's session for an account's work has the method `package_program`, which replaces the user's cache.
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import json
 import logging
 from pathlib import Path
@@ -27,8 +29,7 @@ from wetware.base.package_extras import COMPRESSION
 from wetware.base.private_directory import cache_root, private_directory
 from wetware.base.private_paths import scratch_folder
 from wetware.base.text import decode_text
-from wetware.capnp.rpc.exceptions import OverloadedError
-from wetware.errors import LocalError
+from wetware.errors import LimitError, LocalError
 from wetware.wasm.limits import Limits
 from wetware.wasm.python import data_package
 from wetware.wasm.python.bundle import MAIN_FILE_NAME, BundleError, create_archive, unbundle
@@ -39,9 +40,17 @@ from wetware.wasm.python.program import SNIPPET_RUNNER_SOURCE
 from wetware.wasm.python.wheels import PYTHON_VERSION
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Iterable, Sequence
 
-__all__ = ["compile_modules", "program_with_packages", "script_with_packages"]
+    from wetware.wasm.python.wheels import Wheel
+
+__all__ = [
+    "build_program",
+    "cached_program_path",
+    "compile_modules",
+    "program_with_packages",
+    "script_with_packages",
+]
 
 _log: Final = logging.getLogger(__name__)
 
@@ -61,6 +70,7 @@ for name in sorted({file.removesuffix(".py") for file in os.listdir(sys.path[-1]
 _program_paths: Final[dict[tuple[object, ...], Path]] = {}
 """Cached program paths, by requirements and imports. Programs with local wheels are not cached."""
 _MAX_CACHED_PATHS: Final = 100
+MAX_CACHED_PROGRAMS: Final = 200
 
 
 async def program_with_packages(
@@ -95,14 +105,19 @@ async def program_with_packages(
             raise LocalError(f'invalid requirement {requirement[:80]!r}: name a package, such as "jinja2>=3"')
     modules = encode_imports_file(imports)
     key = *requirements, modules
-    known = None if links else _program_paths.get(key)
+    of_account = getattr(node, "package_program", None)
+    known = None if links or of_account else _program_paths.get(key)
     if known is not None and known.is_file():
         return known
-    path, made = await asyncio.to_thread(_get_or_build_program, requirements, links, modules)
+    path: Path
+    if of_account:
+        path, made = await of_account(requirements, modules)
+    else:
+        path, made = await asyncio.to_thread(_get_or_build_program, requirements, links, modules)
     uncompiled = made and (bool(links) or data_package.resolve_to_installed_wheels(requirements) is None)
     if uncompiled and node is not None and not modules and path.stat().st_size >= PRECOMPILE_THRESHOLD_BYTES:
         await compile_modules(node, given, (), isolation)
-    if not links:
+    if not links and not of_account:
         if len(_program_paths) >= _MAX_CACHED_PATHS:
             _program_paths.clear()
         _program_paths[key] = path
@@ -145,7 +160,7 @@ async def compile_modules(
     spec = {"packages": list(packages), "imports": list(imports), "isolation": isolation}
     try:
         await node.run(_IMPORT_ALL_SOURCE, limits=_PRECOMPILE_LIMITS, **spec)
-    except OverloadedError:
+    except LimitError:
         # A remote node's policy may allow less. The caller never asked for these limits, so they must not
         # be the reason that its run is refused.
         await node.run(_IMPORT_ALL_SOURCE, **spec)
@@ -158,6 +173,24 @@ def _get_or_build_program(
     say: Callable[[str], object] | None = None,
 ) -> tuple[Path, bool]:
     """Return the program's path in the cache, and whether this call built it."""
+    path = cached_program_path(requirements, links, imports)
+    used = path.with_suffix(".used")  # touching the program itself would make nodes load it again
+    with directory_lock(path.parent):  # concurrent callers wait, and then find the program built
+        made = not path.is_file()
+        if made:
+            path.with_suffix(".new").write_bytes(build_program(requirements, links, imports, say))
+            path.with_suffix(".new").replace(path)
+        with contextlib.suppress(OSError):  # a read-only cache still works
+            used.touch(0o600)
+        if made:
+            from wetware.wasm.python.linked_interpreter import prune
+
+            prune(path.parent, used, used.suffix, MAX_CACHED_PROGRAMS)
+    return path, made
+
+
+def cached_program_path(requirements: list[str], links: list[Path], imports: bytes) -> Path:
+    """Return the place of a program in the user's cache. Its name identifies what the program is made of."""
     # Without the extras in the key, a list that was cached before their installation would not use them.
     extras = data_package.installed_folders(data_package.WHEELS_FOLDER) if requirements else []
     found = _find_wheels([*links, *extras])
@@ -171,22 +204,21 @@ def _get_or_build_program(
         *([imports.decode()] if imports else []),
     ]
     key = blake3(json.dumps(made_of).encode()).hexdigest()
-    path = private_directory(cache_root() / "packages") / f"{key}.pyz"
-    with directory_lock(path.parent):  # concurrent callers wait, and then find the program built
-        made = not path.is_file()
-        if made:
-            path.parent.joinpath(f"{key}.new").write_bytes(_build_program(requirements, links, imports, say))
-            path.parent.joinpath(f"{key}.new").replace(path)
-    return path, made
+    return private_directory(cache_root() / "packages") / f"{key}.pyz"
 
 
 def _find_wheels(links: list[Path]) -> list[Path]:
     return sorted(wheel.resolve() for link in links for wheel in link.glob("*.whl"))
 
 
-def _build_program(
-    requirements: list[str], links: list[Path], imports: bytes, say: Callable[[str], object] | None
+def build_program(
+    requirements: list[str],
+    links: list[Path],
+    imports: bytes,
+    say: Callable[[str], object] | None,
+    fetch_wheels: Callable[[Sequence[str]], list[Wheel]] | None = None,
 ) -> bytes:
+    """Build a program without caching it. `fetch_wheels` is as for `build`."""
     from wetware.wasm.python.build import build
 
     more = {IMPORTS_FILE: imports} if imports else {}
@@ -204,4 +236,12 @@ def _build_program(
         program.write_bytes(declared.encode() + SNIPPET_RUNNER_SOURCE)
         # Without `say`, progress is dropped. Warnings are not: the chosen version may be years old.
         progress, warn = say or (lambda _line: None), say or _log.warning
-        return build(program, links=links, say=progress, warn=warn, more=more, index_only=True).content
+        return build(
+            program,
+            links=links,
+            say=progress,
+            warn=warn,
+            more=more,
+            index_only=True,
+            fetch_wheels=fetch_wheels,
+        ).content

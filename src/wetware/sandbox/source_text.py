@@ -9,7 +9,7 @@ from typing import Final
 
 from wetware.errors import LocalError
 
-__all__ = ["reject_file_name"]
+__all__ = ["mark_as_source", "reject_file_name"]
 
 _PROGRAM_FILE_SUFFIXES: Final = (".py", ".pyz", ".wasm", ".wat")
 _MAX_PATH_LENGTH: Final = 4096
@@ -40,6 +40,12 @@ def reject_file_name(source: str, *, accepts_path: bool = True) -> None:
     raise LocalError(
         f"{name!r} looks like a file name, but there is no such file: check the name, and {advice}"
     )
+
+
+def mark_as_source(source: str) -> str:
+    """Return equivalent source for which `reject_file_name` does not reveal whether a file exists."""
+    text = source.rstrip()
+    return f"{text} #" if text[-8:].lower().endswith(_PROGRAM_FILE_SUFFIXES) else source
 
 
 def _looks_like_path(text: str) -> bool:

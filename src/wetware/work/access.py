@@ -36,6 +36,7 @@ _POLICY_CHECKED_ARGUMENTS: Final = (
     "secret_headers",
     "serve",
     "grants",
+    "packages",
 )
 """The arguments that a node checks against its policy. Other arguments may be large, and are not sent."""
 

@@ -123,6 +123,7 @@ class WorkExtension(Extension):
             self._kv.store.service,
             self.secrets,
             cluster.serve,
+            self._guests.blobs.ensure_open,
             cluster.members,
         )
         self._kv.store.backups.after_restore["secrets"] = self.secrets.check_after_restore

@@ -375,8 +375,9 @@ class Jobs(QueueRecords):
             ).ok:
                 before = read_attempt_history(runs.get(key), item.version)
                 job = Job(item=done.item, priority=before.priority, files=before.files)
-                if job.files and await self._access.blobs(partial(may_be_data_only, job.files)):
-                    job = replace(job, data_only=True)
+                if job.files:
+                    data_only = await self._access.blobs(partial(may_be_data_only, job.files))
+                    job = replace(job, data_only=data_only)
                 if isinstance(done.item, BlobCid):
                     job = replace(job, item=None, large=str(done.item))
                 gone = [f"{kind}{key}" for kind in (DONE_PREFIX, EXPIRY_PREFIX, ATTEMPT_HISTORY_PREFIX)]

@@ -13,11 +13,19 @@ from wetware.base.renamed import rename_former_keys
 from wetware.base.units import parse_duration
 from wetware.errors import LocalError
 from wetware.services.blobs.core.blob_cid import BlobCid
+from wetware.serving.settings import Serve
 from wetware.wasm.limits import Limits
 from wetware.work.grant_spec import split_grants
 from wetware.work.node.secret_store import check_name
 
-__all__ = ["CommonWorkSpec", "duration_to_seconds", "referenced_blobs", "stored_spec"]
+__all__ = [
+    "CommonWorkSpec",
+    "check_stored_values",
+    "duration_to_seconds",
+    "read_stored_spec",
+    "referenced_blobs",
+    "stored_spec",
+]
 
 MAX_DURATION_SECONDS: Final = 100 * 365 * 86400.0
 """The maximum duration, the same as for durations given as text. Listings cannot show much later dates."""
@@ -94,6 +102,42 @@ def stored_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[
     return stored
 
 
+def read_stored_spec(stored: Mapping[str, object], declared: type) -> dict[str, Any]:
+    """Return a copy of stored arguments. Raises `LocalError` unless `stored_spec` could have written them.
+
+    An account can write any record, and the node passes the arguments to functions that trust their caller:
+    `http` would give the node's network without a grant, and a service's `stdin="inherit"` the node's input.
+    """
+    for name in stored:
+        if name != "grants" and (name not in declared.__annotations__ or name == "call_timeout"):
+            raise LocalError(
+                f"this kind of work cannot take `{name!s:.60}` as an argument: submit it again without that"
+            )
+    check_stored_values(stored)
+    return {name: value for name, value in stored.items() if value is not None}
+
+
+def check_stored_values(stored: Mapping[str, Any]) -> None:
+    """Raise `LocalError` if a stored argument has the wrong type."""
+    stored = {name: value for name, value in stored.items() if value is not None}
+    _check_types(stored)
+    _check_capabilities_are_named(stored.get("capabilities") or {})
+    _check_secrets(stored)
+    if not isinstance(timeout := stored.get("patience", 0), int | float) or not timeout >= 0:
+        raise LocalError(f"invalid call_timeout {timeout!r:.60}: use a number of seconds")
+    for what in (stored.get("dirs") or {}).values():
+        if not isinstance(what.get("blob") if isinstance(what, dict) else what, str):
+            raise LocalError(
+                f"invalid directory {what!r:.60}: use the name of a volume, or the CID of a blob"
+            )
+    try:
+        Limits.of(stored.get("limits"))
+        if "serve" in stored:
+            Serve(**stored["serve"])
+    except (TypeError, ValueError, AttributeError, OverflowError) as error:
+        raise LocalError(f"invalid `limits` or `serve`: {error!s:.200}") from None
+
+
 def duration_to_seconds(given: float | str | dt.timedelta) -> float:
     """Convert a duration to seconds. Raises `LocalError` if it is invalid."""
     try:
@@ -114,7 +158,7 @@ def duration_to_seconds(given: float | str | dt.timedelta) -> float:
 
 def _check_types(spec: Mapping[str, Any]) -> None:
     """Reject invalid arguments now, instead of letting them fail later on a node."""
-    for name in ("values", "files", "env", "dirs", "capabilities"):
+    for name in ("values", "files", "env", "dirs", "capabilities", "grants"):
         given = spec.get(name) or {}
         if not isinstance(given, Mapping) or not all(isinstance(key, str) for key in given):
             raise LocalError(f"invalid {name} {given!r:.60}: use a mapping whose keys are strings")

@@ -77,11 +77,20 @@ async def _check_for_stuck_work(health: ClusterHealth) -> Outcome:
     return "wrong" if stuck else "ok", found, "ww ui" if stuck or others else ""
 
 
+async def _check_tenant_packages(health: ClusterHealth) -> Outcome:
+    if names := await health.tenants_without_package_list():
+        listed = ", ".join(names[:5]) + (f" and {len(names) - 5} more" if len(names) > 5 else "")
+        found = f"nodes fetch any package of their index for {listed}"
+        return "missing", found, "list the allowed packages in the policy: packages = []"
+    return "ok", "no tenant can choose packages freely", ""
+
+
 CLUSTER_CHECKS: Final[dict[str, Callable[[ClusterHealth], Awaitable[Outcome]]]] = {
     "store": _check_store,
     "node clocks": _check_clocks,
     "node versions": _check_versions,
     "work": _check_for_stuck_work,
+    "tenant packages": _check_tenant_packages,
 }
 
 

@@ -12,6 +12,7 @@ A policy is a TOML file:
     grant = ["view", "exec"]        # or "all"
     limits = { memory = "1GiB", deadline = "1h" }   # or numbers: bytes, seconds
     isolation = "process"           # the least isolation of the account's processes
+    packages = ["jinja2", "markupsafe"]   # what the node may fetch for the account's work
 
     [accounts."12D3KooW…".leash.http]   # restricts a granted capability
     max_calls = { POST = 5 }
@@ -37,6 +38,7 @@ from __future__ import annotations
 
 import difflib
 import math
+import re
 from dataclasses import dataclass, field, fields, replace
 from typing import TYPE_CHECKING, Any, Final, Literal
 
@@ -68,7 +70,7 @@ TENANT_PREFIX_ROOT: Final = "tenants/"
 """The prefix of all tenants' keys and capability names."""
 _TENANT_GRANTS: Final = frozenset({"view", "jobs", "secrets", "questions"})
 """The grants that `tenant` includes unchanged. Features that need a narrower form check `Grant.tenant`."""
-_GRANT_KEYS: Final = ("grant", "limits", "leash", "isolation")
+_GRANT_KEYS: Final = ("grant", "limits", "leash", "isolation", "packages")
 _LOGIN_RULES: Final = ("allow", "only", "deny")
 
 Isolation = Literal["shared", "process", "confined"]
@@ -125,6 +127,7 @@ class Grant:
         limits: the limits of the account and its processes.
         leashes: the rules that restrict calls to individual capabilities, keyed by capability name.
         isolation: the least isolation of the account's processes, whatever a spawn requests.
+        packages: the normalized names of the packages that the account's work may have; None for any.
     """
 
     names: frozenset[str] = frozenset()
@@ -132,6 +135,7 @@ class Grant:
     limits: AccountLimits = AccountLimits()
     leashes: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
     isolation: Isolation = "shared"
+    packages: frozenset[str] | None = None
 
     def __contains__(self, name: str) -> bool:
         return self.everything or name in self.names or (name in _TENANT_GRANTS and self.tenant)
@@ -235,6 +239,7 @@ class Policy:
             limits=limits,
             leashes=leashes,
             isolation=_parse_isolation("[login]", login.get("isolation", "shared")),
+            packages=_parse_packages("[login]", login.get("packages", "all")),
         )
         accounts: dict[PeerId, Grant | None] = {}
         names: dict[str, PeerId] = {}
@@ -256,7 +261,8 @@ class Policy:
             limits = _limits(where, entry.get("limits", {}), default.limits)
             leashes = {**default.leashes, **_parse_leashes(where, entry.get("leash", {}))}
             isolation = _parse_isolation(where, entry.get("isolation", default.isolation))
-            grant = replace(grant, limits=limits, leashes=leashes, isolation=isolation)
+            packages = _parse_packages(where, entry["packages"]) if "packages" in entry else default.packages
+            grant = replace(grant, limits=limits, leashes=leashes, isolation=isolation, packages=packages)
             accounts[account] = None if deny else grant
         return cls(rule, default, accounts, names)
 
@@ -326,6 +332,17 @@ def _parse_isolation(where: str, value: object) -> Isolation:
         if value == level:
             return level
     raise LocalError(f"{where}: invalid isolation {value!r:.60}: use one of {', '.join(_ISOLATION_LEVELS)}")
+
+
+def _parse_packages(where: str, value: object) -> frozenset[str] | None:
+    if value == "all":
+        return None
+    if not isinstance(value, list):
+        raise LocalError(f'{where}: invalid packages {value!r:.60}: use "all" or a list of names')
+    for name in value:
+        if not isinstance(name, str) or not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._-]*", name):
+            raise LocalError(f"{where}: invalid package {name!r:.60}: use a name without a version")
+    return frozenset(re.sub(r"[-_.]+", "-", name).lower() for name in value)
 
 
 def _parse_leashes(where: str, value: Any) -> Mapping[str, Mapping[str, Any]]:

@@ -45,6 +45,7 @@ def build(
     warn: Callable[[str], object] | None = None,
     more: Mapping[str, bytes] | None = None,
     index_only: bool = False,
+    fetch_wheels: Callable[[Sequence[str]], list[Wheel]] | None = None,
 ) -> BuiltProgram:
     """Build the program at `path`, a file or a folder with a `__main__.py`.
 
@@ -59,6 +60,7 @@ def build(
         warn: Called for each package of which an older version had to be chosen; by default, `say`.
         more: Additional files for the archive, by name.
         index_only: Whether to reject requirements given as URLs, even in dependencies.
+        fetch_wheels: Returns the wheels for the declared requirements, instead of the usual download.
 
     Raises:
         BundleError: There is no program at the path, or a package cannot be included.
@@ -78,6 +80,8 @@ def build(
         needed = replace(needed, requirements=requirements, source=needed.source if requirements else None)
     if needed.source is None:
         wheels = [read_wheel(wheel) for wheel in needed.wheels]
+    elif fetch_wheels is not None:
+        wheels = fetch_wheels(needed.requirements)
     else:
         with scratch_folder() as scratch:
             fetched = fetch(needed, Path(scratch), links=places, say=say, warn=warn, index_only=index_only)

@@ -43,8 +43,9 @@ _SCRIPT_BLOCK_PATTERN: Final = re.compile(
     r"^#[ \t]*///[ \t]*script[ \t]*\n(?P<content>(?:^#.*\n)*?)^#[ \t]*///[ \t]*$", re.MULTILINE
 )
 _INDEX_REQUIREMENT_PATTERN: Final = re.compile(
-    r"[A-Za-z0-9](?:[\w.-]*[A-Za-z0-9])?\s*(?:\[[\w\s.,-]*\])?\s*\(?\s*"
-    r"(?:(?:~=|===?|!=|<=?|>=?)\s*[\w.*+!-]+\s*,?\s*)*\)?",
+    # Possessive: trying each way to divide the spaces would take exponential time.
+    r"[A-Za-z0-9](?:[\w.-]*[A-Za-z0-9])?\s*+(?:\[[\w\s.,-]*\])?\s*+\(?\s*+"
+    r"(?:(?:~=|===?|!=|<=?|>=?)\s*+[\w.*+!-]++\s*+,?\s*+)*+\)?",
     re.ASCII,
 )
 _ARCHIVE_SUFFIX_PATTERN: Final = re.compile(
@@ -64,6 +65,7 @@ class DeclaredDependencies:
         requirements: The requirements in pip's syntax; empty if `source` is passed to pip directly.
         wheels: The wheels next to the program.
         ignored: One message for each unsupported declaration.
+        pip_options: Options for every run of pip that these dependencies cause.
     """
 
     source: Path | None
@@ -71,6 +73,7 @@ class DeclaredDependencies:
     requirements: tuple[str, ...]
     wheels: tuple[Path, ...]
     ignored: tuple[str, ...] = field(default=())
+    pip_options: tuple[str, ...] = ()
 
 
 def is_index_requirement(requirement: str) -> bool:

@@ -40,6 +40,7 @@ from wetware.wasm.python.accelerated import (
     without_native_code,
 )
 from wetware.wasm.python.bundle import BundleError
+from wetware.wasm.python.declared import is_index_requirement
 from wetware.wasm.python.pip_output import PipOutput
 from wetware.wasm.python.wheels import (
     NATIVE_CODE_EXPLANATION,
@@ -166,15 +167,13 @@ def _fetch(
                 *_PIP_TARGET_ARGUMENTS,
                 *where,
             ]
-            code, said = _pip([*command, *_find_links_arguments([pure]), *wanted], needed.folder, output)
+            code, said = _pip([*command, *_find_links_arguments([pure]), *wanted], needed, output)
             found = sorted(into.glob("*.whl"))
             taken = [(name, version) for name, version, *_ in (path.name.split("-") for path in found)]
             native = output.packages_with_skipped_native_wheels(taken)
             lacking = [name for name in native if name in PACKAGES_WITH_PURE_FALLBACK and name not in known]
             known.update(lacking)
-            made = [
-                name for name in lacking if _repack_as_pure_wheel(name, said, links, pure, needed.folder, say)
-            ]
+            made = [name for name in lacking if _repack_as_pure_wheel(name, said, links, pure, needed, say)]
             if not made:
                 break
             for path in found:
@@ -186,7 +185,7 @@ def _fetch(
             "use a pure-Python package"
         )
     if code:
-        raise _error_for_pip_failure(said, links, needed.folder, native)
+        raise _error_for_pip_failure(said, links, needed, native)
     return found, output.downgrades(taken)
 
 
@@ -213,20 +212,23 @@ def _find_links_arguments(places: Sequence[Path]) -> list[str]:
 
 
 def _repack_as_pure_wheel(
-    name: str, said: str, links: Sequence[Path], into: Path, folder: Path, say: Callable[[str], object]
+    name: str,
+    said: str,
+    links: Sequence[Path],
+    into: Path,
+    needed: DeclaredDependencies,
+    say: Callable[[str], object],
 ) -> bool:
     """Repack a package without its optional native code. Return True if a pure wheel now exists."""
     if not links:
-        missing = _NOT_FOUND_PATTERN.search(said)
-        wanted = (
-            missing[1] if missing is not None and data_package.package_name_of(missing[1]) == name else name
-        )
+        missing = _missing_requirement(said)
+        wanted = missing if missing is not None and data_package.package_name_of(missing) == name else name
         machine = into.parent / "machine"
         command = ["download", "--no-deps", "--dest", str(machine), "--only-binary", ":all:", wanted]
         for python in PYTHON_VERSIONS:  # an old release has no wheels for newer Pythons
             code, _ = _pip(
                 [*command, *PIP_PLATFORM_ARGUMENTS, "--python-version", python],
-                folder,
+                needed,
                 PipOutput(_discard_message),
             )
             if not code:
@@ -240,6 +242,13 @@ def _repack_as_pure_wheel(
         say(f"{name} is used without its native code, which only makes it faster")
         return True
     return False
+
+
+def _missing_requirement(said: str) -> str | None:
+    """Return the requirement that pip could not find."""
+    found = _NOT_FOUND_PATTERN.search(said)
+    # pip's messages quote requirements and metadata, and this text becomes an argument of another pip.
+    return found[1] if found is not None and is_index_requirement(found[1]) else None
 
 
 def _pip_command(arguments: Sequence[str]) -> list[str]:
@@ -257,11 +266,11 @@ def _pip_command(arguments: Sequence[str]) -> list[str]:
     ]
 
 
-def _pip(arguments: Sequence[str], folder: Path, output: PipOutput) -> tuple[int, str]:
+def _pip(arguments: Sequence[str], needed: DeclaredDependencies, output: PipOutput) -> tuple[int, str]:
     """Run pip, and return its exit code and standard error."""
     with process_group(
-        _pip_command([*arguments, "--progress-bar", "off"]),
-        cwd=folder,
+        _pip_command([*arguments, *needed.pip_options, "--progress-bar", "off"]),
+        cwd=needed.folder,
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
@@ -282,11 +291,13 @@ def _pip(arguments: Sequence[str], folder: Path, output: PipOutput) -> tuple[int
             raise
         finally:
             reader.join()
+        if pip.wait() == guest_pip.OUT_OF_BOUNDS_EXIT_CODE:
+            raise BundleError(complaints[-1].strip())
         return pip.wait(), "".join(complaints)
 
 
 def _error_for_pip_failure(
-    said: str, links: Sequence[Path], folder: Path, passed_over: Sequence[str]
+    said: str, links: Sequence[Path], needed: DeclaredDependencies, passed_over: Sequence[str]
 ) -> Exception:
     """Convert a pip failure to an error. `passed_over` lists packages whose native wheels it skipped."""
     if _UNREACHABLE_PATTERN.search(said):
@@ -294,23 +305,22 @@ def _error_for_pip_failure(
             "the package index is out of reach; try again, or put the wheels into a folder wheels/ beside "
             "the program"
         )
-    missing = _NOT_FOUND_PATTERN.search(said)
-    if missing is None and passed_over:
+    wanted = _missing_requirement(said)
+    if wanted is None and passed_over:
         names = ", ".join(passed_over)
         return NativeCodeError(
             f"the program needs {names}, which has native code: {_native_only_advice(passed_over)}"
         )
-    if missing is None:
+    if wanted is None:
         lines = [line for line in said.splitlines() if line.startswith("ERROR: ")] or said.splitlines()
         text = " ".join(line.removeprefix("ERROR: ").strip() for line in lines)[:_MAX_MESSAGE_LENGTH]
         return BundleError(f"pip cannot resolve the program's requirements: {text or 'it gave no reason'}")
-    wanted = missing[1]
     name = data_package.package_name_of(wanted)
     if name == "sklearn" and not links:  # the index has only a placeholder under this name
         return BundleError("sklearn is the name of a module: ask for the package scikit-learn instead")
     if name in EXTRAS and not links:  # no need to ask the index what it has
         return NativeCodeError(f"{wanted} has native code: {_native_only_advice([name])}")
-    native = _native_wheel(name, wanted, links, folder)
+    native = _native_wheel(name, wanted, links, needed)
     if native is not None:
         return NativeCodeError(f"{wanted} has native code ({native}): {_native_only_advice([name])}")
     if links:
@@ -350,10 +360,10 @@ def how_to_install(extras: Sequence[str]) -> str:
     )
 
 
-def _native_wheel(name: str, wanted: str, links: Sequence[Path], folder: Path) -> str | None:
+def _native_wheel(name: str, wanted: str, links: Sequence[Path], needed: DeclaredDependencies) -> str | None:
     """Return the file name of a package's native wheel, or None if there is none."""
     if not links:
-        return _find_native_wheel_in_index(wanted, folder)
+        return _find_native_wheel_in_index(wanted, needed)
     for link in links:
         for path in [link] if link.is_file() else sorted(link.glob("*.whl")):
             with contextlib.suppress(BundleError):
@@ -362,15 +372,15 @@ def _native_wheel(name: str, wanted: str, links: Sequence[Path], folder: Path) -
     return None
 
 
-def _find_native_wheel_in_index(wanted: str, folder: Path) -> str | None:
+def _find_native_wheel_in_index(wanted: str, needed: DeclaredDependencies) -> str | None:
     with scratch_folder() as scratch:
         report = Path(scratch, "report.json")
         arguments = ["install", "--dry-run", "--quiet", "--no-deps", "--ignore-installed"]
         arguments += ["--only-binary", ":all:", "--target", scratch, "--report", str(report), wanted]
         with contextlib.suppress(OSError, subprocess.SubprocessError, ValueError, LookupError, BundleError):
             with process_group(
-                _pip_command(arguments),
-                cwd=folder,
+                _pip_command([*arguments, *needed.pip_options]),
+                cwd=needed.folder,
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
                 stderr=subprocess.DEVNULL,

@@ -15,16 +15,26 @@ from __future__ import annotations
 
 import contextlib
 import importlib
+import json
+import os
 import re
 import runpy
 import sys
+import threading
+import time
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, NoReturn
 
 INDEX_ONLY_OPTION: Final = "--index-only"
 """The argument that rejects all requirements given as URLs, even wheels."""
 LOCAL_PROJECTS_OPTION: Final = "--local-projects="
 """The prefix of an argument that lists packages which are not looked up in the index."""
+BOUNDS_OPTION: Final = "--bounds="
+"""The prefix of an argument with the arguments of `_enforce_bounds`, as JSON."""
+OUT_OF_BOUNDS_EXIT_CODE: Final = 77
+"""The exit code if a bound is exceeded. The last line of standard error says which."""
+NOT_ALLOWED_MESSAGE: Final = "the package {!r} is not allowed: add it to `packages` in the node's policy"
+_BOUNDS_CHECK_SECONDS: Final = 0.05
 
 GUEST_ENVIRONMENT_MARKERS: Final = {
     "implementation_name": "cpython",
@@ -51,9 +61,11 @@ def run() -> None:
         if word.startswith(LOCAL_PROJECTS_OPTION)
         for name in word[len(LOCAL_PROJECTS_OPTION) :].split(",")
     }
-    sys.argv = [
-        word for word in sys.argv if word != INDEX_ONLY_OPTION and not word.startswith(LOCAL_PROJECTS_OPTION)
-    ]
+    for word in sys.argv:
+        if word.startswith(BOUNDS_OPTION):
+            _enforce_bounds(**json.loads(word.removeprefix(BOUNDS_OPTION)))
+    own = INDEX_ONLY_OPTION, LOCAL_PROJECTS_OPTION, BOUNDS_OPTION
+    sys.argv = [word for word in sys.argv if not word.startswith(own)]
     with contextlib.suppress(ImportError):
         markers: Any = importlib.import_module("pip._vendor.packaging.markers")
         if hasattr(markers, "default_environment"):
@@ -63,6 +75,35 @@ def run() -> None:
     _allow_prereleases()
     _skip_index_for(local)
     runpy.run_module("pip", run_name="__main__", alter_sys=True)
+
+
+def _enforce_bounds(allowed: list[str] | None, max_bytes: int, deadline: float) -> None:
+    """End pip if it looks for a package that is not allowed, downloads too much, or passes the deadline."""
+    finder = importlib.import_module("pip._internal.index.package_finder").PackageFinder
+    find = finder.find_all_candidates
+    downloads = Path(os.environ["TMPDIR"])  # `process_group` gives each command its own
+
+    def stop(reason: str) -> NoReturn:
+        try:
+            os.write(2, f"\n{reason}\n".encode())
+        finally:  # also if the parent is gone
+            os._exit(OUT_OF_BOUNDS_EXIT_CODE)
+
+    def find_allowed(self: object, project_name: str) -> object:
+        if allowed is not None and (name := re.sub(r"[-_.]+", "-", project_name).lower()) not in allowed:
+            stop(NOT_ALLOWED_MESSAGE.format(name[:80]))
+        return find(self, project_name)
+
+    def watch() -> None:
+        while time.monotonic() < deadline:
+            with contextlib.suppress(OSError):  # pip has removed a file meanwhile
+                if sum(path.stat().st_size for path in downloads.rglob("*") if path.is_file()) > max_bytes:
+                    stop(f"the packages take more than the {max_bytes} bytes that may be stored: use fewer")
+            time.sleep(_BOUNDS_CHECK_SECONDS)
+        stop("fetching the packages took too long: use fewer, or give their exact versions")
+
+    finder.find_all_candidates = find_allowed
+    threading.Thread(target=watch, daemon=True).start()
 
 
 def _reject_source_archives(*, index_only: bool) -> None:

@@ -12,6 +12,8 @@ from wetware.capnp.rpc.vat import local
 from wetware.sandbox.snapshots.session_states import state_of
 
 if TYPE_CHECKING:
+    from pathlib import Path
+
     from wetware.sandbox.snapshots.saved import SavedSession
     from wetware.sandbox.snapshots.session_store import SessionStore
     from wetware.wasm.limits import Limits
@@ -51,6 +53,14 @@ class AccountSpawner:
     async def program(self, saved: SavedSession, _limits: Limits) -> Any:
         """Return the program to pass to `spawn` in order to resume a saved session; see `Sessions`."""
         return SimpleNamespace(state=state_of(self._store, saved))
+
+    async def package_program(self, requirements: list[str], imports: bytes) -> tuple[Path, bool]:
+        """See `AccountSession`. Without this, packages would go into the cache of the node's user."""
+        return await self._session.package_program(requirements, imports)
+
+    async def run(self, source: str, **spec: object) -> object:
+        """Run a snippet, such as the one that compiles newly fetched packages."""
+        return await self._session.run(source, **spec)
 
     async def spawn(self, program: Any, **spec: Any) -> Any:
         """Start a process, like `RemoteNode.spawn`."""

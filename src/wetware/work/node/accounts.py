@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from functools import partial
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any
 
 from wetware.cluster.keys.identity import PeerId
@@ -21,13 +21,16 @@ from wetware.work.node.secret_store import SECRETS_GRANT
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
+    from pathlib import Path
 
     from wetware.cluster.core.policy import Grant, Policy
     from wetware.cluster.core.routing_table import Record
     from wetware.host.account_sessions import AccountSessions
     from wetware.kv.server import StoreHandle, StoreService
     from wetware.schema.core_capnp import Session_Builder
+    from wetware.services.blobs.fetch import BlobFetcher
     from wetware.serving.settings import Serve
+    from wetware.work.node.package_programs import PackagePrograms
     from wetware.work.node.secret_store import SecretStore
 
 __all__ = ["WorkAccounts"]
@@ -42,6 +45,7 @@ class WorkAccounts:
         service: the node's key-value store.
         secrets: the secrets of all accounts.
         serve: the addresses at which the node lets programs listen.
+        open_blobs: opens the node's blob store.
         members: returns the records of all nodes.
 
     Attributes:
@@ -56,10 +60,12 @@ class WorkAccounts:
         service: StoreService[PeerId],
         secrets: SecretStore,
         serve: Collection[str],
+        open_blobs: Callable[[], Awaitable[BlobFetcher]],
         members: Callable[[], Iterable[Record]] = tuple,
     ) -> None:
         self._members = members
         self._serve = serve
+        self._open_blobs = open_blobs
         self._policy = policy
         self._sessions = sessions
         self._service = service
@@ -123,6 +129,18 @@ class WorkAccounts:
     async def has_secret(self, account: str, name: str) -> bool:
         """Return whether an account has a secret of this name."""
         return await self._secrets.records(PeerId.parse(account)).get(name) is not None
+
+    @cached_property
+    def _package_programs(self) -> PackagePrograms:
+        from wetware.work.node.package_programs import PackagePrograms
+
+        return PackagePrograms(self._open_blobs)
+
+    async def package_program(
+        self, account: str, requirements: list[str], imports: bytes
+    ) -> tuple[Path, bool]:
+        """Return the program with an account's packages, and whether this call built it."""
+        return await self._package_programs.get(account, self.grant_of(account), requirements, imports)
 
     def may_serve(self, settings: Serve) -> bool:
         """Return whether this node allows a web application to listen on the address in `settings`."""

@@ -18,6 +18,7 @@ from wetware.wasm.limits import DEFAULT_LIMITS, Limits
 from wetware.work.core.waiting import RefusedError
 from wetware.work.node.grants import capability_for_grant
 from wetware.work.node.secret_store import SECRETS_GRANT
+from wetware.work.stored_spec import check_stored_values
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -121,6 +122,11 @@ class AdmissionControl:
         session = self.recent_session(account)
         try:
             grant = self._accounts.grant_of(account)
+            check_stored_values(spec)
+            if grant.packages is not None and spec.get("packages"):
+                from wetware.wasm.python.index_wheels import check_allowed  # it loads the code that runs pip
+
+                check_allowed(spec["packages"], grant.packages)
             session.executor  # noqa: B018 - raises if it is not granted
             check_kernel_provides(grant.isolation)
             if spec.get("network"):

@@ -46,6 +46,7 @@ from wetware.work.core.functions import (
 )
 from wetware.work.core.records import LEASE_HOLDER_PREFIX, AttemptHistory, RecordKey
 from wetware.work.core.waiting import StartError, classify_start_error
+from wetware.work.functions import FunctionSpec
 from wetware.work.node.account_node import AccountSpawner
 from wetware.work.node.attempts import (
     current_attempt_node,
@@ -163,7 +164,9 @@ class FunctionExecutionStep:
             if memory < (asked := Limits.of(given.get("limits"))).memory:
                 given["limits"] = replace(asked, memory=memory)
         identity = place._replace(key=task.answer_address_prefix(place.key))
-        return node, await resolve_spec(node, given, partial(idempotency_key_of, identity, task.turn))
+        return node, await resolve_spec(
+            node, given, FunctionSpec, partial(idempotency_key_of, identity, task.turn)
+        )
 
     async def _create_interpreter(self) -> Session:
         node, spec = await self._resolve_session_and_spec()

@@ -17,11 +17,13 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 from wetware.base import plain_data
 from wetware.base.backoff import exponential_delay
 from wetware.base.private_paths import scratch_folder
+from wetware.base.snippet_request import JOB_VARIABLE
 from wetware.errors import LocalError, NodeLostError, WetwareError
 from wetware.process.reasons import NodeLost, Shutdown, Trapped
 from wetware.sandbox import tracing
 from wetware.sandbox.function_source import ITEM_VARIABLE
 from wetware.sandbox.run import run
+from wetware.sandbox.source_text import mark_as_source
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.work.core.records import (
@@ -44,6 +46,8 @@ from wetware.work.core.records import (
 from wetware.work.core.records import ITEM_PREFIX as ITEM_BLOB
 from wetware.work.core.schedule import QueueLimits
 from wetware.work.core.waiting import StartError, classify_start_error
+from wetware.work.job_files import decode_job_files
+from wetware.work.job_types import JobSpec
 from wetware.work.node.attempts import (
     current_attempt_node,
     describe_run_failure,
@@ -245,7 +249,8 @@ class JobRunner(TaskRunner[Job]):
         if task.large:
             item = plain_data.decode(await read_single_file_blob(task.large, blobs_of(node.session)))
         if task.files:
-            own = plain_data.decode(await read_single_file_blob(task.files, blobs_of(node.session)))
+            own = decode_job_files(await read_single_file_blob(task.files, blobs_of(node.session)))
+            # The queue's files come first, so that the file tree refuses a data file in their place.
             use = replace(use, spec={**use.spec, "files": {**(use.spec.get("files") or {}), **own}})
         return node, use, item
 
@@ -353,16 +358,20 @@ def _job_input(task: Job) -> Any:
 
 async def _run_empty_program(node: AccountSession, use: QueueConfig) -> None:
     """Run an empty program with a queue's spawn arguments, to check that its jobs could start."""
-    spec = await resolve_spec(node, use.spec)
+    spec = await resolve_spec(node, use.spec, JobSpec)
     await (run(node, "None", **spec) if isinstance(use.source, str) else probe_capacity(node, spec))
 
 
 async def _run(node: AccountSession, use: QueueConfig, item: Any) -> Result:
     """Run the program of a queue for one job. Raises the errors of `RemoteNode.run`."""
-    spec = await resolve_spec(node, use.spec)
+    spec = await resolve_spec(node, use.spec, JobSpec)
+    if isinstance(use.source, str) or use.suffix in (".py", ".pyz"):  # or a missing `await` would only warn
+        spec["env"] = {**(spec.get("env") or {}), JOB_VARIABLE: "1"}
     if isinstance(use.source, str):
         return await run(
-            node, use.source, **{**spec, "values": {**(spec.get("values") or {}), ITEM_VARIABLE: item}}
+            node,
+            mark_as_source(use.source),
+            **{**spec, "values": {**(spec.get("values") or {}), ITEM_VARIABLE: item}},
         )
     arguments = [item] if isinstance(item, str) else item
     if not (isinstance(arguments, list) and all(isinstance(each, str) for each in arguments)):

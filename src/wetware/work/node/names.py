@@ -15,15 +15,16 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
-from wetware.errors import LocalError
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.core.blob_cid import BlobCid
-from wetware.services.outbound.grants import HTTP_GRANT, NETWORK_GRANT_NAMES
+from wetware.services.outbound.grants import HTTP_GRANT
 from wetware.work.node.named_objects import DEFAULT_CALL_TIMEOUT_SECONDS, NamedObject
 from wetware.work.sessions import NodeSession
+from wetware.work.stored_spec import read_stored_spec
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
+    from pathlib import Path
 
     from wetware.capnp.client import Client
     from wetware.cluster.core.policy import Grant
@@ -62,6 +63,11 @@ class Accounts(Protocol):
     async def has_secret(self, account: str, name: str) -> bool:
         """Return whether an account has a secret of this name."""
 
+    async def package_program(
+        self, account: str, requirements: list[str], imports: bytes
+    ) -> tuple[Path, bool]:
+        """Return the program with an account's packages, and whether this call built it."""
+
     def may_serve(self, settings: Serve) -> bool:
         """Return whether this node allows a web application to listen on the address in `settings`."""
 
@@ -90,6 +96,12 @@ class AccountSession(NodeSession, Protocol):
     @property
     def spawn(self) -> Callable[..., Awaitable[ReplicaProcess]]: ...
 
+    @property
+    def run(self) -> Callable[..., Awaitable[object]]: ...
+
+    async def package_program(self, requirements: list[str], imports: bytes) -> tuple[Path, bool]:
+        """Return the program with these packages, and whether this call built it (`sandbox/packages.py`)."""
+
     def volume(self, name: str) -> Volume: ...
 
     async def secret(self, name: str) -> str:
@@ -102,20 +114,16 @@ class AccountSession(NodeSession, Protocol):
 async def resolve_spec(
     node: AccountSession,
     spec: Mapping[str, Any],
+    declared: type,
     number: Callable[[str, str, bytes, int], str] = lambda *_: "",
 ) -> dict[str, Any]:
     """Convert stored arguments to spawn arguments, replacing names with this node's resources.
 
+    `declared` is the `TypedDict` with the arguments that this kind of work may have.
     `number` is a function that returns a call's idempotency key, given the object's name and the call details
     that `NamedObject` passes. Raises `WetwareError` if the account lacks a named resource.
     """
-    # An account can write any record. These arguments would give it the node's network without a grant.
-    if forbidden := spec.keys() & NETWORK_GRANT_NAMES:
-        raise LocalError(
-            f"jobs, services and durable functions cannot take `{min(forbidden)}` as an argument: "
-            "use `network=True` instead"
-        )
-    found = {**spec}
+    found = read_stored_spec(spec, declared)
     timeout = found.pop("patience", DEFAULT_CALL_TIMEOUT_SECONDS)
     held: dict[str, Any] = {
         variable: NamedObject(node.cap_store, name, partial(number, name), timeout)

@@ -52,6 +52,7 @@ from wetware.work.node.names import probe_capacity, read_single_file_blob, resol
 from wetware.work.node.rollout import KnownService, Rollout
 from wetware.work.node.run_record import RunRecord
 from wetware.work.node.task_runner import TaskRunner
+from wetware.work.services import ServiceSpec
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -154,7 +155,7 @@ class ReplicaRunner(TaskRunner[Replica]):
                 return f"it needs a node where {' and '.join(version.where)}"
             if refusal := await self._policy_refusal(queue, version):
                 return refusal
-            await resolve_spec(self._session(queue.split("/")[1]), version.spec)
+            await resolve_spec(self._session(queue.split("/")[1]), version.spec, ServiceSpec)
         except (WetwareError, AttributeError, LookupError, TypeError, ValueError) as error:
             return str(error)
         return ""
@@ -316,7 +317,7 @@ class ReplicaRunner(TaskRunner[Replica]):
             if version.blob:
                 content = await read_single_file_blob(version.blob, blobs_of(node.session))
             program = self._programs[key] = ProgramSource(content)
-        return node, version, program, await resolve_spec(node, version.spec)
+        return node, version, program, await resolve_spec(node, version.spec, ServiceSpec)
 
     async def _check_can_start(self, place: RecordKey, task: Replica) -> None:
         """Check that a replica that this node has postponed could start now. The replica is not run.

@@ -1,0 +1,178 @@
+"""The packages of an account's work. pip sees only an index on loopback."""
+
+import http.server
+import os
+import random
+import threading
+from types import SimpleNamespace
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+from tenant_cluster import TENANT, tenant_cluster
+from tiny_wheels import make_wheel
+
+from wetware.base import plain_data
+from wetware.cluster.core.policy import AccountLimits, Grant, Policy
+from wetware.errors import LocalError
+from wetware.sandbox import packages
+from wetware.services.blobs.store import BlobStore
+from wetware.wasm.python import index_wheels
+from wetware.wasm.python.index_wheels import fetch_index_wheels
+from wetware.wasm.python.wheels import Wheel
+from wetware.work.node import package_programs
+
+pytestmark = PYTHON_GUESTS
+
+
+@pytest.fixture(autouse=True)
+def index(tmp_path, monkeypatch):
+    folder, requests = tmp_path / "index", []
+
+    class Handler(http.server.SimpleHTTPRequestHandler):
+        def __init__(self, *arguments):
+            super().__init__(*arguments, directory=folder)
+
+        def do_GET(self):
+            requests.append(self.path)
+            if "endless-" not in self.path:
+                super().do_GET()
+                return
+            self.wfile.write(b"HTTP/1.0 200 OK\r\n\r\n" + bytes(2 << 20))
+            self.rfile.read()
+
+        def log_message(self, *_):
+            pass
+
+    def add(name, *requires):
+        files = {f"{name}.py": "N = 1", f"{name}.bin": random.Random(name).randbytes(100_000)}
+        return make_wheel(folder / name, name, files=files, requires=requires)
+
+    for name in [name for name in os.environ if name.startswith("PIP_") or name.lower().endswith("_proxy")]:
+        monkeypatch.delenv(name)
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
+        url = f"http://127.0.0.1:{server.server_port}"
+        monkeypatch.setenv("PIP_CONFIG_FILE", os.devnull)
+        monkeypatch.setenv("PIP_INDEX_URL", url)
+        monkeypatch.setattr(packages, "cache_root", lambda: tmp_path / "cache")
+        yield SimpleNamespace(add=add, url=url, requests=requests)
+        server.shutdown()
+
+
+@pytest.fixture
+def programs(tmp_path, monkeypatch):
+    """`PackagePrograms` without pip. Each package has 100 kB, and depends on `base`."""
+    store, fetched = BlobStore(tmp_path / "blobs"), []
+
+    def fetch(requirements, **_):
+        [name] = requirements
+        fetched.append(name)
+        return [
+            Wheel(name, "1", "", {name: random.Random(name).randbytes(100_000)}),
+            Wheel("base", "1", "", {}),
+        ]
+
+    async def open_blobs():
+        return SimpleNamespace(store=store)
+
+    async def get(name, limit=None, allowed=None):
+        grant = Grant(limits=AccountLimits(blobs=limit), packages=allowed)
+        return (await cache.get("ada", grant, [name], b""))[0]
+
+    monkeypatch.setattr(package_programs, "fetch_index_wheels", fetch)
+    cache = package_programs.PackagePrograms(open_blobs)
+    return SimpleNamespace(get=get, store=store, fetched=fetched)
+
+
+def test_only_names_and_versions_reach_pip(index):
+    wheel = index.add("first")
+    url = f"{index.url}/first/{wheel.name}"
+    for each in (url, f"first @ {url}", str(wheel), wheel.name, ".", "--pre", "a;\0", "a" + ">1 " * 99 + "@"):
+        with pytest.raises(LocalError, match="invalid requirement"):
+            fetch_index_wheels([each])
+    assert index.requests == []
+
+
+@pytest.mark.slow
+def test_url_in_metadata_or_in_a_message_of_pip_is_not_fetched(index):
+    url = f"{index.url}/other/{index.add('other').name}"
+    index.add("first", f"other @ {url}")
+    with pytest.raises(LocalError, match="given as a URL"):
+        fetch_index_wheels(["first"])
+    with pytest.raises(LocalError, match="pip cannot resolve"):
+        fetch_index_wheels([f"first; No matching distribution found for {url} x"])
+    assert not [path for path in index.requests if "other" in path]
+
+
+@pytest.mark.slow
+def test_index_is_not_asked_for_a_dependency_that_is_not_allowed(index):
+    index.add("first", "Other")
+    with pytest.raises(LocalError, match="'other' is not allowed"):
+        fetch_index_wheels(["first"], allowed={"first"})
+    assert not [path for path in index.requests if "other" in path]
+
+
+@pytest.mark.slow
+def test_download_is_bounded_in_size_and_time(index, monkeypatch):
+    index.add("endless")
+    with pytest.raises(LocalError, match="more than the 1000000 bytes"):
+        fetch_index_wheels(["endless"], max_bytes=1_000_000)
+    monkeypatch.setattr(index_wheels, "MAX_FETCH_SECONDS", 0)
+    with pytest.raises(LocalError, match="took too long"):
+        fetch_index_wheels(["endless"])
+
+
+async def test_packages_stay_within_the_blob_limit(programs):
+    for name in "abcc":
+        await programs.get(name, 250_000)
+        assert 100_000 < programs.store.usage()["ada"] <= 250_000
+    for _ in range(2):
+        with pytest.raises(LocalError, match="raise the limit 'blobs'"):
+            await programs.get("d", 50_000)
+    assert programs.fetched == list("abcd")
+
+
+async def test_number_of_cached_programs_is_bounded(programs, monkeypatch):
+    monkeypatch.setattr(package_programs, "MAX_PROGRAMS_PER_ACCOUNT", 2)
+    monkeypatch.setattr(packages, "MAX_CACHED_PROGRAMS", 2)
+    of_account = [await programs.get(name) for name in "abcd"]
+    of_user = [await packages.program_with_packages([], [f"bounded_{name}"]) for name in "abcd"]
+    assert sum(map(os.path.exists, of_account)) == sum(map(os.path.exists, of_user)) == 2
+
+
+async def test_policy_applies_to_the_dependencies_of_a_cached_program(programs):
+    assert await programs.get("a") == await programs.get("a", allowed={"a", "base"})
+    with pytest.raises(LocalError, match="'base' is not allowed"):
+        await programs.get("a", allowed={"a"})
+
+
+async def test_node_refuses_work_with_a_package_that_the_policy_does_not_list(tmp_path):
+    async with tenant_cluster(tmp_path, ada=f'{TENANT}\npackages = ["My_Lib"]') as cluster:
+        refusal = (await cluster.login("ada")).accounts.work_refusal
+        assert not (await refusal(spec=plain_data.encode({"packages": ["my.lib>=2"]}))).reason
+        assert "'x' is not allowed" in (await refusal(spec=plain_data.encode({"packages": ["x"]}))).reason
+
+
+@pytest.mark.parametrize("value", ['"jinja2"', '["jinja2>=3"]', '["*"]', "[1]", "false"])
+def test_invalid_list_of_packages_is_rejected(value):
+    with pytest.raises(LocalError, match="invalid package"):
+        Policy.parse(f"[login]\npackages = {value}")
+
+
+@pytest.mark.slow
+async def test_packages_of_jobs_and_functions_are_counted_and_purged(tmp_path, index):
+    index.add("first")
+    index.add("second")
+    async with tenant_cluster(tmp_path, ada=TENANT, root='grant = "all"') as cluster:
+        ada, store = await cluster.login("ada"), await cluster.blob_store()
+        jobs = await ada.client.jobs("q")
+        await jobs.use("import first\nfirst.N", packages=["first"])
+        await jobs.add(["a", "b"])
+        assert [done.value or done async for done in jobs.results()] == [1, 1]
+        source = "async def f():\n    import second\n    return second.N"
+        done = await ada.client.functions.wait(await ada.client.functions.start(source, packages=["second"]))
+        assert done.value == 1, done
+        assert index.requests.count("/first/") == 1
+        assert store.usage()[ada.id] > 200_000
+        await (await cluster.login("root")).accounts.purge(id=ada.id)
+        assert [*store.cids(), *store.root.glob("packages/*"), *tmp_path.glob("cache/packages/*")] == []

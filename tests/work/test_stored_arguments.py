@@ -1,0 +1,73 @@
+"""A node treats the stored arguments of work as untrusted input."""
+
+import asyncio
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+from tenant_cluster import TENANT, tenant_cluster
+
+from wetware.errors import LocalError
+from wetware.work.core.records import QueueConfig
+from wetware.work.functions import FunctionSpec
+from wetware.work.job_types import JobSpec
+from wetware.work.node.names import resolve_spec
+from wetware.work.services import ServiceSpec
+from wetware.work.stored_spec import read_stored_spec
+
+pytestmark = PYTHON_GUESTS
+
+COMMON = {
+    "dirs": {"/a": "photos", "/b": {"blob": "cid"}},
+    "network": True,
+    "capabilities": {"shop": "cluster/shop"},
+    "grants": {"f": {"kind": "functions"}},
+    "patience": float("inf"),
+    "secret_headers": {"a.test": {"x-key": "key"}},
+    "limits": {"memory": 1 << 26},
+    "env": {"A": "b"},
+}
+SOURCE = {"values": {"a": 1}, "files": {"a": b""}, "packages": ["a>=1"], "imports": ["json"]}
+PROCESS = {"secrets": {"KEY": "key"}, "isolation": "process"}
+DOCUMENTED = {
+    JobSpec: COMMON | SOURCE | PROCESS | {"stdin": "inherit"},
+    FunctionSpec: COMMON | SOURCE,
+    ServiceSpec: COMMON | PROCESS | {"args": ["a"], "serve": {"address": "127.0.0.1:0"}},
+}
+
+
+@pytest.mark.parametrize("kind", DOCUMENTED)
+async def test_node_accepts_exactly_the_documented_arguments(kind):
+    assert read_stored_spec(DOCUMENTED[kind], kind) == DOCUMENTED[kind]
+    others = dict.fromkeys(["http", "tcp", "executor", "cap_store", "on_output", "usage", "stdout", 7], "all")
+    others |= DOCUMENTED[JobSpec] | DOCUMENTED[ServiceSpec]
+    for name in others.keys() - DOCUMENTED[kind].keys():
+        with pytest.raises(LocalError, match=f"cannot take `{name}`"):
+            await resolve_spec(None, {name: others[name]}, kind)
+
+
+@pytest.mark.parametrize("kind", DOCUMENTED)
+def test_stored_argument_of_the_wrong_type_is_rejected(kind):
+    for name in DOCUMENTED[kind].keys() - {"network"}:
+        for value in (-1, [1], {1: 1}):
+            with pytest.raises(LocalError):
+                read_stored_spec(DOCUMENTED[kind] | {name: value}, kind)
+
+
+async def test_queue_with_malformed_arguments_waits_with_a_reason(tmp_path):
+    async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
+        ada = await cluster.login("ada")
+        await ada.node.work.put("q/use", QueueConfig("1", spec={"dirs": 5}).content())
+        await (jobs := await ada.client.jobs("q")).add(["a"])
+        while not (state := await jobs.state("a")).waiting:  # noqa: ASYNC110 - there is no event for it
+            await asyncio.sleep(0.01)
+        assert "invalid dirs" in str(state.waiting[0])
+
+
+async def test_stored_source_does_not_reveal_whether_the_node_has_a_file(tmp_path):
+    (tmp_path / "there.py").touch()
+    async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
+        ada = await cluster.login("ada")
+        for name in ("there", "absent"):
+            await ada.node.work.put(f"{name}/use", QueueConfig(f"{tmp_path}/{name}.py").content())
+            await (jobs := await ada.client.jobs(name)).add(["a"])
+            assert ["SyntaxError" in done.stderr async for done in jobs.results()] == [True]
