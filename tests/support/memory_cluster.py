@@ -79,7 +79,7 @@ class Member:
         self.questions = ClusterApprovals(Policy(), lambda: self)
         self.connections = {}  # connections dialed from here: both vats, and this end
 
-    def session_for(self, account):
+    def session_for(self, account, _for_program=False):
         if account in self.denied:
             raise LoginDeniedError(f"the account {account} may not log in here: ask who runs this node")
         session = Session.new(exec=self.node.guests.executor_for_account(account, self.limits))

@@ -673,12 +673,12 @@ type Session_local Session
 const Session_TypeID = 0xc65521f186b6e059
 
 func NewSession(s *capnp.Segment) (Session, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 7})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 32, PointerCount: 8})
 	return Session(st), err
 }
 
 func NewRootSession(s *capnp.Segment) (Session, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 7})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 32, PointerCount: 8})
 	return Session(st), err
 }
 
@@ -787,6 +787,22 @@ func (s Session_local) SetCoreOnly(v bool) {
 	capnp.Struct(s).SetBit(80, v)
 }
 
+func (s Session_local) MaxOutput() uint64 {
+	return capnp.Struct(s).Uint64(16)
+}
+
+func (s Session_local) SetMaxOutput(v uint64) {
+	capnp.Struct(s).SetUint64(16, v)
+}
+
+func (s Session_local) MaxDeadline() float64 {
+	return math.Float64frombits(capnp.Struct(s).Uint64(24))
+}
+
+func (s Session_local) SetMaxDeadline(v float64) {
+	capnp.Struct(s).SetUint64(24, math.Float64bits(v))
+}
+
 func (s Session) View() View {
 	p, _ := capnp.Struct(s).Ptr(2)
 	return View(p.Interface().Client())
@@ -881,13 +897,25 @@ func (s Session) SetAccounts(c capnp.Client) error {
 	in := capnp.NewInterface(seg, seg.Message().CapTable().Add(c))
 	return capnp.Struct(s).SetPtr(6, in.ToPtr())
 }
+func (s Session) DialKey() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(7)
+	return []byte(p.Data()), err
+}
+
+func (s Session) HasDialKey() bool {
+	return capnp.Struct(s).HasPtr(7)
+}
+
+func (s Session) SetDialKey(v []byte) error {
+	return capnp.Struct(s).SetData(7, v)
+}
 
 // Session_List is a list of Session.
 type Session_List = capnp.StructList[Session]
 
 // NewSession creates a new list of Session.
 func NewSession_List(s *capnp.Segment, sz int32) (Session_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 16, PointerCount: 7}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 32, PointerCount: 8}, sz)
 	return capnp.StructList[Session](l), err
 }
 
@@ -1122,7 +1150,7 @@ func (c Executor) DialPeer(ctx context.Context, params func(Executor_dialPeer_Pa
 		},
 	}
 	if params != nil {
-		s.ArgsSize = capnp.ObjectSize{DataSize: 0, PointerCount: 1}
+		s.ArgsSize = capnp.ObjectSize{DataSize: 0, PointerCount: 2}
 		s.PlaceArgs = func(s capnp.Struct) error { return params(Executor_dialPeer_Params(s)) }
 	}
 
@@ -2550,12 +2578,12 @@ type Executor_dialPeer_Params capnp.Struct
 const Executor_dialPeer_Params_TypeID = 0xbe2475e52b796657
 
 func NewExecutor_dialPeer_Params(s *capnp.Segment) (Executor_dialPeer_Params, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 2})
 	return Executor_dialPeer_Params(st), err
 }
 
 func NewRootExecutor_dialPeer_Params(s *capnp.Segment) (Executor_dialPeer_Params, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 2})
 	return Executor_dialPeer_Params(st), err
 }
 
@@ -2604,12 +2632,25 @@ func (s Executor_dialPeer_Params) SetPeerId(v []byte) error {
 	return capnp.Struct(s).SetData(0, v)
 }
 
+func (s Executor_dialPeer_Params) DialKey() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(1)
+	return []byte(p.Data()), err
+}
+
+func (s Executor_dialPeer_Params) HasDialKey() bool {
+	return capnp.Struct(s).HasPtr(1)
+}
+
+func (s Executor_dialPeer_Params) SetDialKey(v []byte) error {
+	return capnp.Struct(s).SetData(1, v)
+}
+
 // Executor_dialPeer_Params_List is a list of Executor_dialPeer_Params.
 type Executor_dialPeer_Params_List = capnp.StructList[Executor_dialPeer_Params]
 
 // NewExecutor_dialPeer_Params creates a new list of Executor_dialPeer_Params.
 func NewExecutor_dialPeer_Params_List(s *capnp.Segment, sz int32) (Executor_dialPeer_Params_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 2}, sz)
 	return capnp.StructList[Executor_dialPeer_Params](l), err
 }
 

@@ -460,7 +460,7 @@ class RemoteNode(RemoteWorkMethods):
             peer = PeerId.parse(peer)
         if isinstance(peer, PeerId):
             peer = peer.binary
-        answer = await self.ask(self.executor.dial_peer(peer_id=peer))
+        answer = await self.ask(self.executor.dial_peer(peer_id=peer, dial_key=bytes(self.session.dial_key)))
         if answer.self_:
             return None
         return RemoteNode(answer.session, timeout=self.timeout, through=self.peer)

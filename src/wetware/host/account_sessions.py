@@ -1,6 +1,8 @@
 """Builds the sessions that a node gives to accounts.
 
-A session holds the capabilities that the policy grants. All others are null.
+A session holds the capabilities that the policy grants. All others are null. A session that a program has
+requested holds only the view, the executor, the capability store, and what `Extension.for_programs` lists.
+Tests: `tests/host/test_program_sessions.py`.
 """
 
 from __future__ import annotations
@@ -71,7 +73,9 @@ class AccountSessions:
         self._view = view
         self._extras = extras
 
-    def make(self, account: PeerId, grant: Grant, *, introduced: bool = False) -> Session_Builder:
+    def make(
+        self, account: PeerId, grant: Grant, *, introduced: bool = False, for_program: bool = False
+    ) -> Session_Builder:
         """Build an account's session, after a direct login or when another node vouches for the account."""
         builder, guests = Session.new(), self._guests()
         held = partial(self._restrict_capability, account, grant)
@@ -81,6 +85,8 @@ class AccountSessions:
         builder.local.max_output = min(grant.limits.output or 0, (1 << 64) - 1)
         builder.local.max_deadline = grant.limits.deadline or 0.0
         builder.local.core_only = guests.core_only
+        if not for_program:
+            builder.dial_key = guests.remote_nodes.dial_key(account)
         self._active.pop(account, None)
         self._active[account] = None
         if len(self._active) > MAX_TRACKED_ACCOUNTS:
@@ -96,9 +102,13 @@ class AccountSessions:
         named: dict[str, Any] = {}
         providers: dict[str, str] = {}
         for extension in guests.extensions:
+            if for_program and not extension.for_programs:
+                continue
             provider = type(extension).__name__
             provided = _get_capabilities(extension, account, grant, introduced=introduced)
             for name, capability in provided.items():
+                if for_program and not _is_for_programs(extension, name):
+                    continue
                 # Only `Cluster.extras` may replace a capability.
                 if name in named and not isinstance(extension, ClusterServices):
                     raise LocalError(f"{providers[name]} and {provider} both provide {name!r}: rename one")
@@ -202,8 +212,16 @@ class AccountSessions:
         return PeeringServer(
             self._guests(),
             account,
-            lambda who: self.make(who, self._policy.decide(who), introduced=True),
+            lambda who, for_program: self.make(
+                who, self._policy.decide(who), introduced=True, for_program=for_program
+            ),
         )
+
+
+def _is_for_programs(extension: Extension, name: str) -> bool:
+    return any(
+        name.startswith(each) if each.endswith(":") else name == each for each in extension.for_programs
+    )
 
 
 def _get_capabilities(

@@ -29,6 +29,8 @@ class ClusterServices(Extension):
         revokers: the functions that revoke the capabilities in `extras`.
     """
 
+    for_programs = frozenset({BLOBS_GRANT, "channels", "pubsub", "http", "tcp", "volume:"})
+
     def __init__(
         self,
         extras: Mapping[str, Callable[[PeerId], Client | Server]],
@@ -42,7 +44,7 @@ class ClusterServices(Extension):
     def capabilities(
         self, account: PeerId, grant: Grant, *, introduced: bool
     ) -> Mapping[str, Client | Server]:
-        # With `peering`, a program that requested an introduced session could act as any account.
+        # With `peering`, the holder of an introduced session could act as any account.
         held = {
             name: make(account)
             for name, make in self._extras.items()

@@ -324,7 +324,7 @@ class ExecutorFacade(Executor_Server):
         self.check()
         return {"cache": BytecodeFacade(self._guests.bytecode, self.check)}
 
-    async def dial_peer(self, *, peer_id: Any, context: Any) -> Any:
+    async def dial_peer(self, *, peer_id: Any, dial_key: Any = b"", context: Any) -> Any:
         self.check()
         remote_nodes, by = self._guests.remote_nodes, self.caller
         if by is not None and not by.live:
@@ -334,7 +334,7 @@ class ExecutorFacade(Executor_Server):
             return {"self_": True}
         if not self.whole:
             raise FailedError("cannot dial other nodes: this executor is limited to its own processes")
-        return {"session": await remote_nodes.session_at(peer, self.account)}
+        return {"session": await remote_nodes.session_at(peer, self.account, bytes(dial_key))}
 
     # --- methods added by wetware ---
     async def spawn(self, *, request: SpawnRequest, context: Any) -> Any:

@@ -85,9 +85,12 @@ class Extension:
 
     Attributes:
         grants: the names that a policy may use for this feature; a name that ends in a colon is a prefix.
+        for_programs: the names of the capabilities that a sandboxed program gets when it dials this node, if
+            its account has them; by default none. Prefixes work as in `grants`.
     """
 
     grants: ClassVar[frozenset[str]] = frozenset()
+    for_programs: ClassVar[frozenset[str]] = frozenset()
 
     def __init__(self, guests: Guests | None = None) -> None:
         """Create the extension. `guests` is `Node.guests`, which gives access to the node's processes."""
@@ -100,8 +103,9 @@ class Extension:
             if inspect.iscoroutinefunction(method) != (is_async := inspect.iscoroutinefunction(base)):
                 advice = "async def" if is_async else "@asynccontextmanager" if name == "joined" else "def"
                 raise LocalError(f"define {cls.__name__}.{name} with `{advice}`")
-        if isinstance(vars(cls).get("grants"), str):
-            raise LocalError(f"{cls.__name__}.grants must be a set of names, such as {{{cls.grants!r}}}")
+        for name in ("grants", "for_programs"):
+            if isinstance(names := vars(cls).get(name), str):
+                raise LocalError(f"{cls.__name__}.{name} must be a set of names, such as {{{names!r}}}")
 
     # --- authority ---
     def capabilities(
@@ -112,8 +116,8 @@ class Extension:
         Args:
             account: the account that gets the session.
             grant: what the policy grants to the account.
-            introduced: True if another node vouches for the account. Programs can request such a session, so
-                the session must not include any capability that is meant only for a person or an operator.
+            introduced: True if another node vouches for the account. If a program has requested the
+                session, the node keeps only the capabilities that `for_programs` lists.
         """
         return {}
 

@@ -39,6 +39,7 @@ class PeeringServer(Peering_Server):
         guests: this node's `Guests` object, which gives access to its processes.
         peer: the other node.
         session_for: returns an account's session according to the policy; raises if it may not log in.
+            Its second argument says whether the session is for a program.
     """
 
     __slots__ = ("_guests", "_peer", "_session_for")
@@ -47,14 +48,14 @@ class PeeringServer(Peering_Server):
         self,
         guests: Guests,
         peer: PeerId,
-        session_for: Callable[[PeerId], Session_Builder],
+        session_for: Callable[[PeerId, bool], Session_Builder],
     ) -> None:
         self._guests = guests
         self._peer = peer
         self._session_for = session_for
 
-    async def session_for(self, *, account: Any, context: Any) -> Any:
-        return {"session": self._session_for(PeerId(bytes(account)))}
+    async def session_for(self, *, account: Any, for_program: bool, context: Any) -> Any:
+        return {"session": self._session_for(PeerId(bytes(account)), for_program)}
 
     async def bytecode(self, *, context: Any) -> Any:
         return {"cache": BytecodeFacade(self._guests.bytecode)}

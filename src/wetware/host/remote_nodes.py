@@ -17,6 +17,7 @@ from __future__ import annotations
 
 import secrets
 import weakref
+from hashlib import blake2b
 from typing import TYPE_CHECKING, Any
 
 from wetware.capnp.rpc.exceptions import FailedError, UnimplementedError
@@ -58,6 +59,7 @@ class RemoteNodes:
         self.links = Links(executor, self, run)
         self.resumption = Resumption(programs, run)
         self._dialled = DialledSessions()
+        self._dial_secret = secrets.token_bytes(32)
         self._fetcher = Fetcher()
         self._blobs = blobs
         self._references: weakref.WeakKeyDictionary[ProcessFacade, bytes] = weakref.WeakKeyDictionary()
@@ -90,8 +92,17 @@ class RemoteNodes:
             raise UnimplementedError("this node is not in a cluster, so it cannot reach other nodes")
         return self.cluster_peers
 
-    async def session_at(self, peer: PeerId, account: PeerId | None) -> Session:
+    def dial_key(self, account: PeerId) -> bytes:
+        """Return the secret with which a client of this account proves that it is not a program.
+
+        The executor that is called cannot show that, because a client can pass its own to a program.
+        """
+        return blake2b(account.binary, key=self._dial_secret, digest_size=16).digest()
+
+    async def session_at(self, peer: PeerId, account: PeerId | None, dial_key: bytes = b"") -> Session:
         """Return an account's session on another node. An `account` of None means this node itself.
+
+        Without the account's `dial_key`, the session has only the capabilities for programs.
 
         Raises:
             BrokenError: the node cannot be reached; the message says what was tried.
@@ -103,7 +114,9 @@ class RemoteNodes:
         peering = await cluster.peering(peer)
         if membrane is not None:
             peering = membrane.wrap(peering)
-        return (await peering.session_for(account=(account or cluster.me).binary)).session
+        account = account or cluster.me
+        is_client = secrets.compare_digest(dial_key, self.dial_key(account))
+        return (await peering.session_for(account=account.binary, for_program=not is_client)).session
 
     def revoke(self, account: PeerId, reason: str) -> None:
         """Revoke the capabilities that an account has transferred from one node to another.

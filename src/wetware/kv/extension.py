@@ -37,6 +37,7 @@ class KvExtension(Extension):
     """
 
     grants = frozenset({"store", "store:", "backup"})
+    for_programs = frozenset({"store"})
     _cluster: ClusterContext
 
     def __init__(

@@ -44,6 +44,8 @@ struct Session {
   # Additional named capabilities of any type.
   accounts @8 :Capability;
   # An `accounts.capnp:Accounts` for the logged-in account. Null for guests, and from older nodes.
+  dialKey @12 :Data;
+  # A secret for `Executor.dialPeer`. Only the session of a client has it; never give it to a program.
 
   struct Extra {
     name @0 :Text;
@@ -68,9 +70,10 @@ interface Executor {
 
   bytecodeCache @3 () -> (cache :Process.BytecodeCache);
 
-  dialPeer @4 (peerId :Data) -> (session :Session, self :Bool);
+  dialPeer @4 (peerId :Data, dialKey :Data) -> (session :Session, self :Bool);
   # Return the caller's session on another node. If the peer is this node, `self` is true and `session` is
-  # null. `peerId` is either the 38-byte binary id or the text in `View.Record.peer`.
+  # null. `peerId` is either the 38-byte binary id or the text in `View.Record.peer`. Without the account's
+  # `Session.dialKey`, the caller counts as a program, and gets only the capabilities meant for programs.
 
   spawn @5 (request :SpawnRequest) -> (process :Process.Process, isolated :Bool, end :End, started :Started);
   # Run a program with POSIX-style arguments and only the resources that the request lists. `isolated` is true

@@ -121,7 +121,7 @@ class Session_Extra_Pipeline(_rt.Pipeline):
     client: _rt.Pipelined[_rt.AnyClient] = _rt.pipelined(1)
 class Session_Extra_Promise(Session_Extra_Pipeline, _rt.PendingCall[Session_Extra]): __slots__ = ()
 
-class Session_Local(_rt.StructReader, size=(4, 7), id=0xbce33359b4dd6c02):
+class Session_Local(_rt.StructReader, size=(4, 8), id=0xbce33359b4dd6c02):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Session_Local_Builder"
     peer: _rt.Text = _rt.at(0, doc="""The peer id of the node.""")
@@ -135,7 +135,7 @@ class Session_Local(_rt.StructReader, size=(4, 7), id=0xbce33359b4dd6c02):
     max_deadline: _rt.Float64 = _rt.at(3, doc="""The policy's limits for each process of the logged-in account. 0 for none, and from older nodes.""")
 class Session_Local_Builder(Session_Local, _rt.StructBuilder): __slots__ = ()
 
-class Session(_rt.StructReader, size=(4, 7), id=0xc65521f186b6e059):
+class Session(_rt.StructReader, size=(4, 8), id=0xc65521f186b6e059):
     """All capabilities of a guest or a client. A capability that was not granted is null."""
     __slots__ = ()
     Extra: _rt.TypeAlias = "Session_Extra"
@@ -147,6 +147,7 @@ class Session(_rt.StructReader, size=(4, 7), id=0xc65521f186b6e059):
     cap_store: _rt.Interface[capstore_capnp.CapStore, capstore_capnp.CapStore_Server] = _rt.at(4)
     extra: _rt.StructList[Session_Extra, Session_Extra_Builder, Session_Extra_Fields] = _rt.at(5, doc="""Additional named capabilities of any type.""")
     accounts: _rt.Capability = _rt.at(6, doc="""An `accounts.capnp:Accounts` for the logged-in account. Null for guests, and from older nodes.""")
+    dial_key: _rt.Data = _rt.at(7, doc="""A secret for `Executor.dialPeer`. Only the session of a client has it; never give it to a program.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Session_Fields]) -> Session_Builder:
         return _rt.new_message(Session_Builder, fields)
@@ -244,10 +245,11 @@ class Executor_BytecodeCacheResults_Pipeline(_rt.Pipeline):
     cache: _rt.Pipelined[process_capnp.BytecodeCache] = _rt.pipelined(0)
 class Executor_BytecodeCacheResults_Promise(Executor_BytecodeCacheResults_Pipeline, _rt.PendingCall[Executor_BytecodeCacheResults]): __slots__ = ()
 
-class Executor_DialPeerParams(_rt.StructReader, size=(0, 1), id=0xbe2475e52b796657):
+class Executor_DialPeerParams(_rt.StructReader, size=(0, 2), id=0xbe2475e52b796657):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Executor_DialPeerParams_Builder"
     peer_id: _rt.Data = _rt.at(0)
+    dial_key: _rt.Data = _rt.at(1)
     @staticmethod
     def new(**fields: _rt.Unpack[Executor_DialPeerParams_Fields]) -> Executor_DialPeerParams_Builder:
         return _rt.new_message(Executor_DialPeerParams_Builder, fields)
@@ -488,7 +490,8 @@ class Executor(_rt.Client, id=0x804fe3440f678ff3):
     @_rt.method(4)
     def dial_peer(self, **params: _rt.Unpack[Executor_DialPeerParams_Fields]) -> Executor_DialPeerResults_Promise:
         """Return the caller's session on another node. If the peer is this node, `self` is true and `session` is
-        null. `peerId` is either the 38-byte binary id or the text in `View.Record.peer`.
+        null. `peerId` is either the 38-byte binary id or the text in `View.Record.peer`. Without the account's
+        `Session.dialKey`, the caller counts as a program, and gets only the capabilities meant for programs.
         """
         ...
     @_rt.method(5)
@@ -558,7 +561,7 @@ class Executor_Server(_rt.Server, client=Executor):
     ) -> _rt.Returns[Executor_BytecodeCacheResults, Executor_BytecodeCacheResults_Fields]: ...
     @_rt.abstractmethod
     async def dial_peer(
-        self, *, peer_id: memoryview, context: _rt.CallContext,
+        self, *, peer_id: memoryview, dial_key: memoryview, context: _rt.CallContext,
     ) -> _rt.Returns[Executor_DialPeerResults, Executor_DialPeerResults_Fields]: ...
     @_rt.abstractmethod
     async def spawn(
@@ -1045,7 +1048,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "exec": "Executor | Executor_Server | None",
         "cap_store": "capstore_capnp.CapStore | capstore_capnp.CapStore_Server | None",
         "extra": "_rt.Iterable[Session_Extra | Session_Extra_Fields]",
-        "accounts": "_rt.AnyClient | _rt.AnyServer | None",
+        "accounts": "_rt.AnyClient | _rt.AnyServer | None", "dial_key": "_rt.Bytes",
     }, total=False)
     Executor_ExecParams_Fields = _rt.TypedDict("Executor_ExecParams_Fields", {
         "session": "Session | Session_Fields | None", "bytecode": "_rt.Bytes | None", "ppid": "int",
@@ -1068,7 +1071,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "cache": "process_capnp.BytecodeCache | process_capnp.BytecodeCache_Server | None",
     }, total=False)
     Executor_DialPeerParams_Fields = _rt.TypedDict("Executor_DialPeerParams_Fields", {
-        "peer_id": "_rt.Bytes | None",
+        "peer_id": "_rt.Bytes | None", "dial_key": "_rt.Bytes | None",
     }, total=False)
     Executor_DialPeerResults_Fields = _rt.TypedDict("Executor_DialPeerResults_Fields", {
         "session": "Session | Session_Fields", "self_": "bool",

@@ -10,8 +10,9 @@ using Store = import "store.capnp";
 interface Peering {
   # Issued to one peer node, which is identified by its key.
 
-  sessionFor @0 (account :Data) -> (session :Core.Session);
+  sessionFor @0 (account :Data, forProgram :Bool) -> (session :Core.Session);
   # Return the session that this node's policy grants to an account that the calling node vouches for.
+  # With `forProgram`, it has only the capabilities that a sandboxed program may hold.
 
   bytecode @1 () -> (cache :Process.BytecodeCache);
   # Return this node's program cache.

@@ -29,10 +29,11 @@ class Peering_Found_Pipeline(_rt.Pipeline):
     capability: _rt.Pipelined[_rt.AnyClient] = _rt.pipelined(0)
 class Peering_Found_Promise(Peering_Found_Pipeline, _rt.PendingCall[Peering_Found]): __slots__ = ()
 
-class Peering_SessionForParams(_rt.StructReader, size=(0, 1), id=0xf23d98b11c3dd214):
+class Peering_SessionForParams(_rt.StructReader, size=(1, 1), id=0xf23d98b11c3dd214):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Peering_SessionForParams_Builder"
     account: _rt.Data = _rt.at(0)
+    for_program: _rt.Bool = _rt.at(0)
     @staticmethod
     def new(**fields: _rt.Unpack[Peering_SessionForParams_Fields]) -> Peering_SessionForParams_Builder:
         return _rt.new_message(Peering_SessionForParams_Builder, fields)
@@ -223,7 +224,9 @@ class Peering(_rt.Client, id=0x85c191f63af930c8):
     Server: _rt.TypeAlias = "Peering_Server"
     @_rt.method(0)
     def session_for(self, **params: _rt.Unpack[Peering_SessionForParams_Fields]) -> Peering_SessionForResults_Promise:
-        """Return the session that this node's policy grants to an account that the calling node vouches for."""
+        """Return the session that this node's policy grants to an account that the calling node vouches for.
+        With `forProgram`, it has only the capabilities that a sandboxed program may hold.
+        """
         ...
     @_rt.method(1)
     def bytecode(self) -> Peering_BytecodeResults_Promise:
@@ -274,7 +277,7 @@ class Peering_Server(_rt.Server, client=Peering):
     __slots__ = ()
     @_rt.abstractmethod
     async def session_for(
-        self, *, account: memoryview, context: _rt.CallContext,
+        self, *, account: memoryview, for_program: bool, context: _rt.CallContext,
     ) -> _rt.Returns[Peering_SessionForResults, Peering_SessionForResults_Fields]: ...
     @_rt.abstractmethod
     async def bytecode(
@@ -424,7 +427,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "unknown": "bool", "capability": "_rt.AnyClient | _rt.AnyServer | None", "ended": "bool",
     }, total=False)
     Peering_SessionForParams_Fields = _rt.TypedDict("Peering_SessionForParams_Fields", {
-        "account": "_rt.Bytes | None",
+        "account": "_rt.Bytes | None", "for_program": "bool",
     }, total=False)
     Peering_SessionForResults_Fields = _rt.TypedDict("Peering_SessionForResults_Fields", {
         "session": "core_capnp.Session | core_capnp.Session_Fields",

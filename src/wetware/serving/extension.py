@@ -33,6 +33,7 @@ class ServingExtension(Extension):
     """Runs web applications, and grants the addresses at which they may listen."""
 
     grants = frozenset({SERVE_GRANT})
+    for_programs = grants
 
     def __init__(self, guests: Guests) -> None:
         self._guests = guests
