@@ -1,6 +1,7 @@
 """Revoking an account also ends the handles that were derived from its executor."""
 
 import pytest
+from guests_fixtures import NEEDS_PYTHON_GUESTS
 from tenant_cluster import SLEEPER, tenant_cluster
 
 from wetware.capnp.client import hook_of
@@ -56,3 +57,15 @@ async def test_revoked_executor_does_not_come_back_in_a_child(cluster):
     lent, own = (guests.executor_for_account(account, AccountLimits()) for account in (ada, bob))
     guests.revoke(ada, "revoked")
     await assert_revoked(Executor(hook_of(own)).exec(bytecode=SLEEPER, session={"exec": lent}))
+
+
+@pytest.mark.slow
+@NEEDS_PYTHON_GUESTS
+async def test_revoked_account_cannot_keep_or_forget_a_saved_session(cluster):
+    ada = await cluster.login("ada")
+    async with ada.node.interpreter() as interpreter:
+        saved = await interpreter.save()
+    state = (await ada.session.exec.saved(cid=saved.cid.binary)).state
+    await state.keep(copies=1)
+    cluster.nodes[0].guests.revoke(ada.id, "revoked")
+    await assert_revoked(state.info(), state.keep(copies=1), state.forget())

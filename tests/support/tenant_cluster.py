@@ -37,7 +37,7 @@ class TenantCluster:
             text += f'[accounts."{self.keys[name].peer}"]\nname = "{name}"\n{entry}\n'
         return Policy.parse(text, grants=grant_names())
 
-    async def start(self):
+    async def start(self, **options):
         for number in range(len(self.node_keys)):
             data = None if number else self.path / "data"
             node = Node(runners=1, data=data, blob_dir=self.path / f"blobs{number}")
@@ -45,7 +45,9 @@ class TenantCluster:
         self.place = await self.stack.enter_async_context(NodeFactory(self.path))
         for node, key in zip(self.nodes, self.node_keys, strict=True):
             self.clusters.append(
-                await self.place.start(node, key=key, policy=self.policy(), settings=NO_FAILURE_DETECTION)
+                await self.place.start(
+                    node, key=key, policy=self.policy(), settings=NO_FAILURE_DETECTION, **options
+                )
             )
         await all_see_all(self.clusters)
 
