@@ -1,15 +1,10 @@
 """Conversion of numpy's values in results to plain data."""
 
-import runpy
-from pathlib import Path
-
 import pytest
 
-import wetware
+from wetware.base.plain_values import to_plain
 
 np = pytest.importorskip("numpy")
-# Loaded by path, because `wetware.guest` can be imported only inside guests.
-to_plain = runpy.run_path(str(Path(wetware.__file__).parent / "guest/plain_values.py"))["to_plain"]
 
 
 def test_numpy_scalars_arrays_and_datetimes_are_converted_to_plain_values():

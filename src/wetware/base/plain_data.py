@@ -17,7 +17,7 @@ from typing import Any, Final
 
 from wetware.errors import LocalError
 
-__all__ = ["decode", "encode"]
+__all__ = ["decode", "encode", "encode_converted"]
 
 _SCALAR_TYPES = (str, int, float, bool, type(None))
 _SEQUENCE_TYPES = (list, tuple)
@@ -50,6 +50,15 @@ def encode(value: object, *, large_numbers: bool = False) -> bytes:
         raise LocalError("the data is nested too deeply, or contains itself") from None
     except ValueError as error:
         raise LocalError(f"the data cannot be sent: {error}") from None
+
+
+def encode_converted(value: object) -> bytes:
+    """Like `encode`, but convert dates, decimals, arrays and images (`plain_values.py`)."""
+    try:  # the usual case, without the cost of a further call
+        return "".join(_encode_json(_to_json_value(value), 0)).encode()
+    except (LocalError, RecursionError, ValueError):
+        from wetware.base.plain_values import to_sendable
+    return encode(to_sendable(value))
 
 
 def _to_json_value(value: object) -> object:

@@ -89,7 +89,7 @@ async def _call_host_object(
 ) -> Any:
     if ACTIVE_RELAYS and ACTIVE_RELAYS[0].is_needed():
         return ACTIVE_RELAYS[0].run(_call_host_object(what, method, *args, **named))
-    arguments = plain_data.encode([args, named])
+    arguments = plain_data.encode_converted([args, named])
     try:
         if isinstance(what, GrantedObject) and (loop := _loop_for_direct_call(method, arguments)) is not None:
             reply = await direct_calls.call(loop, what._name, method, arguments.decode())  # noqa: SLF001 - of this file

@@ -51,7 +51,7 @@ def new_token() -> str:
 
 def encode_request(content: Mapping[str, object]) -> bytes:
     """Encode a request with a length prefix. Raises `LocalError` if it is not plain data."""
-    return with_length_prefix(plain_data.encode(content))
+    return with_length_prefix(plain_data.encode_converted(content))
 
 
 def with_length_prefix(encoded: bytes) -> bytes:

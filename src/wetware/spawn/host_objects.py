@@ -43,6 +43,7 @@ if TYPE_CHECKING:
 __all__ = [
     "MAX_ARGUMENT_BYTES",
     "MAX_DECODED_BYTES",
+    "REPORTED_ERRORS",
     "UNMEASURED_ARGUMENT_BYTES",
     "as_capability",
     "call_number",
@@ -56,7 +57,7 @@ MAX_ARGUMENT_BYTES: Final = 4 << 20
 """The maximum size in bytes of one call's arguments, encoded as plain data."""
 MAX_DECODED_BYTES: Final = 64 << 20
 UNMEASURED_ARGUMENT_BYTES: Final = 4 << 10
-_REPORTED_ERRORS: Final = (ValueError, LookupError, PermissionError)
+REPORTED_ERRORS: Final = (ValueError, LookupError, PermissionError)
 
 _log = logging.getLogger(__name__)
 _idempotency_key: Final[ContextVar[str]] = ContextVar("idempotency_key", default="")
@@ -219,8 +220,8 @@ class _ExportedObject(HostObject_Server):
                         result = await result
                 else:
                     result = await result
-            return {"result": plain_data.encode(result)}
-        except _REPORTED_ERRORS as error:
+            return {"result": plain_data.encode_converted(result)}
+        except REPORTED_ERRORS as error:
             return _error_reply(error)
         except Exception:  # noqa: BLE001 - the function may raise anything
             _log.exception("a host function called by a guest failed")
@@ -255,4 +256,4 @@ def _error_reply(error: Exception) -> dict[str, str]:
     kind = next(kind.__name__ for kind in type(error).__mro__ if kind.__module__ == "builtins")
     # `str` of a KeyError would add quotes around the key.
     message = str(error.args[0]) if isinstance(error, KeyError) and error.args else str(error)
-    return {"raised": kind, "message": message}
+    return {"raised": kind, "message": message.encode(errors="backslashreplace").decode()}  # surrogates

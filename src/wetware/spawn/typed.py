@@ -2,14 +2,17 @@
 
 Supported are `Any`, the plain data types, parameterised `list`, `tuple`, `set` and `dict`, unions, `Literal`,
 enums (by value), and dataclasses and `TypedDict` (as mappings of their fields). A parameter without a type
-hint accepts anything.
+hint accepts anything. Dates, times, decimals and numeric arrays are restored from what `base/plain_values.py`
+makes of them.
 """
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import enum
 import inspect
+import sys
 import types
 import typing
 from functools import lru_cache
@@ -17,13 +20,20 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from weakref import WeakKeyDictionary
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
+    from collections.abc import Callable, Iterator, Mapping, Sequence
 
-__all__ = ["bind", "convert_arguments"]
+__all__ = ["bind", "convert_arguments", "convert_value", "is_sent_converted"]
 
 
 _SCALAR_TYPES: Final = frozenset({str, int, float, bool, bytes})
 _MAX_COLLISIONS_PER_ITEM: Final = 128
+_MAX_DECIMAL_DIGITS: Final = 4300
+_CONVERTED_TYPES: Final = {
+    "datetime": ("date", "datetime", "time"),
+    "decimal": ("Decimal",),
+    "numpy": ("ndarray",),
+}
+"""By name, so that their modules need not be imported."""
 
 
 class _SignatureAndHints(NamedTuple):
@@ -139,6 +149,8 @@ def _convert_to_type(value: Any, kind: Any, name: str) -> Any:
             raise TypeError(f"{name} must be one of {', '.join(repr(m.value) for m in concrete)}") from None
     if concrete is float and isinstance(value, int) and not isinstance(value, bool):
         return float(value)
+    if type(value) is not concrete and _is_converted_type(concrete):
+        return _restore_converted(value, concrete, name)
     if isinstance(value, list):
         return _convert_items(value, concrete, inner, name)
     if (isinstance(value, bool) and concrete is not bool) or not isinstance(value, concrete):
@@ -150,15 +162,66 @@ def _convert_to_type(value: Any, kind: Any, name: str) -> Any:
     return value
 
 
+def convert_value(value: object, kind: object, name: str) -> object:
+    """Convert one argument to the type `kind`. Raises like `bind`."""
+    return _convert_to_type(value, kind, name)
+
+
+def _is_converted_type(kind: type) -> bool:
+    return kind.__name__ in _CONVERTED_TYPES.get(kind.__module__, ())
+
+
+def is_sent_converted(hint: object) -> bool:
+    """Return whether a type hint mentions dates, times, decimals or arrays."""
+    kind: Any = typing.get_origin(hint) or hint
+    return (type(kind) is type and _is_converted_type(kind)) or any(
+        map(is_sent_converted, typing.get_args(hint))
+    )
+
+
+def _restore_converted(value: Any, kind: Any, name: str) -> object:
+    wanted = "in ISO 8601 form"
+    with contextlib.suppress(TypeError, ValueError, ArithmeticError, RecursionError):
+        if kind.__module__ == "datetime":
+            return kind.fromisoformat(value)
+        if kind.__module__ == "numpy":
+            wanted = "of numbers"  # in an array of text, every item is as large as the longest
+            if isinstance(value, list) and _has_only_numbers(value):
+                return sys.modules["numpy"].array(value)
+        else:
+            # Rounding or printing 1e999999999 takes gigabytes, and NaN makes comparisons raise.
+            wanted = f"that is finite, with at most {_MAX_DECIMAL_DIGITS} digits, or the text of one"
+            if isinstance(value, str) and len(value) <= _MAX_DECIMAL_DIGITS:
+                number = kind(value)
+                if number.is_finite() and abs(number.adjusted()) <= _MAX_DECIMAL_DIGITS:
+                    return number
+    raise TypeError(f"{name} must be a {kind.__name__} {wanted}")
+
+
+def _has_only_numbers(value: object) -> bool:
+    return all(map(_has_only_numbers, value)) if isinstance(value, list) else isinstance(value, int | float)
+
+
 def _convert_union(value: Any, kinds: tuple[Any, ...], union: Any, name: str) -> Any:
     if type(value) in kinds:  # otherwise `float | int` would turn an int into a float
         return value
-    for kind in kinds:
+    for kind in _plain_types_first(kinds):
         try:
             return _convert_to_type(value, kind, name)
         except TypeError:
             continue
     raise _type_error(value, union, name)
+
+
+def _plain_types_first(kinds: tuple[Any, ...]) -> Iterator[object]:
+    """Order a union's members so that `ndarray | list[float]` leaves a list as it is."""
+    later = []
+    for kind in kinds:
+        if _is_converted_type(kind) if type(kind) is type else is_sent_converted(kind):
+            later.append(kind)
+        else:
+            yield kind
+    yield from later
 
 
 def _convert_items(value: list[Any], concrete: type, inner: tuple[Any, ...], name: str) -> Any:

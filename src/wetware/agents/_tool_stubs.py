@@ -1,0 +1,82 @@
+"""The blocking functions through which a snippet calls its tools. This file runs in the guest.
+
+`tools.py` sends it as source, because a saved session keeps the interpreter that it started with. For that
+reason it looks up the interpreter's modules only when it needs them.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+import threading
+from concurrent.futures import Future
+from typing import TYPE_CHECKING, Any, Final
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Coroutine
+    from types import ModuleType
+
+POLL_INTERVAL_SECONDS: Final = 0.25
+"""How often a waiting call checks whether another thread has read its reply."""
+
+
+def create_stub(
+    name: str, description: str, send: Callable[..., Coroutine[object, None, object]], values: ModuleType
+) -> Callable[..., object]:
+    """Return the function for a tool. `send` is the granted capability, and `values` is `plain_values`."""
+
+    def call(*args: object, **named: object) -> object:
+        try:
+            arguments = values.to_sendable([name, args, named], values.pack_image)
+            return values.unpack_images(_call_blocking(send, arguments))
+        except Exception as error:  # noqa: BLE001 - the frames in between would only distract a model
+            raise error.with_traceback(None) from None
+
+    call.__name__ = call.__qualname__ = name
+    call.__code__ = call.__code__.replace(co_name=name)  # for tracebacks
+    call.__module__, call.__doc__ = "__main__", description  # process pools pickle a function by its name
+    return call
+
+
+def _call_blocking(send: Callable[..., Coroutine[object, None, object]], arguments: list[object]) -> object:
+    loop: asyncio.AbstractEventLoop | None = asyncio._get_running_loop()  # noqa: SLF001 - as asyncio.run does
+    if loop is None or not loop.is_running():
+        return asyncio.run(send(*arguments))
+    if (reply := _call_directly(loop, send, arguments)) is not None:
+        return sys.modules["wetware.guest.host_objects"]._decode_reply(reply)  # noqa: SLF001 - of the guest
+    # Another thread can use the RPC connection while this one blocks the loop (`guest/relay.py`).
+    outcome: Future[object] = Future()
+
+    def call() -> None:
+        try:
+            outcome.set_result(asyncio.run(send(*arguments)))
+        except BaseException as error:  # noqa: BLE001 - it is for the caller
+            outcome.set_exception(error)
+
+    thread = threading.Thread(target=call, name=f"call of {arguments[0]}", daemon=True)
+    thread.start()
+    thread.join()
+    return outcome.result()
+
+
+def _call_directly(loop: asyncio.AbstractEventLoop, send: Any, arguments: list[object]) -> str | None:
+    """Make a call without running the loop, and return its reply, or None if it needs the RPC connection."""
+    calls = sys.modules.get("wetware.guest.direct_calls")
+    if calls is None or threading.current_thread() is not threading.main_thread():
+        return None
+    proxies = sys.modules["wetware.guest.host_objects"]
+    encoded = proxies.plain_data.encode([arguments, {}])
+    if len(encoded) > proxies.MAX_DIRECT_ARGUMENT_BYTES:
+        return None
+    work = calls.call(loop, send._name, "", encoded.decode())  # noqa: SLF001 - of the guest
+    try:
+        while True:
+            awaited = work.send(None)
+            while not awaited.done():
+                calls.host.wait(calls.host.CALL_REPLIES_READY, POLL_INTERVAL_SECONDS)
+                calls._read_replies()  # noqa: SLF001 - as above
+    except StopIteration as stop:
+        reply: str | None = stop.value
+        return reply
+    finally:
+        work.close()  # after an interrupt, this cancels the call in the host

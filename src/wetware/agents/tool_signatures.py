@@ -1,0 +1,137 @@
+"""Reads the parameters of functions and of frameworks' tools, without importing a framework."""
+
+from __future__ import annotations
+
+import contextlib
+import inspect
+import re
+import typing
+from typing import TYPE_CHECKING, Any, Final
+
+from wetware.spawn.typed import convert_value, is_sent_converted
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+__all__ = ["ToolSignature", "is_langchain_tool"]
+
+_JSON_TYPES: Final = {
+    "string": "str",
+    "integer": "int",
+    "number": "float",
+    "boolean": "bool",
+    "array": "list",
+    "object": "dict",
+    "null": "None",
+}
+_EMPTY: Final = inspect.Parameter.empty
+
+
+def is_langchain_tool(tool: object) -> bool:
+    """Return whether a tool is a `BaseTool`, which takes its arguments as one mapping."""
+    return hasattr(type(tool), "ainvoke") and hasattr(type(tool), "args")
+
+
+class _Verbatim(str):
+    """Text that a signature shows without quotes."""
+
+    __slots__ = ()
+    __repr__ = str.__str__
+
+
+class ToolSignature:
+    """A tool's parameters.
+
+    Attributes:
+        text: The name, the parameters and the result's type, as in Python.
+        description: `text`, and the first paragraph of the tool's documentation.
+    """
+
+    def __init__(self, name: str, tool: Any) -> None:
+        self._signature: inspect.Signature | None = None
+        self._hints: dict[str, object] = {}
+        self.text = f"{name}(...)"
+        # A tool can be called even if it has no signature, or hints that cannot be resolved.
+        with contextlib.suppress(Exception):
+            if is_langchain_tool(tool):
+                self.text = f"{name}({', '.join(_format_property(*each) for each in tool.args.items())})"
+            else:
+                function, self._signature = _declaration_of(tool)
+                self.text = name + _format_signature(self._signature)
+                self._hints = typing.get_type_hints(function)
+        inner = inspect.unwrap(tool)
+        documentation = getattr(inner, "description", None) or getattr(inner, "func", inner).__doc__ or ""
+        summary = " ".join(str(documentation).strip().partition("\n\n")[0].split())
+        if is_sent_converted(self._hints.get("return")):
+            summary += " (Dates and decimals are returned as str, arrays as list.)"
+        self.description = f"{self.text}: {summary.strip()}" if summary else self.text
+
+    def _hinted(self, args: list[object], named: dict[str, object]) -> Iterator[tuple[Any, int | str, str]]:
+        """Yield the container, the key and the parameter's name for each argument that has a type hint."""
+        for index, each in enumerate(self._signature.parameters.values() if self._signature else ()):
+            if each.name not in self._hints or each.kind in {each.VAR_POSITIONAL, each.VAR_KEYWORD}:
+                continue
+            if each.name in named:
+                yield named, each.name, each.name
+            elif index < len(args) and each.kind is not each.KEYWORD_ONLY:
+                yield args, index, each.name
+
+    def restore(self, args: list[object], named: dict[str, object]) -> None:
+        """Turn arguments back into dates, decimals and arrays, in place, if their hints ask for that."""
+        for values, key, name in self._hinted(args, named):
+            if is_sent_converted(self._hints[name]):
+                with contextlib.suppress(TypeError):  # the tool may accept more than it declares
+                    values[key] = convert_value(values[key], self._hints[name], name)
+
+    def find_mistake(self, args: list[object], named: dict[str, object]) -> str | None:
+        """Return how the arguments differ from what the tool declares, or None if they do not."""
+        try:
+            if self._signature is not None:
+                self._signature.bind_partial(*args, **named)  # an unknown keyword explains a missing one
+                self._signature.bind(*args, **named)
+            for values, key, name in self._hinted(args, named):
+                convert_value(values[key], self._hints[name], name)
+        except TypeError as error:
+            return str(error)
+        return None
+
+
+def _declaration_of(tool: Any) -> tuple[object, inspect.Signature]:
+    """Return the function that declares a tool's parameters, and its signature."""
+    inner = inspect.unwrap(tool)
+    if hasattr(inner, "inputs") and hasattr(inner, "forward"):  # smolagents, whose decorator adds a `self`
+        signature = inspect.signature(inner.forward)
+        parameters = [each for each in signature.parameters.values() if each.name != "self"]
+        return inner.forward, signature.replace(parameters=parameters)
+    return inner if inspect.isroutine(inner) else type(inner).__call__, inspect.signature(tool)
+
+
+def _format_hint(hint: object) -> object:
+    text = hint if isinstance(hint, str) else inspect.formatannotation(hint)
+    return hint if hint is _EMPTY else _Verbatim(re.sub(r"\b(typing|collections\.abc)\.", "", text))
+
+
+def _format_default(value: object) -> object:
+    """Hide a default unless it is a number or None: `key=API_KEY` must not reach the model."""
+    return (
+        value if value is _EMPTY or value is None or type(value) in {bool, int, float} else _Verbatim("...")
+    )
+
+
+def _format_signature(signature: inspect.Signature) -> str:
+    parameters = [
+        each.replace(annotation=_format_hint(each.annotation), default=_format_default(each.default))
+        for each in signature.parameters.values()
+    ]
+    result = _format_hint(signature.return_annotation)
+    return str(signature.replace(parameters=parameters, return_annotation=result))
+
+
+def _format_property(name: str, schema: dict[str, Any]) -> str:
+    """Format a property of a JSON schema as a parameter."""
+    kinds = [
+        f"Literal{each['enum']}" if "enum" in each else _JSON_TYPES.get(str(each.get("type")), "object")
+        for each in schema.get("anyOf", [schema])
+    ]
+    default = f" = {_format_default(schema['default'])!r}" if "default" in schema else ""
+    return f"{name}: {' | '.join(kinds)}{default}"

@@ -1,0 +1,206 @@
+"""An agent's code calls tools from anywhere, with converted values, and learns only of its own mistakes."""
+
+import asyncio
+import contextlib
+import contextvars
+import sys
+import threading
+import zlib
+from datetime import date
+from decimal import Decimal
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+
+from wetware import Node
+from wetware.agents import tools as tools_module
+from wetware.agents.tools import Tools
+from wetware.base.plain_values import pack_image
+
+pytestmark = PYTHON_GUESTS
+
+PLACES = """
+import asyncio
+from concurrent.futures import ThreadPoolExecutor
+async def inside(text): return size(text)
+await asyncio.sleep(0)
+found = [size("a"), *await asyncio.gather(inside("ab"), inside("x" * 300_000))]
+with ThreadPoolExecutor(1) as pool:
+    found += [pool.submit(size, "abc").result(), pool.submit(asyncio.run, inside("abcd")).result()]
+found + [await asyncio.to_thread(size, "abcde")]
+"""
+
+
+@pytest.fixture
+async def node():
+    async with Node() as running:
+        yield running
+
+
+@contextlib.asynccontextmanager
+async def interpreter(node, functions, tools=None, **options):
+    tools = tools or Tools()
+    async with node.interpreter(capabilities=tools.capabilities, **options) as python:
+        source, values = tools.define(functions)
+        assert (await python.run(source, values=values)).stderr == ""
+        yield python
+
+
+def call(tool, *args, **named):
+    tools = Tools()
+    tools.define({"tool": tool})
+    return tools.capabilities["_call_tool"]("tool", list(args), named)
+
+
+async def test_tool_is_callable_after_await_in_coroutines_and_in_threads(node):
+    async with interpreter(node, {"size": len}) as python:
+        result = await python.run(PLACES)
+    assert (result.stderr, result.value) == ("", [1, 2, 300_000, 3, 4, 5])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("before", ["", "import asyncio\nawait asyncio.sleep(0)\n"])
+async def test_interrupt_cancels_an_async_tool_and_keeps_the_session(node, before):
+    cancelled = threading.Event()
+
+    async def wait():
+        try:
+            await asyncio.sleep(100)
+        finally:
+            cancelled.set()
+
+    async with interpreter(node, {"wait": wait, "size": len}) as python:
+        assert not (await python.run(before + "x = wait()", timeout=2)).ok
+        assert await asyncio.to_thread(cancelled.wait, 30)
+        assert (await python.run("size('ab')")).value == 2
+
+
+async def test_model_sees_wrong_arguments_and_reported_errors_but_no_others(node):
+    def orders(customer: str, key="secret"):
+        raise {"ada": TimeoutError("try later \ud800"), "bob": TypeError(key)}[customer.lower()]
+
+    expected = {
+        "orders(client='ada')": "keyword argument 'client'; call orders(customer: str, key=...)",
+        "orders(7)": "TypeError: customer must be str, not int",
+        "orders('ada')": "TimeoutError: try later",
+        "orders('bob')": "see the host's log",
+        "leave('secret'[:])": "see the host's log",
+        "thing()": "thing has run, but its result cannot be returned",
+    }
+    functions = {"orders": orders, "leave": sys.exit, "thing": object}
+    async with interpreter(node, functions, Tools(reported_errors=[TimeoutError])) as python:
+        for source, text in expected.items():
+            stderr = (await python.run(source)).stderr
+            assert text in stderr
+            assert "secret" not in stderr.splitlines()[-1]
+            assert "asyncio" not in stderr
+
+
+async def test_tool_gets_arguments_that_differ_from_its_hints():
+    def echo(text: str, day: date):
+        return [text, day]
+
+    assert await call(echo, 7, "today") == [7, "today"]
+
+
+async def test_tool_runs_in_the_context_of_each_step():
+    user, tools = contextvars.ContextVar("user"), Tools()
+    tools.define({"who": lambda: [user.get(), tools.is_calling]})
+    for name in ("ada", "bob"):
+        context = contextvars.Context()
+        context.run(user.set, name)
+        with tools.step(context):
+            assert await tools.capabilities["_call_tool"]("who", [], {}) == [name, True]
+    assert not tools.is_calling
+
+
+def invoice(day: date, prices: list[Decimal]):
+    return {day.replace(day=9): sum(prices)}
+
+
+async def test_dates_and_decimals_cross_tools_capabilities_and_variables_alike(node):
+    start = "from decimal import Decimal\n"
+    use, given = "invoice(day, [Decimal('0.10')] * 3)", {"day": date(2030, 1, 2)}
+    direct = await node.run(f"{start}await {use}", values=given, capabilities={"invoice": invoice})
+    async with interpreter(node, {"invoice": invoice}) as python:
+        source, values = Tools().define_variables(given)
+        await python.run(source, values=values)
+        assert (await python.run(start + use)).value == direct.value == {"2030-01-09": "0.30"}
+
+
+@pytest.mark.parametrize("price", ["1e999999999", "NaN", "cheap"])
+async def test_unreasonable_decimal_is_not_restored(price):
+    with pytest.raises(TypeError, match="prices must be a Decimal"):
+        await call(invoice, "2030-01-02", [price])
+
+
+async def test_only_numeric_arrays_are_restored():
+    np = pytest.importorskip("numpy")
+
+    def transpose(rows: np.ndarray, other: np.ndarray | list[int] = ()):
+        return rows.T, type(other).__name__
+
+    assert await call(transpose, [[1, 2]], [3]) == [[[1], [2]], "list"]
+    with pytest.raises(TypeError, match="of numbers"):
+        await call(transpose, ["text"])
+
+
+async def test_image_arrives_as_an_image_or_without_pillow_as_a_png_file(node, tmp_path):
+    pillow = pytest.importorskip("PIL.Image")
+    assert await call(lambda image: image.getpixel((1, 0)), pack_image("RGB", 2, 1, b"abcdef")) == [*b"def"]
+    async with interpreter(node, {"photo": lambda: pillow.frombytes("L", (2, 2), b"abcd")}) as python:
+        (tmp_path / "a.png").write_bytes((await python.run("photo()")).value)
+    with pillow.open(tmp_path / "a.png") as image:
+        assert image.tobytes() == b"abcd"
+
+
+@pytest.mark.parametrize(
+    ("fields", "message"),
+    [
+        (["P", 1, 1, b""], "invalid header"),
+        (["L", -1, -1, b""], "each side"),
+        (["L", 30_000, 30_000, b""], "smaller ones"),
+        (["L", 1, 1, zlib.compress(bytes(1000))], "does not have"),
+        (["L", 1, 1, b"\x89PNG"], "does not have"),
+    ],
+)
+async def test_invalid_or_huge_image_is_refused(fields, message):
+    with pytest.raises(ValueError, match=message):
+        await call(bool, {"$wetware.image": fields})
+
+
+async def test_images_share_a_limit_until_their_call_ends(monkeypatch):
+    monkeypatch.setattr(tools_module, "MAX_IMAGE_PIXELS", 10_000)
+    tools = Tools()
+    tools.define({"count": len})
+
+    def send(count):
+        images = [pack_image("L", 1, 1, b"a") for _ in range(count)]
+        return tools.capabilities["_call_tool"]("count", [images], {})
+
+    with pytest.raises(ValueError, match="send fewer"):
+        await send(3)
+    assert await send(2) == await send(2) == 2
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore")
+@pytest.mark.parametrize("framework", ["langchain_core.tools", "smolagents"])
+async def test_tool_of_a_framework_is_described_and_checked(framework):
+    module = pytest.importorskip(framework, reason="needs a framework that `make.py integration` installs")
+
+    def repeat(text: str, count: int = 2) -> str:
+        """Repeat a text.
+
+        Args:
+            text: The text.
+            count: How often.
+        """
+        return text * count
+
+    tool, tools = module.tool(repeat), Tools()
+    tools.define({"repeat": tool})
+    assert tools.signatures()[0].replace(" -> str", "") == "repeat(text: str, count: int = 2): Repeat a text."
+    assert await call(tool, "a", count=3) == "aaa"
+    with pytest.raises(TypeError, match="keyword argument 'times'"):
+        await call(tool, "a", times=3)
