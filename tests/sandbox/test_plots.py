@@ -8,6 +8,7 @@ import native_python
 import pytest
 
 from wetware import Limits
+from wetware.agents.tools import Tools
 from wetware.mcp import server as mcp_server
 from wetware.wasm.python import data_package
 
@@ -158,3 +159,45 @@ async def test_damaged_images_and_fonts_raise_exceptions(node):
 async def test_native_errors_become_python_exceptions(node, source, error):
     result = await run(node, f"try: {source}\nexcept Exception as error: print(type(error).__name__)")
     assert result.stdout == f"{error}\n"
+
+
+FONT_WITH_ONE_KANJI = """
+from fontTools.ttLib import TTFont
+font = TTFont(plt.matplotlib.font_manager.findfont("cmr10"))
+for table in font["cmap"].tables:
+    if table.isUnicode():
+        table.cmap[ord("売")] = "A"
+font.save("given.ttf")
+open("damaged.ttf", "w").close()
+"""
+
+
+async def test_missing_character_gets_one_hint_until_a_font_is_given(node):
+    draw = "import matplotlib.pyplot as plt\nplt.rc('font', family='SimHei'); plt.title('売'); plt.show()"
+    async with node.interpreter(limits=LIMITS, **PYPLOT) as python:
+        boxes = await python.run(draw, timeout="10m")
+        assert (await python.run(FONT_WITH_ONE_KANJI, timeout="10m")).ok
+        drawn = await python.run(draw, timeout="10m")
+    assert boxes.stderr.count("hint: no font has '売'") == boxes.stderr.count("'SimHei' not found") == 1
+    assert drawn.stderr == ""
+    assert drawn.display != boxes.display
+
+
+async def test_pillow_finds_dejavu_by_name_and_explains_other_names(node):
+    source = """
+from PIL import ImageFont
+for name in ("DejaVuSans", "/usr/share/fonts/truetype/dejavu/DejaVuSans-Bold.ttf", "arial.ttf"):
+    print(*ImageFont.truetype(name, size=20).getname())
+"""
+    result = await node.run(source, limits=LIMITS, **PYPLOT)
+    assert result.stdout == "DejaVu Sans Book\nDejaVu Sans Bold\n"
+    assert "load_default(size)" in result.stderr
+
+
+async def test_figures_and_arrays_reach_a_tool_and_return(node):
+    tools = Tools()
+    source, values = tools.define({"echo": lambda value: value})
+    pytest.importorskip("PIL")
+    source += "import numpy\nplt.plot([1])\necho(plt.gcf()).mode, echo(numpy.arange(2))"
+    result = await run(node, source, values=values, capabilities=tools.capabilities)
+    assert result.value == ["RGBA", [0, 1]]

@@ -16,6 +16,7 @@ import weakref
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.guest import display
+from wetware.guest.runner import fonts
 
 if TYPE_CHECKING:
     from types import FrameType, ModuleType
@@ -101,6 +102,7 @@ def _patch_pillow(module: ModuleType) -> None:
 
 
 MODULE_PATCHES: Final = {
+    **fonts.MODULE_PATCHES,
     "matplotlib.axes._axes": _patch_matplotlib_axes,
     "matplotlib.figure": _patch_matplotlib_figure,
     "matplotlib.pyplot": _patch_pyplot,
