@@ -24,6 +24,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import functools
 import inspect
 import linecache
 import sys
@@ -417,14 +418,10 @@ def approve(
     return _PendingApproval(_approve(who, question, timeout))
 
 
-if sys.version_info >= (3, 12):  # decorators ask this to decide whether they await the call
-    inspect.markcoroutinefunction(approve)
-
-
 async def _approve(
     who: str,
     question: object,
-    timeout: float | str | timedelta | None,  # noqa: ASYNC109 - it is an outcome, not an error
+    timeout: float | str | timedelta | None = None,  # noqa: ASYNC109 - it is an outcome, not an error
 ) -> Approval:
     if not who:  # any program of the account could answer a wait that names no person
         raise LocalError("approve() needs the name of the account that may answer")
@@ -437,6 +434,13 @@ async def _approve(
         return _approval_from_answer(answer.result())
     finally:
         answer.cancel()  # withdraws the question
+
+
+# Decorators and mocks ask `inspect.iscoroutinefunction` whether a call must be awaited.
+if sys.version_info >= (3, 12):
+    inspect.markcoroutinefunction(approve)
+else:  # never in a guest: a host imports this module only for types, documents and mocks
+    approve = functools.wraps(approve)(_approve)
 
 
 async def ask(who: str, question: object) -> Any:
