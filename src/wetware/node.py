@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from wetware.host.guest_sessions import Guests
     from wetware.kv.client import Store as KeyValueStore
     from wetware.pool.pool import Pool
-    from wetware.sandbox.interpreter import Interpreter
+    from wetware.sandbox.interpreter import Interpreter, InterpreterSpec
     from wetware.sandbox.result import Result
     from wetware.sandbox.run import RunSpec
     from wetware.sandbox.snapshots.saved import Start
@@ -410,7 +410,7 @@ class Node(WorkMethods):
         start: Start | None = None,
         keep: str | None = None,
         expires: float | str | None = None,
-        **spec: Unpack[RunSpec],
+        **spec: Unpack[InterpreterSpec],
     ) -> Interpreter:
         """Return a Python interpreter that keeps its state between snippets. Use it with `async with`.
 
@@ -420,7 +420,7 @@ class Node(WorkMethods):
             keep: a name under which the session is saved when idle, and resumed later, also after a restart.
             expires: how long a session saved under `keep` may stay unused before it is deleted; by default
                 forever.
-            **spec: the interpreter's arguments, grants and limits: see `RunSpec`.
+            **spec: the interpreter's arguments, grants and limits: see `InterpreterSpec`.
         """
         from wetware.sandbox.named_interpreter import interpreter
 

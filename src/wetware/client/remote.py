@@ -62,7 +62,7 @@ if TYPE_CHECKING:
     from wetware.client.remote_sessions import RemoteSession, RemoteSessions
     from wetware.kv.client import Store as KeyValueStore
     from wetware.pool.pool import Pool
-    from wetware.sandbox.interpreter import Interpreter
+    from wetware.sandbox.interpreter import Interpreter, InterpreterSpec
     from wetware.sandbox.result import Result
     from wetware.sandbox.run import RunSpec
     from wetware.sandbox.running import EndedRun
@@ -377,7 +377,7 @@ class RemoteNode(RemoteWorkMethods):
         return result
 
     def interpreter(
-        self, *, idle: float | str = 600.0, start: Start | None = None, **spec: Unpack[RunSpec]
+        self, *, idle: float | str = 600.0, start: Start | None = None, **spec: Unpack[InterpreterSpec]
     ) -> Interpreter:
         """Return a stateful Python interpreter on the node, like `Node.interpreter`."""
         from wetware.sandbox.interpreter import Interpreter

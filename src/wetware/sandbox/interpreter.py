@@ -12,6 +12,7 @@ Invariants:
    call into C or code that catches every exception cannot be interrupted. Repeated cancellation, which anyio
    delivers on every loop iteration, does not shorten the grace period.
 3. The interpreter ends when its block exits, or after `idle` seconds without a snippet.
+4. With `step_limits`, an interpreter that uses more CPU time between two snippets than one may is killed.
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ import asyncio
 import inspect
 import time
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Self
 
 from wetware.base import snippet_request
@@ -49,9 +51,11 @@ from wetware.sandbox.run import (
     files_as_bytes,
     initial_request,
     snippet_runner_for,
+    with_default_limits,
 )
 from wetware.sandbox.session_streams import SessionStreams
 from wetware.sandbox.snapshots.saved import saved_sessions_of
+from wetware.sandbox.step_limits import MIN_CPU_BETWEEN_STEPS, CpuWatch, checked_step_limits
 from wetware.sandbox.tracing import trace_calls, traced_snippet
 from wetware.spawn.spec import capability_of
 from wetware.spawn.waiting import timeout_excluding_approval_waits
@@ -64,7 +68,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.snapshots.saved import SavedSession, Start
     from wetware.sandbox.traced_calls import TracedCalls
 
-__all__ = ["NEW_SESSION_ARGUMENTS", "Interpreter", "expiry_time"]
+__all__ = ["NEW_SESSION_ARGUMENTS", "Interpreter", "InterpreterSpec", "expiry_time"]
 
 _CREATION_ONLY_ARGUMENTS: Final = ("packages", "imports")
 NEW_SESSION_ARGUMENTS: Final = ("values", "files", "packages", "imports", "env")
@@ -92,14 +96,30 @@ def _snippet_request(source: str, name: str, inputs: dict[str, object]) -> bytes
     return with_length_prefix(snippet_request.encode_persistent_request(source, name))
 
 
+async def _expire(limit: asyncio.Timeout, _why: Limit) -> None:
+    if not limit.expired():
+        limit.reschedule(0)
+
+
+class InterpreterSpec(RunSpec, total=False):
+    """The inputs, grants and limits of an interpreter: those of `RunSpec`, and the following.
+
+    Attributes:
+        step_limits: The `deadline`, `cpu` and `output` of each snippet. A snippet that exceeds one is
+            interrupted. They are not saved with the session.
+    """
+
+    step_limits: Limits | Mapping[str, object] | None
+
+
 class Interpreter:
     """A persistent Python interpreter in its own sandboxed process.
 
     Args:
         node: The node that runs the process.
         idle: The idle timeout after which the interpreter ends: seconds, or text such as "10m".
-        spec: The process's inputs, grants and limits; see `RunSpec`. `Limits` apply to the interpreter's
-            whole lifetime, except `output`, which applies to each snippet.
+        spec: The process's inputs, grants and limits; see `InterpreterSpec`. `limits` apply to the
+            interpreter's whole lifetime, except `output`, which applies to each snippet.
         start: The saved session to resume from.
         renewed: Whether to reseed the random number generators when resuming.
     """
@@ -108,12 +128,12 @@ class Interpreter:
         self,
         node: Spawner,
         idle: float | str,
-        spec: RunSpec,
+        spec: InterpreterSpec,
         start: Start | None = None,
         *,
         renewed: bool = False,
     ) -> None:
-        check_names(spec, RunSpec, "interpreter")
+        check_names(spec, InterpreterSpec, "interpreter")
         self._idle = _duration_in_seconds("idle", idle)
         if "stdin" in spec:
             raise LocalError("each snippet has its own stdin: pass `stdin` to `run` instead")
@@ -130,6 +150,10 @@ class Interpreter:
                         "create the session"
                     )
         self._limits = Limits.of(spec.get("limits"))
+        self._step_limits = checked_step_limits(spec.get("step_limits"))
+        self._has_step_limits = spec.get("step_limits") is not None
+        self._step_seconds = with_default_limits(self._step_limits).deadline or 0.0
+        self._idle_watch: CpuWatch | None = None
         granted = [*(spec.get("capabilities") or {}).values(), spec.get("http"), spec.get("tcp")]
         # Only a client can be on a leash that waits for approval.
         self._granted_clients = [each for each in map(capability_of, granted) if isinstance(each, Client)]
@@ -157,10 +181,14 @@ class Interpreter:
 
     @property
     def _output_limit(self) -> int:
-        return DEFAULT_OUTPUT_BYTES if self._limits.output is None else self._limits.output
+        own, step = self._limits.output, self._step_limits.output
+        if step is None:
+            return DEFAULT_OUTPUT_BYTES if own is None else own
+        return step if own is None else min(own, step)
 
     async def _start_process(self) -> None:
         options: dict[str, Any] = {**self._spec}
+        options.pop("step_limits", None)
         if self._start is not None:
             sessions = saved_sessions_of(self._node)
             start = await sessions.find(self._start)
@@ -175,7 +203,8 @@ class Interpreter:
         else:
             first |= {"environment": dict(options.get("env") or {}), "renewed": self._renewed}
         self._process = await self._node.spawn(program, stdin="pipe", stdout="pipe", stderr="pipe", **options)
-        self._streams = SessionStreams(self._process, self._token)
+        self._streams = SessionStreams(self._process, self._token, self._output_limit)
+        self._streams.exit.add_done_callback(self._stop_idle_watch)
         self._is_starting, self._cpu_used = True, None
         try:
             # Send this now, so that the interpreter is ready when the first snippet arrives.
@@ -206,6 +235,8 @@ class Interpreter:
             tasks: list[asyncio.Task[Any]] = []
             if self._idle_task is not None and self._idle_task is not asyncio.current_task():
                 tasks.append(self._idle_task)
+            if self._idle_watch is not None:
+                tasks.append(self._idle_watch.task)
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, self._streams.close(), return_exceptions=True)
@@ -233,7 +264,7 @@ class Interpreter:
         stdin: str | bytes = b"",
         values: Mapping[str, object] | None = None,
         files: Mapping[str, bytes | str] | None = None,
-        timeout: float | str = DEFAULT_DEADLINE_SECONDS,  # noqa: ASYNC109 - it interrupts the snippet; the state stays
+        timeout: float | str | None = None,  # noqa: ASYNC109 - it interrupts the snippet; the state stays
     ) -> Result:
         """Run a snippet and return its result.
 
@@ -244,13 +275,14 @@ class Interpreter:
             stdin: The snippet's standard input.
             values: Variables to define, by name. They remain for later snippets.
             files: Files to create in the current directory, by name. They remain for later snippets.
-            timeout: The time after which the snippet is interrupted: seconds, or text such as "5s".
+            timeout: The time after which the snippet is interrupted: seconds, or text such as "5s". By
+                default, the deadline of `step_limits`, or else 30 seconds plus their CPU time.
 
         Raises:
             ClosedError: The interpreter has ended; the message says why.
             LocalError: An argument is invalid.
         """
-        seconds = _duration_in_seconds("timeout", timeout)
+        seconds = self._step_seconds if timeout is None else _duration_in_seconds("timeout", timeout)
         inputs: dict[str, object] = {}
         if (content := as_bytes(stdin)) or values or files or not isinstance(source, str):
             inputs = {
@@ -265,7 +297,7 @@ class Interpreter:
                 encoded = _snippet_request(source, f"<snippet {self._count}>", inputs)
                 with traced_snippet(self._node, self._calls) as traced:
                     result = await (self._run_first_snippet if self._is_starting else self._run)(
-                        encoded, seconds
+                        encoded, seconds, self._step_limits.cpu
                     )
                     if traced is not None:
                         traced.ended(result.reason, ok=result.ok)
@@ -273,16 +305,17 @@ class Interpreter:
             finally:
                 self._start_idle_timer()
 
-    async def _run_first_snippet(self, message: bytes, seconds: float) -> Result:
+    async def _run_first_snippet(self, message: bytes, seconds: float, max_cpu: float | None) -> Result:
         """Run a process's first snippet.
 
         An empty snippet runs beforehand, so that the real one is not charged for the startup of the process.
         """
         self._is_starting = False
-        startup = await self._run(_snippet_request("None", "<start>", {}), seconds)
+        allowed = max(seconds, DEFAULT_DEADLINE_SECONDS) if self._has_step_limits else seconds
+        startup = await self._run(_snippet_request("None", "<start>", {}), allowed, None)
         if not self.alive or (isinstance(startup.reason, Limit) and startup.reason.which == "deadline"):
             return startup
-        result = await self._run(message, seconds)
+        result = await self._run(message, seconds, max_cpu)
         # Output from startup, such as a warning about a preloaded module, is printed only once.
         return replace(
             result,
@@ -340,6 +373,7 @@ class Interpreter:
         The caller must hold the lock.
         """
         self._cpu_used = None  # the next snippet must not be charged for the snapshot
+        self._watch_cpu_between_steps(DEFAULT_DEADLINE_SECONDS)
         prepare = self._streams.send(encode_request({"rest": True}))
         return await saved_sessions_of(self._node).capture_when_idle(self._process, prepare)
 
@@ -372,22 +406,30 @@ class Interpreter:
             raise
         return forks
 
-    async def _run(self, message: bytes, seconds: float) -> Result:
+    async def _run(self, message: bytes, seconds: float, max_cpu: float | None) -> Result:
+        self._stop_idle_watch()
         started, used, self._cpu_used = time.monotonic(), self._cpu_used, None
         if used is None:
             used, _ = await self._cpu_and_memory()
         streams = self._streams
         streams.clear()
         stopped: ExitReason | None = None
+        watch: CpuWatch | None = None
         try:
             is_sent = streams.send_and_run(message)
             if (reply := streams.reply_if_complete()) is not None:
                 await asyncio.sleep(0)  # or a loop of short snippets would starve other tasks
             else:
                 async with timeout_excluding_approval_waits(seconds, self._granted_clients) as limit:
-                    if not is_sent:
-                        await streams.send(message)
-                    reply = await streams.wait_for_reply(self._output_limit, checked=True)
+                    if max_cpu is not None:
+                        watch = CpuWatch(self._cpu_and_memory, used, max_cpu, partial(_expire, limit))
+                    try:
+                        if not is_sent:
+                            await streams.send(message)
+                        reply = await streams.wait_for_reply(checked=True)
+                    finally:
+                        if watch is not None:
+                            watch.task.cancel()
             if reply is None and self.alive:
                 size = len(streams.output) + len(streams.errors)
                 stopped = Limit("output", size, self._output_limit)
@@ -395,7 +437,7 @@ class Interpreter:
         except TimeoutError:
             if not limit.expired():
                 raise
-            stopped = Limit("deadline", seconds, seconds)
+            stopped = (watch and watch.exceeded) or Limit("deadline", seconds, seconds)
             reply = await self._interrupt(stopped)
         except asyncio.CancelledError:
             # Without `uninterrupted`, a second cancellation would make `_interrupt` kill the process.
@@ -435,7 +477,7 @@ class Interpreter:
         try:
             async with asyncio.timeout(INTERRUPT_GRACE_SECONDS):
                 await self._streams.send(encode_request({"interrupt": True}))
-                reply = await self._streams.wait_for_reply(self._output_limit, checked=False)
+                reply = await self._streams.wait_for_reply(checked=False)
             if reply is not None:
                 return reply
         except TimeoutError:
@@ -465,6 +507,23 @@ class Interpreter:
         self._last_used = time.monotonic()
         if self._timer is None:  # a running timer is left alone, which is faster than replacing it
             self._timer = asyncio.get_running_loop().call_later(self._idle, self._check_idle)
+        self._watch_cpu_between_steps(
+            DEFAULT_DEADLINE_SECONDS if self._is_starting else MIN_CPU_BETWEEN_STEPS
+        )
+
+    def _watch_cpu_between_steps(self, at_least: float) -> None:
+        """Kill the process if it uses one step's CPU time, and `at_least` seconds, before the next step."""
+        if not self._has_step_limits:
+            return
+        self._stop_idle_watch()
+        if not self._streams.exit.done():
+            cpu = self._step_limits.cpu
+            allowed = max(self._step_seconds if cpu is None else cpu, at_least)
+            self._idle_watch = CpuWatch(self._cpu_and_memory, self._cpu_used, allowed, self._kill)
+
+    def _stop_idle_watch(self, _exit: object = None) -> None:
+        if self._idle_watch is not None:
+            self._idle_watch.task.cancel()
 
     def _check_idle(self) -> None:
         self._timer = None

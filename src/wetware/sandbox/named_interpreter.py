@@ -24,7 +24,8 @@ from wetware.sandbox.snapshots.session_index import NoSessionError
 from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
-    from wetware.sandbox.run import RunSpec, Spawner
+    from wetware.sandbox.interpreter import InterpreterSpec
+    from wetware.sandbox.run import Spawner
     from wetware.sandbox.snapshots.saved import SavedSession, Start
     from wetware.sandbox.snapshots.session_index import SessionLock
     from wetware.sandbox.snapshots.session_store import SessionStore
@@ -48,7 +49,7 @@ class NamedInterpreter(Interpreter):
         self,
         node: Spawner,
         idle: float | str,
-        spec: RunSpec,
+        spec: InterpreterSpec,
         name: str,
         expires: float | str | None = None,
     ) -> None:
@@ -141,7 +142,7 @@ class NamedInterpreter(Interpreter):
 def interpreter(
     node: Spawner,
     idle: float | str,
-    spec: RunSpec,
+    spec: InterpreterSpec,
     start: Start | None,
     keep: str | None,
     expires: float | str | None,

@@ -28,13 +28,15 @@ class SessionStreams:
     Args:
         process: The process, whose three streams are pipes.
         token: The marker of its replies.
+        max_output: The number of bytes that a snippet may print.
 
     Attributes:
         output, errors: What the current snippet has written to stdout and stderr.
         exit: The task that returns the process's exit reason.
     """
 
-    def __init__(self, process: Any, token: str) -> None:
+    def __init__(self, process: Any, token: str, max_output: int) -> None:
+        self._max_output, self._max_buffered = max_output, max_output + 2 * MAX_FILE_BYTES
         self.output, self.errors = bytearray(), bytearray()
         self.exit = asyncio.create_task(process.monitor())
         self.exit.add_done_callback(self._wake)
@@ -93,7 +95,7 @@ class SessionStreams:
             self._reply = extract_reply(self.output, self._token)
         return self._reply if self._token.encode() in self.errors else None
 
-    async def wait_for_reply(self, max_output: int, *, checked: bool) -> dict[str, Any] | None:
+    async def wait_for_reply(self, *, checked: bool) -> dict[str, Any] | None:
         """Wait for the snippet's reply.
 
         Return None if the process ended without a reply, or wrote too much output. If `checked` is true, the
@@ -105,10 +107,10 @@ class SessionStreams:
                 await self.read_to_end()
                 return self._reply or extract_reply(self.output, self._token)
             size = len(self.output) + len(self.errors)
-            if size > max_output + 2 * MAX_FILE_BYTES:
+            if size > self._max_buffered:
                 return None
             is_replying = self._reply is not None or self._token.encode() in self.output
-            if checked and size > max_output and not is_replying:
+            if checked and size > self._max_output and not is_replying:
                 return None
             await self._next_output_or_exit()
             self._read_available()
@@ -127,8 +129,15 @@ class SessionStreams:
 
     def _start_readers(self) -> list[asyncio.Task[bool]]:
         return [
-            asyncio.create_task(read_until_eof(stream, into, self._wake)) for stream, into in self._sources
+            asyncio.create_task(read_until_eof(stream, into, self._on_output))
+            for stream, into in self._sources
         ]
+
+    def _on_output(self) -> None:
+        # Between snippets, nothing else stops a remote process from filling this program's memory.
+        for _, buffer in self._sources:
+            del buffer[self._max_buffered + 1 :]
+        self._wake()
 
     def _read_available(self) -> None:
         if self._is_local:

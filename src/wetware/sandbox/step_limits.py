@@ -1,0 +1,78 @@
+"""The limits on each snippet (step) of a persistent interpreter.
+
+The host measures the process's CPU time, for all threads together. It also does so between steps, because a
+snippet can write its own reply and keep running.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from dataclasses import fields
+from typing import TYPE_CHECKING, Final
+
+from wetware.errors import LocalError, WetwareError
+from wetware.process.reasons import Limit
+from wetware.wasm.limits import DEFAULT_LIMITS, Limits
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Mapping
+
+__all__ = ["MIN_CPU_BETWEEN_STEPS", "CpuWatch", "checked_step_limits"]
+
+MIN_CPU_BETWEEN_STEPS: Final = 1.0
+"""The seconds of CPU time that an interpreter may always use after a reply, for example to free memory."""
+_STEP_LIMITS: Final = ("deadline", "cpu", "output")
+_BUSY_CHECK_SECONDS: Final = 0.01
+_IDLE_CHECK_SECONDS: Final = 0.25
+
+
+def checked_step_limits(given: Limits | Mapping[str, object] | None) -> Limits:
+    """Convert the argument `step_limits`. Raises `LocalError` for a limit that cannot apply to one step."""
+    limits = Limits.of(given)
+    for name in (field.name for field in fields(Limits)):
+        if name not in _STEP_LIMITS and getattr(limits, name) != getattr(DEFAULT_LIMITS, name):
+            raise LocalError(f"step_limits takes only {', '.join(_STEP_LIMITS)}: pass {name} in `limits`")
+    return limits
+
+
+class CpuWatch:
+    """Calls a function once a process has used a given amount of CPU time.
+
+    Args:
+        measure: Returns the process's total CPU time, and its memory.
+        used: The CPU time from which to count; None for the first measurement.
+        allowed: The seconds of CPU time that the process may use from then on.
+        stop: Called with the limit that was exceeded.
+
+    Attributes:
+        exceeded: That limit, or None.
+        task: The task that watches. Cancel it to stop watching.
+    """
+
+    def __init__(
+        self,
+        measure: Callable[[], Awaitable[tuple[float, int]]],
+        used: float | None,
+        allowed: float,
+        stop: Callable[[Limit], Awaitable[None]],
+    ) -> None:
+        self.exceeded: Limit | None = None
+        self._measure, self._stop = measure, stop
+        self.task = asyncio.create_task(self._watch(used, allowed))
+
+    async def _watch(self, start: float | None, allowed: float) -> None:
+        used, delay = 0.0, 0.0 if start is None else allowed
+        while used <= allowed:
+            await asyncio.sleep(delay)
+            before = used
+            with contextlib.suppress(WetwareError):  # a remote node may answer the next time
+                total, _ = await self._measure()
+                start = total if start is None else start
+                used = total - start
+            # Threads take turns, so CPU time passes no faster than real time. Without the minimum, a process
+            # that sleeps just below its limit would keep the host busy.
+            delay = max(allowed - used, _IDLE_CHECK_SECONDS if used == before else _BUSY_CHECK_SECONDS)
+        self.exceeded = Limit("cpu", used, allowed)
+        with contextlib.suppress(WetwareError):  # the process was lost with its node
+            await self._stop(self.exceeded)

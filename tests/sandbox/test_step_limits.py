@@ -1,0 +1,116 @@
+"""Limits that apply to each snippet of an interpreter."""
+
+import asyncio
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+from isolated_node import BOTH_WAYS
+from memory_cluster import Cluster, until
+
+from wetware import Limits, Node
+from wetware.errors import LocalError
+
+pytestmark = PYTHON_GUESTS
+
+SPIN = "while True: pass"
+COMPUTE = "import time\nend = time.process_time() + {}\nwhile time.process_time() < end: pass"
+REPLY_EARLY = """
+from wetware.guest import snippets
+runner = snippets._runners[0]
+runner.reply({"done": True})
+snippets._write_all(2, runner._token.encode())
+"""
+
+
+@pytest.fixture
+async def remote():
+    async with Cluster() as cluster:
+        yield (await cluster.client()).node
+
+
+@pytest.fixture(params=[*BOTH_WAYS, "remote"])
+def interpreter(request, node, patient):
+    if request.param == "remote":
+        return request.getfixturevalue("remote").interpreter
+    return lambda **spec: node.interpreter(isolation=request.param, **spec)
+
+
+@pytest.mark.parametrize(
+    ("which", "allowed", "source"),
+    [("cpu", 0.05, SPIN), ("deadline", 0.05, "time.sleep(600)"), ("output", 2000, "print('x' * 3000)")],
+)
+async def test_step_over_its_limit_is_interrupted_and_the_session_survives(
+    interpreter, which, allowed, source
+):
+    async with interpreter(step_limits={which: allowed}) as python:
+        await python.run("import time\nx = 7", timeout=60)
+        reason = (await python.run(source)).reason
+        assert (reason.which, reason.allowed) == (which, allowed)
+        assert (await python.run("x", timeout=60)).value == 7
+
+
+async def test_neither_cpu_time_nor_waiting_adds_up(interpreter):
+    async with interpreter(step_limits=Limits(cpu=0.1, deadline=0.1)) as python:
+        for _ in range(4):
+            assert (await python.run(COMPUTE.format(0.03), timeout=60)).ok
+        await asyncio.sleep(0.15)
+        assert (await python.run("time.sleep(0.15)", timeout=60)).ok
+
+
+async def test_limits_remain_the_budget_of_the_whole_session(node, patient):
+    async with node.interpreter(limits=Limits(cpu=0.3), step_limits=Limits(cpu=0.05)) as python:
+        while python.alive:
+            await python.run(SPIN)
+        assert (python.ended.which, python.ended.allowed) == ("cpu", 0.3)
+
+
+async def test_step_that_ignores_the_interruption_is_killed(node, monkeypatch):
+    monkeypatch.setattr("wetware.sandbox.interpreter.INTERRUPT_GRACE_SECONDS", 0.05)
+    async with node.interpreter(step_limits=Limits(cpu=0.05)) as python:
+        assert (await python.run("import itertools\nsum(itertools.repeat(0))")).reason.which == "cpu"
+        assert not python.alive
+
+
+async def test_code_that_computes_after_its_reply_is_killed(interpreter, monkeypatch):
+    monkeypatch.setattr("wetware.sandbox.interpreter.MIN_CPU_BETWEEN_STEPS", 0.0)
+    async with interpreter(step_limits=Limits(cpu=0.2)) as python:
+        assert (await python.run(REPLY_EARLY + SPIN)).ok
+        await until(lambda: not python.alive)
+        assert python.ended.which == "cpu"
+
+
+async def test_output_after_the_reply_does_not_fill_the_client(remote, monkeypatch):
+    monkeypatch.setattr("wetware.sandbox.session_streams.MAX_FILE_BYTES", 1000)
+    async with remote.interpreter(step_limits=Limits(output=1000)) as python:
+        await python.run(REPLY_EARLY + "import os\nprint('x' * 100_000, flush=True)\nos._exit(0)")
+        await python._streams.read_to_end()
+        assert len(python._streams.output) < 4000
+
+
+async def test_threads_count_in_a_step_and_rest_between_steps(node, patient, monkeypatch):
+    monkeypatch.setattr("wetware.sandbox.interpreter.MIN_CPU_BETWEEN_STEPS", 0.0)
+    source = f"import threading\nt = threading.Thread(target=exec, args=[{SPIN!r}])\nt.start()\nt.join()"
+    async with node.interpreter(step_limits=Limits(cpu=0.15)) as python:
+        assert (await python.run(source)).reason.which == "cpu"
+        before = python._process.info().cpu
+        await asyncio.sleep(0.3)
+        assert python._process.info().cpu - before < 0.05
+        assert python.alive
+
+
+@pytest.mark.slow
+async def test_kept_session_and_its_fork_exchange_lifetime_limits_for_step_limits(tmp_path, patient):
+    async with Node(blob_dir=tmp_path) as node:
+        async with node.interpreter(keep="ada", limits=Limits(cpu=20, deadline=600)) as python:
+            await python.run("x = 7\n" + COMPUTE.format(0.2))
+        async with node.interpreter(keep="ada", limits=Limits(), step_limits=Limits(cpu=0.1)) as python:
+            assert (await python.save()).limits == Limits()
+            async with (await python.fork())[0] as fork:
+                for each in (python, fork):
+                    assert (await each.run(SPIN)).reason.allowed == 0.1
+                    assert (await each.run("x")).value == 7
+
+
+async def test_limit_that_cannot_apply_to_a_step_is_refused(node):
+    with pytest.raises(LocalError, match="pass memory in `limits`"):
+        node.interpreter(step_limits=Limits(memory="1GiB"))
