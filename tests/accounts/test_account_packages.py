@@ -93,6 +93,12 @@ def test_only_names_and_versions_reach_pip(index):
     assert index.requests == []
 
 
+async def test_huge_requirement_does_not_block_the_node():
+    for each in (".zip[" * 1_000_000, f"a.zip{' ' * 1_000_000}@"):
+        with pytest.raises(LocalError, match="invalid requirement"):
+            await packages.program_with_packages([each])
+
+
 @pytest.mark.slow
 def test_url_in_metadata_or_in_a_message_of_pip_is_not_fetched(index):
     url = f"{index.url}/other/{index.add('other').name}"

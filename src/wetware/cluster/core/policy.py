@@ -15,6 +15,7 @@ A policy is a TOML file:
     packages = ["jinja2", "markupsafe"]   # what the node may fetch for the account's work
 
     [accounts."12D3KooW…".leash.http]   # restricts a granted capability
+    only = ["GET", "POST"]
     max_calls = { POST = 5 }
 
     [accounts."12D3KooX…"]

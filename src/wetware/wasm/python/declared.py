@@ -49,7 +49,7 @@ _INDEX_REQUIREMENT_PATTERN: Final = re.compile(
     re.ASCII,
 )
 _ARCHIVE_SUFFIX_PATTERN: Final = re.compile(
-    r"\.(?:zip|whl|tar|t[gbx]z|tlz|tar\.\w+)\s*(?:\[[^\]]*\])?\s*$", re.IGNORECASE
+    r"\.(?:zip|whl|tar|t[gbx]z|tlz|tar\.\w+)\s*+(?:\[[^\]]*\])?\s*$", re.IGNORECASE
 )
 """The suffixes that make pip treat a name as a file rather than a package."""
 _SCRIPT_BLOCK_START: Final = re.compile(r"^#[ \t]*///[ \t]*script[ \t]*$", re.MULTILINE)
@@ -80,8 +80,8 @@ def is_index_requirement(requirement: str) -> bool:
     """Return whether a requirement is a package from an index such as PyPI, not a URL, file or option."""
     named, _, marker = requirement.partition(";")
     return (
-        not _ARCHIVE_SUFFIX_PATTERN.search(named)
-        and _INDEX_REQUIREMENT_PATTERN.fullmatch(named.strip()) is not None
+        _INDEX_REQUIREMENT_PATTERN.fullmatch(named.strip()) is not None
+        and not _ARCHIVE_SUFFIX_PATTERN.search(named)  # second: on arbitrary text, it takes quadratic time
         and "\n" not in marker
     )
 
