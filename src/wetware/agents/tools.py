@@ -179,7 +179,7 @@ class Tools:
         """Return the exception with which a call fails if its tool has raised `error`."""
         is_reported = isinstance(error, self._reported_errors)
         if isinstance(error, TypeError | AttributeError) and (mistake := signature.find_mistake(args, named)):
-            _log.info("a tool failed with arguments that it does not declare", exc_info=error)
+            _log.warning("a tool failed with arguments that it does not declare", exc_info=error)
             return _ReportedTypeError(f"{mistake}; call {signature.text}")
         if is_reported:
             return _ReportedRuntimeError(f"{type(error).__name__}: {error}")
