@@ -26,8 +26,8 @@ print(old_size("ab"), *asyncio.run(inside()))
 async def main():
     tools = Tools()
     source, values = tools.define({"size": len})
-    async with wetware.Node() as node, node.interpreter(keep="ada", capabilities=tools.capabilities) as python:
-        result = await python.run(source + STEP, values=values)
+    async with wetware.Node() as node, node.interpreter(keep="ada", capabilities=tools.capabilities) as old:
+        result = await old.run(source + STEP, values=values)
         print(result.stdout + result.stderr, end="")
 asyncio.run(main())
 '''
