@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from wetware.sandbox.replies import MAX_REPLY_BYTES, extract_reply
+from wetware.sandbox.replies import MAX_REPLY_BYTES, extract_reply, result_fields
 
 TOKEN = "0" * 32
 
@@ -49,3 +49,7 @@ def test_malformed_reply_is_not_extracted_from_the_captured_output(output):
     before = bytes(output)
     assert extract_reply(bytearray(output), TOKEN) is None
     assert bytes(output) == before
+
+
+def test_repr_that_is_not_text_is_dropped():
+    assert result_fields({"repr": 10**5000})["value_repr"] == ""

@@ -80,7 +80,7 @@ def result_fields(reply: Mapping[str, Any] | None) -> dict[str, Any]:
     shown = reply.get("display")
     return {
         "value": reply.get("value"),
-        "value_repr": str(reply.get("repr", "")),
+        "value_repr": text if isinstance(text := reply.get("repr"), str) else "",
         "display": tuple(filter(_is_valid_display_item, shown)) if isinstance(shown, list) else (),
         "files": reply.get("files", {}),
     }
