@@ -48,6 +48,7 @@ from wetware.sandbox.run import (
     Spawner,
     apply_output_limit,
     as_bytes,
+    export_capabilities,
     files_as_bytes,
     initial_request,
     snippet_runner_for,
@@ -62,7 +63,7 @@ from wetware.spawn.waiting import timeout_excluding_approval_waits
 from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Mapping, Sequence
 
     from wetware.process.reasons import ExitReason
     from wetware.sandbox.snapshots.saved import SavedSession, Start
@@ -107,9 +108,12 @@ class InterpreterSpec(RunSpec, total=False):
     Attributes:
         step_limits: The `deadline`, `cpu` and `output` of each snippet. A snippet that exceeds one is
             interrupted. They are not saved with the session.
+        installable: The packages that snippets may add with `pip install`, with their dependencies:
+            requirements such as "jinja2>=3". By default, none.
     """
 
     step_limits: Limits | Mapping[str, object] | None
+    installable: Sequence[str]
 
 
 class Interpreter:
@@ -154,6 +158,11 @@ class Interpreter:
         self._has_step_limits = spec.get("step_limits") is not None
         self._step_seconds = with_default_limits(self._step_limits).deadline or 0.0
         self._idle_watch: CpuWatch | None = None
+        self._own_capabilities: dict[str, object] = {}
+        if installable := spec.get("installable"):
+            from wetware.sandbox.installer import CAPABILITY_NAME, Installer  # slow to import
+
+            self._own_capabilities[CAPABILITY_NAME] = Installer(installable)
         granted = [*(spec.get("capabilities") or {}).values(), spec.get("http"), spec.get("tcp")]
         # Only a client can be on a leash that waits for approval.
         self._granted_clients = [each for each in map(capability_of, granted) if isinstance(each, Client)]
@@ -189,6 +198,7 @@ class Interpreter:
     async def _start_process(self) -> None:
         options: dict[str, Any] = {**self._spec}
         options.pop("step_limits", None)
+        options.pop("installable", None)
         if self._start is not None:
             sessions = saved_sessions_of(self._node)
             start = await sessions.find(self._start)
@@ -196,6 +206,8 @@ class Interpreter:
             program: Any = await sessions.program(start, self._limits)
         self._calls = trace_calls(options)
         first = initial_request(self._token, options)
+        # These are added after the first request is built, so that they do not become variables.
+        options["capabilities"] |= export_capabilities(self._own_capabilities)[1]
         options["limits"] = replace(self._limits, output=None)
         if self._start is None:
             program = await snippet_runner_for(self._node, options)

@@ -1,0 +1,138 @@
+"""Fetches the packages that an interpreter's snippets ask for with `pip install` (`guest/pip_command.py`).
+
+Invariants:
+
+1. A snippet chooses only among the operator's requirements, and can only narrow their versions. Nothing else
+   that it sends reaches pip. Dependencies come along, as with `packages`.
+2. An interpreter has one download at a time, of bounded size, and a bounded number in total.
+3. The snippet unpacks the files itself, so they count as its memory and are saved with its session.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import io
+import logging
+import re
+import zipfile
+from concurrent.futures import ThreadPoolExecutor
+from typing import TYPE_CHECKING, Final
+
+from wetware.errors import LocalError, WetwareError
+from wetware.wasm.python.data_package import package_name_of
+from wetware.wasm.python.index_wheels import check_requirements, fetch_index_wheels
+from wetware.wasm.python.wheels import NativeCodeError, is_library, merge, normalize_package_name
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Sequence
+
+__all__ = ["CAPABILITY_NAME", "Installer"]
+
+_log: Final = logging.getLogger(__name__)
+
+CAPABILITY_NAME: Final = "_installer"
+"""Saved sessions know this name, and the signatures of `Installer.fetch` and `Installer.read`."""
+MAX_DOWNLOADS: Final = 32
+MAX_INSTALL_BYTES: Final = 64 << 20
+MAX_REQUESTED: Final = 100
+MAX_PRESENT: Final = 2000
+CHUNK_BYTES: Final = 512 << 10
+
+_VERSION: Final = r"(?:[=!~<>]=|[<>])[0-9][0-9a-z.*+!]{0,40}"
+_REQUEST: Final = re.compile(
+    rf"(?P<name>[a-z0-9][a-z0-9._-]{{0,99}})(?:\[[a-z0-9._,-]{{1,100}}\])?"
+    rf"(?P<versions>(?:{_VERSION}(?:,{_VERSION}){{0,7}})?)"
+)
+# In asyncio's default pool, slow downloads would hold up the node's other work.
+_threads: Final = ThreadPoolExecutor(2, "installer")
+
+
+class Installer:
+    """Serves one interpreter's requests for packages. Raises `LocalError` for an invalid `installable`."""
+
+    def __init__(self, installable: Sequence[str]) -> None:
+        if isinstance(installable, str) or not all(isinstance(each, str) for each in installable):
+            raise LocalError(f'installable must be a list such as ["tabulate"], not {installable!r}')
+        check_requirements(installable)
+        self._installable = [(package_name_of(each), each) for each in installable]
+        self._downloads = 0
+        self._request: tuple[list[str], frozenset[str]] | None = None
+        self._download: asyncio.Future[bytes | str] | None = None
+        self._archive = b""
+
+    async def fetch(self, requested: list[str], present: list[str]) -> int:
+        """Prepare a zip file of packages and dependencies, except those `present`. Return its size."""
+        if len(requested) > MAX_REQUESTED or len(present) > MAX_PRESENT:
+            raise ValueError(
+                f"too many packages: at most {MAX_REQUESTED} at a time, and {MAX_PRESENT} in all"
+            )
+        request = (
+            sorted({each for text in requested for each in self._requirements(text)}),
+            frozenset(present),
+        )
+        # A thread cannot be cancelled. So a download outlives an interrupted step, and the next may take it.
+        while self._download is not None and not self._download.done() and request != self._request:
+            await asyncio.wait([self._download])
+        if self._download is None or request != self._request:
+            if self._downloads >= MAX_DOWNLOADS:
+                raise PermissionError(f"this session has used its {MAX_DOWNLOADS} downloads: start a new one")
+            self._downloads += 1
+            self._request, self._archive = request, b""
+            self._download = asyncio.get_running_loop().run_in_executor(
+                _threads, _archive_or_refusal, *request
+            )
+        outcome = await asyncio.shield(download := self._download)
+        if self._download is download:
+            self._download = None
+        if isinstance(outcome, str):
+            raise LookupError(outcome)  # noqa: TRY004 - the text is a refusal
+        self._archive = outcome
+        return len(outcome)
+
+    def read(self, start: int) -> bytes:
+        """Return a part of the archive. Reading the last part releases the archive."""
+        chunk = self._archive[start : start + CHUNK_BYTES] if start >= 0 else b""
+        if start + CHUNK_BYTES >= len(self._archive):
+            self._archive = b""
+        return chunk
+
+    def _requirements(self, text: str) -> list[str]:
+        """Return what pip gets for one request: the operator's entries, and the snippet's versions."""
+        if (found := _REQUEST.fullmatch(text)) is None:
+            raise ValueError(f'invalid requirement {text[:80]!r}: name a package, such as "jinja2>=3"')
+        name = normalize_package_name(found["name"])
+        listed = [entry for known, entry in self._installable if known == name]
+        if not listed or not _extras(text) <= {extra for entry in listed for extra in _extras(entry)}:
+            entries = ", ".join(entry for _, entry in self._installable)
+            raise PermissionError(f"{text} is not installable here; these are: {entries}")
+        return [*listed, name + found["versions"]]
+
+
+def _extras(requirement: str) -> set[str]:
+    names = requirement.partition("[")[2].partition("]")[0].replace(",", " ").split()
+    return set(map(normalize_package_name, names))
+
+
+def _archive_or_refusal(requirements: list[str], present: Collection[str]) -> bytes | str:
+    """Return the archive, or else the reason to give the snippet. This blocks."""
+    try:
+        fetched = fetch_index_wheels(requirements, max_bytes=MAX_INSTALL_BYTES, warn=_log.warning)
+        wheels = [wheel for wheel in fetched if normalize_package_name(wheel.name) not in present]
+        files = merge({}, wheels)
+    except (WetwareError, OSError) as error:
+        # pip's words can include the index's address and credentials.
+        _log.warning("cannot install %s: %s", ", ".join(requirements), error)
+        why = (
+            "it needs native code that does not run in this sandbox"
+            if isinstance(error, NativeCodeError)
+            else f"the index gave no matching pure-Python wheels within {MAX_INSTALL_BYTES >> 20} MiB"
+        )
+        return f"cannot install {', '.join(requirements)}: {why}; the host's log has the details"
+    if native := [each.name for each in wheels if any(is_library(*file) for file in each.files.items())]:
+        return f"the native modules of {', '.join(native)} can only be granted when a session starts"
+    if sum(map(len, files.values())) > MAX_INSTALL_BYTES:
+        return f"the packages unpack to more than {MAX_INSTALL_BYTES >> 20} MiB: install fewer at a time"
+    with zipfile.ZipFile(content := io.BytesIO(), "w") as archive:
+        for name, data in files.items():
+            archive.writestr(name, data)
+    return content.getvalue()

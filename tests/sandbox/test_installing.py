@@ -1,0 +1,224 @@
+"""`pip install` in a session. The index is a local folder."""
+
+import asyncio
+import os
+import runpy
+import sys
+import threading
+from importlib.resources import files
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+from memory_cluster import Cluster, until
+from tiny_wheels import make_wheel
+
+from wetware import Node
+from wetware.errors import BrokenError, LocalError
+from wetware.sandbox import installer
+from wetware.sandbox.installer import Installer
+from wetware.wasm.python.wheels import Wheel, read_wheel
+
+pytestmark = PYTHON_GUESTS
+
+PIP = "from wetware.guest.pip_command import run as pip\n"
+
+
+@pytest.fixture(autouse=True)
+def index(tmp_path, monkeypatch):
+    folder = tmp_path / "index"
+    make_wheel(folder, "leaf", files={"leaf/__init__.py": "N = 7", "leaf/data": bytes(600_000)})
+    for version in ("1.0", "2.0"):
+        make_wheel(folder, "tree", version, files={"tree.py": "from leaf import N"}, requires=["leaf"])
+    for name in [name for name in os.environ if name.startswith("PIP_")]:
+        monkeypatch.delenv(name)
+    monkeypatch.setenv("PIP_CONFIG_FILE", os.devnull)
+    monkeypatch.setenv("PIP_NO_INDEX", "1")
+    monkeypatch.setenv("PIP_FIND_LINKS", str(folder))
+    return folder
+
+
+@pytest.fixture
+def fetched(index, monkeypatch):
+    """Replace pip, and record what it is asked for."""
+    calls = []
+
+    def fetch(requirements, **_):
+        calls.append(requirements)
+        return [read_wheel(path) for path in index.glob("*-1.0-*")]
+
+    monkeypatch.setattr(installer, "fetch_index_wheels", fetch)
+    return calls
+
+
+@pytest.mark.slow
+async def test_package_is_usable_at_once_and_after_resuming(tmp_path):
+    async with Node(blob_dir=tmp_path / "blobs") as node:
+        async with node.interpreter(
+            keep="ada", installable=["Tree<2"], step_limits={"deadline": 300}
+        ) as python:
+            code, text = (await python.run(PIP + "pip(['install', 'tree==2.0'])")).value
+            assert (code, "no matching" in text) == (1, True)
+            result = await python.run("said = pip(['install', 'tree'])\nimport leaf\n[*said, leaf.N]")
+            assert result.value == [0, "Successfully installed leaf-1.0 tree-1.0\n", 7], result.stderr
+            assert not result.files
+        async with node.interpreter(keep="ada") as python:
+            result = await python.run("import tree\n[tree.N, *pip(['freeze'])]")
+            assert result.value == [7, 0, "leaf==1.0\ntree==1.0\n"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("where", ["shared", "process", "remote"])
+@pytest.mark.parametrize("before", ["", "import asyncio\nawait asyncio.sleep(0)\n"])
+async def test_installing_works_in_every_kind_of_session(node, fetched, where, before):
+    async with Cluster() as cluster:
+        host, spec = (
+            ((await cluster.client()).node, {}) if where == "remote" else (node, {"isolation": where})
+        )
+        async with host.interpreter(installable=["tree"], **spec) as python:
+            result = await python.run(PIP + before + "print(pip(['install', 'tree']))\nimport tree\ntree.N")
+            assert result.value == 7, result.stdout + result.stderr
+
+
+@pytest.mark.slow
+async def test_granted_package_is_present_and_not_installed_again(node, index, fetched):
+    async with node.interpreter(packages=["leaf", index], installable=["tree"]) as python:
+        result = await python.run(PIP + "pip(['install', 'leaf', 'tree'])")
+        assert result.value == [
+            0,
+            "Requirement already satisfied: leaf (1.0)\nSuccessfully installed tree-1.0\n",
+        ]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("before", ["", "import asyncio\nawait asyncio.sleep(0)\n"])
+async def test_session_survives_a_download_that_outlasts_the_step(
+    node, fetched, patient, monkeypatch, before
+):
+    started, done, fetch = threading.Event(), threading.Event(), installer.fetch_index_wheels
+
+    def fetch_slowly(requirements, **_):
+        started.set()
+        done.wait(120)
+        return fetch(requirements)
+
+    monkeypatch.setattr(installer, "fetch_index_wheels", fetch_slowly)
+    async with node.interpreter(installable=["tree"]) as python:
+        step = asyncio.create_task(python.run(source := PIP + before + "said = pip(['install', 'tree'])"))
+        await until(started.is_set)
+        step.cancel()
+        await asyncio.wait([step])
+        done.set()
+        assert (await python.run(source + "\nsaid[1]")).value == "Successfully installed leaf-1.0 tree-1.0\n"
+
+
+async def test_nothing_is_installable_by_default(node, fetched):
+    async with node.interpreter() as python:
+        code, text = (await python.run(PIP + "pip(['install', 'tree'])")).value
+    assert (code, fetched) == (1, [])
+    assert "installable=[...]" in text
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "leaf",
+        "tree[all]",
+        "tree@file:///tree.whl",
+        "./tree",
+        "tree.whl",
+        "--pre",
+        "tree\n",
+        "tree;os_name==''",
+    ],
+)
+async def test_host_fetches_only_listed_packages(fetched, text):
+    with pytest.raises((PermissionError, ValueError), match=r"not installable|invalid requirement"):
+        await Installer(["tree"]).fetch(["tree", text], [])
+    assert not fetched
+
+
+@pytest.mark.parametrize("installable", ["tree", ["./tree"], ["--pre"], [1]])
+async def test_invalid_list_is_refused_at_once(node, installable):
+    with pytest.raises(LocalError, match="such as"):
+        node.interpreter(installable=installable)
+
+
+async def test_downloads_are_bounded_in_size_and_number(fetched, monkeypatch):
+    monkeypatch.setattr(installer, "MAX_DOWNLOADS", 1)
+    monkeypatch.setattr(installer, "MAX_INSTALL_BYTES", 1000)
+    host = Installer(["tree"])
+    with pytest.raises(LookupError, match="unpack to more"):
+        await host.fetch(["tree"], [])
+    with pytest.raises(PermissionError, match="used its 1 downloads"):
+        await host.fetch(["tree"], [])
+
+
+async def test_interrupted_download_serves_the_next_attempt(monkeypatch):
+    calls, done = [], threading.Event()
+
+    def fetch(requirements, **_):
+        calls.append(requirements)
+        done.wait(60)
+        return []
+
+    monkeypatch.setattr(installer, "fetch_index_wheels", fetch)
+    host = Installer(["tree"])
+    first = asyncio.create_task(host.fetch(["tree"], []))
+    await until(lambda: calls)
+    first.cancel()
+    done.set()
+    assert await host.fetch(["tree"], [])
+    assert calls == [["tree"]]
+
+
+async def test_native_modules_must_already_be_present(monkeypatch):
+    wheels = [Wheel("fast", "1", "", {"fast.abi3.so": b"\0asm"})]
+    monkeypatch.setattr(installer, "fetch_index_wheels", lambda *_, **__: wheels)
+    with pytest.raises(LookupError, match="of fast can only be granted when a session starts"):
+        await Installer(["tree"]).fetch(["tree"], [])
+    assert await Installer(["tree"]).fetch(["tree"], ["fast"])
+
+
+async def test_errors_of_the_index_stay_on_the_host(monkeypatch, caplog):
+    def fetch(*_, **__):
+        raise BrokenError("confidential")
+
+    monkeypatch.setattr(installer, "fetch_index_wheels", fetch)
+    with pytest.raises(LookupError) as caught:
+        await Installer(["tree"]).fetch(["tree"], [])
+    assert "confidential" not in str(caught.value)
+    assert "confidential" in caplog.text
+
+
+@pytest.mark.parametrize(
+    ("line", "code", "text"),
+    [
+        ("-q install -qU --no-cache-dir --progress-bar off Leaf", 0, "already satisfied: leaf (1.0)"),
+        ("install leaf==2", 0, "==2 was not applied"),
+        ("install --upgrade pip wheel sqlite3", 0, "standard library"),
+        ("install -r good.txt", 0, "skipped other"),
+        ("install -r loop.txt", 1, "nested too deeply"),
+        ("install -r absent.txt", 1, "absent.txt"),
+        ("install -r", 1, "needs a value"),
+        ("install", 1, "at least one"),
+        ("install --index-url=x leaf", 1, "no option --index-url"),
+        ("install leaf.tar.gz", 1, "not a URL"),
+        ("list", 0, "leaf    1.0"),
+        ("list --format=json", 0, '[{"name": "leaf", "version": "1.0"}]'),
+        ("freeze", 0, "leaf==1.0"),
+        ("show leaf other", 0, "Version: 1.0"),
+        ("show other", 1, "not found: other"),
+        ("download leaf", 1, "only the commands"),
+    ],
+)
+def test_command_lines(index, monkeypatch, line, code, text):
+    (index / "good.txt").write_text("# needed\nleaf >= 1  # why\n\nother; os_name == 'nt'\n")
+    (index / "loop.txt").write_text("-r loop.txt")
+    # The package `wetware.guest` can only be imported in a guest.
+    run = runpy.run_path(str(files("wetware") / "guest/pip_command.py"))["run"]
+    monkeypatch.chdir(index)
+    with monkeypatch.context() as patch:
+        patch.setattr(sys, "path", [*map(str, index.glob("leaf-*"))])
+        outcome = run(line.split())
+    assert outcome[0] == code
+    assert text in outcome[1]
