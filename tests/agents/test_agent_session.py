@@ -62,3 +62,18 @@ print(session.run("6 * 7").value)
 """
     output = subprocess.check_output([sys.executable, "-c", source], text=True, timeout=120)
     assert output.endswith("create a new one after a fork\n42\n")
+
+
+def test_call_does_not_wait_forever_for_one_that_the_framework_rejected(monkeypatch):
+    monkeypatch.setattr("wetware.agents.call_order.PATIENCE_SECONDS", 0.01)
+    with Session() as session:
+        assert session.run("1", order=["rejected", "this"]).value == 1
+
+
+def test_setup_does_not_swallow_the_notice_of_a_restart():
+    with Session() as session:
+        session.run("import sys\nend = sys.exit")
+        session.set_up("globals().get('end', int)()")
+        session.define({"one": lambda: 1})
+        assert "restarted" in session.run("one()").stderr
+        assert session.run("one()").stderr == ""

@@ -50,3 +50,44 @@ def test_langchain_tool_is_callable_from_the_sandbox():
         return left - right
 
     assert python_tool(functions={"subtract": subtract}).invoke({"source": "subtract(5, right=3)"}) == "2"
+
+
+@pytest.mark.parametrize("asynchronous", [False, True])
+async def test_config_reaches_a_tool_and_its_tool_exception_reaches_the_model(asynchronous):
+    from langchain_core.runnables import RunnableConfig
+    from langchain_core.tools import ToolException, tool
+
+    from wetware.agents.langchain import python_tool
+
+    @tool
+    def orders(config: RunnableConfig) -> str:
+        """List the orders."""
+        raise ToolException(f"{config['configurable']['user']} has no orders")
+
+    python = python_tool(functions={"orders": orders})
+    assert list(python.args) == ["source"]
+    for user in ("ada", "bob"):
+        call = {"source": "orders()"}, {"configurable": {"user": user}}
+        assert f"{user} has no orders" in (await python.ainvoke(*call) if asynchronous else python.invoke(*call))
+
+
+def test_parallel_calls_run_in_the_order_of_the_message_even_if_the_first_starts_last(monkeypatch):
+    import time
+
+    from langchain.agents import create_agent
+    from langchain.agents.middleware import wrap_tool_call
+
+    from wetware.agents.langchain import python_tool
+
+    @wrap_tool_call
+    def reverse(request, handler):
+        time.sleep(0.2 * (2 - int(request.tool_call["id"])))
+        return handler(request)
+
+    monkeypatch.setattr("wetware.agents.call_order.PATIENCE_SECONDS", 60)
+    model = scripted("x = [0]", "x.append(1)", "x")
+    first, *others, last = model.messages
+    first.tool_calls += [each.tool_calls[0] for each in others]
+    model.messages = iter([first, last])
+    result = create_agent(model, [python_tool()], middleware=[reverse]).invoke({"messages": [("user", "Go")]})
+    assert [each.content for each in result["messages"] if each.type == "tool"] == ["", "", "[0, 1]"]

@@ -13,7 +13,7 @@ from wetware.wasm.wasi.setup import Directory
 
 pytest.importorskip("mcp")
 
-from mcp import Client, StdioServerParameters
+from mcp import Client, MCPError, StdioServerParameters
 from mcp.client.stdio import stdio_client
 
 pytestmark = PYTHON_GUESTS
@@ -114,3 +114,48 @@ async def test_ww_mcp_serves_over_stdio():
     async with Client(stdio_client(server)) as client:
         assert (await called(client, "print(6 * 7)"))["stdout"] == "42\n"
         assert "output" in (await called(client, "while True: print(1)"))["end"]
+
+
+@pytest.mark.parametrize("session", ["", "a"])
+async def test_binary_files_can_be_uploaded(node, session):
+    source = "open('/mnt/data/a', 'rb').read().hex() + open('b', 'rb').read().hex()"
+    async with Client(mcp_server.server(node)) as client:
+        answer = await called(client, source, session=session, files_base64={"/mnt/data/a": "if8=", "b": "AA=="})
+        assert answer == {"end": "exited with code 0", "value": "'89ff00'"}
+        refused = await client.call_tool("run_python", {"source": "1", "files_base64": {"c": "a,b"}})
+        assert "'c' is not base64" in refused.content[0].text
+
+
+async def test_code_that_raised_is_an_error(node):
+    async with Client(mcp_server.server(node)) as client:
+        answers = [await client.call_tool("run_python", {"source": source}) for source in ("1", "1 / 0")]
+    assert [each.is_error for each in answers] == [False, True]
+
+
+async def test_oldest_resource_expires_when_their_space_is_full(node, monkeypatch):
+    monkeypatch.setattr("wetware.mcp.responses.MAX_RESOURCE_BYTES", 50_000)
+    call = "run_python", {"source": "open('a.csv', 'w').write('x' * 30_000)"}
+    async with Client(mcp_server.server(node)) as client:
+        old, new = [(await client.call_tool(*call)).content[1].uri for _ in range(2)]
+        (found,) = (await client.read_resource(new)).contents
+        assert (found.mime_type, len(found.text)) == ("text/csv", 30_000)
+        with pytest.raises(MCPError, match="has expired"):
+            await client.read_resource(old)
+
+
+async def test_session_is_not_evicted_during_a_step(node, monkeypatch):
+    monkeypatch.setattr(mcp_server, "MAX_SESSIONS", 1)
+    async with Client(mcp_server.server(node)) as client:
+        answers = await asyncio.gather(*(called(client, name, session=name) for name in "123"))
+    assert [each["value"] for each in answers] == ["1", "2", "3"]
+
+
+@pytest.mark.slow
+async def test_ww_mcp_has_limits_for_each_step_and_for_the_session():
+    words = ["-m", "wetware", "mcp", "--cpu", "1s", "--session-cpu", "50s", "--installable", "tabulate"]
+    server = StdioServerParameters(command=sys.executable, args=words, env={**os.environ})
+    async with Client(stdio_client(server)) as client:
+        (tool,) = (await client.list_tools()).tools
+        assert "1s of CPU time, 31s of elapsed time. A whole session has 50s of CPU time." in tool.description
+        assert "can add only tabulate" in tool.description
+        assert "cpu" in (await called(client, "while True: pass"))["end"].lower()

@@ -5,66 +5,99 @@ agent = create_agent(model, tools=[python_tool(packages=["jinja2"])])
 
 from __future__ import annotations
 
-import asyncio
-from typing import TYPE_CHECKING, Any, Final, Unpack
+import base64
+from typing import TYPE_CHECKING, Annotated, Final, Unpack
 
-from langchain_core.tools import BaseTool, StructuredTool
+from langchain_core.messages import AIMessage, ToolMessage
+from langchain_core.tools import BaseTool, InjectedToolArg, StructuredTool, ToolException
+from pydantic import create_model
 
-from wetware.agents.session import Session, format_result
+from wetware.agents.answers import attachments_of, format_result
+from wetware.agents.session import Session
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from wetware.sandbox.run import RunSpec
+    from wetware.agents.options import SessionSpec
+    from wetware.sandbox.result import Result
 
 __all__ = ["python_tool"]
 
 _TOOL_DESCRIPTION: Final = (
-    "Run Python code in a sandbox. Returns what it prints, and the value of its last expression. "
-    "Variables, functions and files persist between calls."
+    "Run Python code in a sandbox. Returns what it prints, the value of its last expression, and the names "
+    "of new files and pictures. Variables, functions and files persist between calls."
 )
-
-
-def _as_function(tool: Callable[..., Any] | BaseTool) -> Callable[..., Any]:
-    """Wrap a LangChain tool, which takes one mapping, as a function with the tool's parameters."""
-    if not isinstance(tool, BaseTool):
-        return tool
-
-    async def call(*args: Any, **named: Any) -> Any:
-        positional = dict(zip(tool.args, args, strict=False))
-        if len(positional) < len(args) or positional.keys() & named.keys():
-            raise ValueError(f"invalid arguments for {tool.name}: it takes {', '.join(tool.args) or 'none'}")
-        return await tool.ainvoke(positional | named)
-
-    return call
+_Answer = tuple[str, list[dict[str, str]] | None]
+_Runtime = Annotated[object, InjectedToolArg]
+"""LangGraph passes its `ToolRuntime` to a parameter named `runtime`. It need not be installed."""
 
 
 def python_tool(
     *,
     called: str = "run_python",
-    functions: Mapping[str, Callable[..., Any] | BaseTool] | None = None,
+    functions: Mapping[str, Callable[..., object] | BaseTool] | None = None,
     keep: str | None = None,
-    **spec: Unpack[RunSpec],
+    **spec: Unpack[SessionSpec],
 ) -> StructuredTool:
     """Create a tool with its own interpreter, whose variables and files persist between calls.
+
+    The `artifact` of its messages holds the new files and pictures as content blocks.
 
     Args:
         called: The tool's name for the model.
         functions: Functions (sync or async) and LangChain tools that the code may call, by name.
         keep: A name under which the session is saved, so that it outlives this program; see
             `Node.interpreter`.
-        **spec: The inputs, grants and limits of the code; see `RunSpec`.
+        **spec: The inputs, grants and limits of the code; see `SessionSpec`.
     """
+    spec["reported_errors"] = (ToolException, *spec.get("reported_errors", ()))
     session = Session(keep=keep, **spec)
-    description = _TOOL_DESCRIPTION
     if functions:
-        session.define({name: _as_function(each) for name, each in functions.items()})
-        description += f" It may call {', '.join(functions)}."
+        session.define(functions)
+    description = f"{_TOOL_DESCRIPTION}\n\n{session.description}"
+    if functions:
+        description += f"\nThe code needs no import for its functions. It may call {', '.join(functions)}."
 
-    def run(source: str) -> str:
-        return format_result(session.run(source))
+    def run(source: str, runtime: _Runtime = None) -> _Answer:
+        return _answer(session.run(source, order=_call_order(called, runtime)))
 
-    async def run_async(source: str) -> str:
-        return await asyncio.to_thread(run, source)
+    async def run_async(source: str, runtime: _Runtime = None) -> _Answer:
+        return _answer(await session.run_async(source, order=_call_order(called, runtime)))
 
-    return StructuredTool.from_function(run, run_async, name=called, description=description)
+    return StructuredTool.from_function(
+        run,
+        run_async,
+        name=called,
+        description=description,
+        args_schema=create_model(called, source=(str, ...)),
+        response_format="content_and_artifact",
+    )
+
+
+def _call_order(tool: str, runtime: object) -> list[str]:
+    """Return the unanswered calls of this tool in the model's last message, up to the current call."""
+    state, own = getattr(runtime, "state", None), getattr(runtime, "tool_call_id", None)
+    messages = state.get("messages") if isinstance(state, dict) else getattr(state, "messages", state)
+    answered = set()
+    for message in reversed(messages) if isinstance(messages, list) else ():
+        if isinstance(message, ToolMessage):
+            answered.add(message.tool_call_id)
+        elif isinstance(message, AIMessage):
+            calls = [each["id"] for each in message.tool_calls if each["name"] == tool]
+            calls = calls[: calls.index(own) + 1] if own in calls else []
+            # Some models number their calls anew in each message.
+            return [f"{message.id} {call}" for call in calls if call not in answered]
+    return []
+
+
+def _answer(result: Result) -> _Answer:
+    blocks = [
+        {
+            "type": "image" if each.media_type.startswith("image/") else "file",
+            "id": each.name,
+            "mime_type": each.media_type,
+            "base64": base64.b64encode(each.content).decode(),
+        }
+        for each in attachments_of(result)
+    ]
+    return format_result(result), blocks or None

@@ -16,7 +16,7 @@ from wetware.cli.leash_file import (
     report_unrestricted,
 )
 from wetware.cli.network import network_options, pop_network_options
-from wetware.cli.options import Grant, dir_option, limit_arguments_from_options, limit_options
+from wetware.cli.options import DURATION_TYPE, Grant, dir_option, limit_arguments_from_options, limit_options
 from wetware.cli.results import SilentResult
 from wetware.errors import LocalError
 
@@ -25,15 +25,19 @@ __all__ = ["mcp"]
 
 @click.command(epilog="Example: ww mcp --memory 128MiB --package jinja2")
 @click.option("--package", multiple=True, help="A package that snippets may import. Repeatable.")
+@click.option("--installable", multiple=True, help="A package that snippets may add with pip install. Repeatable.")
 @click.option("--import", "imports", multiple=True, help="A module to preload for all snippets. Repeatable.")
 @click.option("--keep", is_flag=True, help="Save sessions and resume them after a restart (see ww session).")
 @dir_option
 @network_options
 @leash_option
 @limit_options
+@click.option("--session-deadline", type=DURATION_TYPE, help="Maximum lifetime of a session, such as 2h.")
+@click.option("--session-cpu", type=DURATION_TYPE, help="Maximum CPU time of a whole session, such as 10m.")
 def mcp(
     *,
     package: tuple[str, ...],
+    installable: tuple[str, ...],
     imports: tuple[str, ...],
     keep: bool,
     dir: tuple[Grant, ...],  # noqa: A002 - as `run`
@@ -41,11 +45,12 @@ def mcp(
 ) -> SilentResult:
     """Serve the run_python tool to an agent over the Model Context Protocol, on stdin and stdout.
 
-    Snippets can access only what you grant here. The limits apply to each snippet.
+    Snippets can access only what you grant here. --deadline, --cpu and --output apply to each snippet.
     """
     os.environ["WW_HINTS_FOR"] = "agent"
-    # The model needs only the host names, not the addresses that they map to.
-    network = [place.partition("=")[0] for place in (*options["http"], *options["connect"])]
+    network = [*options["http"], *options["connect"]]
+    step_limits = {name: options[name] for name in ("deadline", "cpu")}
+    options |= {name: options.pop(f"session_{name}") for name in step_limits}
     rules = options.pop("rules")
     http, tcp, objects = apply_leash_file(*pop_network_options(options), rules)
     if rules is None:
@@ -66,6 +71,7 @@ def mcp(
             dirs = [Directory(grant.host, grant.guest, writable=grant.writable) for grant in dir]
             limits = Limits.of(limit_arguments_from_options(options))
             given: Any = {"packages": package, "dirs": dirs, "limits": limits, "http": http, "tcp": tcp}
+            given |= {"step_limits": step_limits, "installable": installable}
             if imports:
                 given["imports"] = imports
             if objects:

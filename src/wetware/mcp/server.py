@@ -4,8 +4,8 @@ Invariants:
 
 1. Grants are fixed when the server starts, and are described to the model. The client sends only source code,
    input and files.
-2. There are at most `MAX_SESSIONS` persistent interpreters, and the least recently used one is closed first.
-   The next response for its name says that it was closed.
+2. There are at most `MAX_SESSIONS` sessions. The least recently used one is closed first, but never during a
+   step. The next response for its name says that it was closed.
 3. The `mcp` package cancels repeatedly, as anyio does, so starting and closing are `uninterrupted`.
 """
 
@@ -13,37 +13,35 @@ from __future__ import annotations
 
 import asyncio
 import base64
-import json
 from collections import OrderedDict
-from contextlib import asynccontextmanager
-from typing import TYPE_CHECKING, Annotated, Any, Final, Unpack, cast
+from contextlib import AsyncExitStack, asynccontextmanager
+from typing import TYPE_CHECKING, Annotated, Any, Final, Unpack
 
 from mcp.server.mcpserver import MCPServer
 from mcp.server.mcpserver.exceptions import ToolError
-from mcp.types import (
-    CallToolResult,
-    ContentBlock,
-    EmbeddedResource,
-    ImageContent,
-    TextContent,
-    TextResourceContents,
-)
+from mcp.types import CallToolResult  # noqa: TC002 - `mcp` evaluates the tool's annotations
 
 from wetware import __version__
+from wetware.agents.answers import join_texts
+from wetware.agents.async_session import AsyncSession, run_single_step
+from wetware.agents.options import describe_sandbox
 from wetware.base.uninterrupted import uninterrupted
-from wetware.base.units import format_duration, format_size
-from wetware.errors import WetwareError
-from wetware.sandbox.run import with_default_limits
-from wetware.wasm.wasi.setup import normalize_granted_directories
+from wetware.base.units import format_duration
+from wetware.errors import LocalError, WetwareError
+from wetware.mcp.responses import RESOURCE_PREFIX, Resources, response
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Mapping, Sequence
+    from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 
+    from mcp.server.lowlevel.helper_types import ReadResourceContents
+    from mcp.server.mcpserver import Context
+    from mcp.types import InputRequiredResult
+    from pydantic import AnyUrl
+
+    from wetware.agents.async_session import Step, StepInput
+    from wetware.agents.options import SessionSpec
     from wetware.client.remote import RemoteNode
     from wetware.node import Node
-    from wetware.sandbox.interpreter import Interpreter
-    from wetware.sandbox.result import Result
-    from wetware.sandbox.run import RunSpec
 
 __all__ = ["MAX_SESSIONS", "server"]
 
@@ -53,7 +51,6 @@ IDLE_TIMEOUT_SECONDS: Final = 1800.0
 _MAX_CLOSED_SESSIONS: Final = 1000
 """The maximum number of closed sessions to remember."""
 
-_SESSION_RESET_NOTICE: Final = "the next one starts without its variables and files"
 _TOOL_DESCRIPTION: Final = """Run Python code. Returns its output, its last expression's value and new files.
 
 Args:
@@ -61,88 +58,78 @@ Args:
     session: an optional name. Variables and files persist between calls with the same name. Without
         it, the code runs in a new interpreter.
     stdin: the code's standard input.
-    files: text files by name, in the current directory.
+    files: text files to create, by name ("a.csv" or "/mnt/data/a.csv").
+    files_base64: binary files to create, by name, in base64.
 
-The result has new text files in `files`, and binary ones in `files_base64`. It includes images, as in
-a notebook (`display(value)`, or the value of the last expression). HTML charts are not included:
-write them to a file.
+The result has small new text files in `files`, and small binary ones in `files_base64`. It includes images,
+as in a notebook (`display(value)`, or the value of the last expression). Larger files and HTML charts are
+named in `resources`.
 """
-_IMAGE_TYPES: Final = ("image/png", "image/jpeg", "image/svg+xml")
-"""The image formats that are sent to the client, in order of preference."""
 
 
 class _Sessions:
-    """The persistent interpreters, by the names that the client gives them.
+    """The sessions, by the names that the client gives them.
 
     With `keep`, they are saved and outlive this process (`sandbox/named_interpreter.py`).
     """
 
-    def __init__(self, node: Node | RemoteNode, spec: RunSpec, *, keep: bool) -> None:
+    def __init__(self, node: Node | RemoteNode, spec: SessionSpec, *, keep: bool) -> None:
         self._node = node
         self._spec = spec
         self._keep = keep
-        self._interpreters: OrderedDict[str, Interpreter] = OrderedDict()
+        self._open: OrderedDict[str, AsyncSession] = OrderedDict()
         self._close_reasons: OrderedDict[str, str] = OrderedDict()  # why a session closed, until reported
-        self._start_lock = asyncio.Lock()
-        self._running: set[asyncio.Task[Result]] = set()
+        self._start_lock = asyncio.Lock()  # or two calls with a new name would start two sessions
 
-    async def get_interpreter(self, name: str) -> tuple[Interpreter, str]:
-        """Return a session's interpreter, and the reason why its previous interpreter was closed, if any."""
-        async with (
-            self._start_lock
-        ):  # without the lock, two calls with a new name would start two interpreters
-            return await uninterrupted(self._get_or_start(name))
+    async def run(self, name: str, source: str, **given: Unpack[StepInput]) -> Step:
+        """Run a step in the session with this name."""
+        async with self._start_lock:
+            if name not in self._open:
+                if len(self._open) >= MAX_SESSIONS:
+                    oldest = min(self._open, key=lambda each: self._open[each].is_busy)
+                    await self._open[oldest].wait_until_idle()
+                    await uninterrupted(self._evict(oldest))
+                await uninterrupted(self._start(name))
+            self._open.move_to_end(name)
+        session = self._open[name]
+        step = await session.run(source, **given)
+        if step.ended is not None:  # the next call with this name may come from another conversation
+            session.report_loss(f"it {step.ended}")
+        return step
 
-    async def run(
-        self, python: Interpreter, source: str, *, stdin: str, files: Mapping[str, str] | None
-    ) -> Result:
-        """Run a snippet in a separate task, so that cancelling the call cancels the snippet exactly once.
+    async def _start(self, name: str) -> None:
+        keep = name if self._keep else None
+        session = AsyncSession(self._node, idle=IDLE_TIMEOUT_SECONDS, keep=keep, **self._spec)
+        self._open[name] = await session.__aenter__()
+        session.report_loss(self._close_reasons.pop(name, ""))
 
-        anyio delivers a cancellation again in every event loop iteration. Waiting for the snippet to stop in
-        the cancelled task would therefore busy-loop. That would starve the interpreter, which is killed if it
-        does not respond in time.
-        """
-        task = asyncio.create_task(python.run(source, stdin=stdin, files=files))
-        self._running.add(task)
-        task.add_done_callback(self._running.discard)
-        try:
-            return await asyncio.shield(task)
-        finally:
-            task.cancel()
-
-    async def _get_or_start(self, name: str) -> tuple[Interpreter, str]:
-        python = self._interpreters.pop(name, None)
-        if python is not None and python.ended is not None:
-            await self._end(name, python, f"it {python.ended}")
-            python = None
-        if python is None:
-            while len(self._interpreters) >= MAX_SESSIONS:
-                await self._end(
-                    *self._interpreters.popitem(last=False), f"{MAX_SESSIONS} others were used since"
-                )
-            if self._keep:  # only a local node has this argument
-                python = cast("Node", self._node).interpreter(
-                    idle=IDLE_TIMEOUT_SECONDS, keep=name, **self._spec
-                )
-            else:
-                python = self._node.interpreter(idle=IDLE_TIMEOUT_SECONDS, **self._spec)
-            python = await python.__aenter__()
-        self._interpreters[name] = python
-        return python, self._close_reasons.pop(name, "")
-
-    async def _end(self, name: str, python: Interpreter, why: str) -> None:
-        lost = not (self._keep and python.alive)
-        await python.__aexit__()
-        if lost:
-            self._close_reasons[name] = why
+    async def _evict(self, name: str) -> None:
+        session = self._open.pop(name)
+        loss = session.unreported_loss
+        self._close_reasons[name] = loss or f"{MAX_SESSIONS} others were used since"
         if len(self._close_reasons) > _MAX_CLOSED_SESSIONS:
             self._close_reasons.popitem(last=False)
+        await session.close()
+        if self._keep and not loss:  # only now, because saving can fail
+            del self._close_reasons[name]
 
     async def close(self) -> None:
-        if self._running:
-            await asyncio.wait(self._running)
-        while self._interpreters:
-            await self._interpreters.popitem()[1].__aexit__()
+        async with AsyncExitStack() as stack:  # if one cannot be saved, the others still are
+            while self._open:
+                stack.push_async_callback(self._open.popitem()[1].close)
+
+
+class _Server(MCPServer[None]):
+    """Serves the files that responses link to. A resource template would give them all one media type."""
+
+    linked: Resources
+
+    async def read_resource(
+        self, uri: AnyUrl | str, context: Context[None, object] | None = None
+    ) -> Iterable[ReadResourceContents] | InputRequiredResult:
+        if str(uri).startswith(RESOURCE_PREFIX):
+            return [self.linked.read(str(uri))]
+        return await super().read_resource(uri, context)
 
 
 def server(
@@ -151,16 +138,21 @@ def server(
     functions: Sequence[str] = (),
     *,
     keep: bool = False,
-    **spec: Unpack[RunSpec],
+    **spec: Unpack[SessionSpec],
 ) -> MCPServer[None]:
     """Create an MCP server whose `run_python` tool runs snippets with the grants in `spec`.
 
     `network` lists the granted hosts, and `functions` lists the signatures of the granted objects. Both are
-    shown to the language model. With `keep`, sessions outlive the server.
+    shown to the language model, and by default taken from `spec`. With `keep`, sessions outlive the server.
     """
     sessions = _Sessions(node, spec, keep=keep)
-    after = "the next one resumes from the last saved state" if keep else _SESSION_RESET_NOTICE
-    granted = _describe_grants(network, functions, spec)
+    granted = describe_sandbox(spec, network=network, objects=functions)
+    lifetime = (
+        "Sessions are saved, and do not expire."
+        if keep
+        else f"A session ends after {format_duration(IDLE_TIMEOUT_SECONDS)} without a call, or when "
+        f"{MAX_SESSIONS} others were used since."
+    )
 
     @asynccontextmanager
     async def lifespan(_server: MCPServer[None]) -> AsyncIterator[None]:
@@ -169,84 +161,37 @@ def server(
         finally:
             await sessions.close()
 
-    made = MCPServer[None](
-        "wetware", instructions=granted, version=__version__, lifespan=lifespan, log_level="WARNING"
-    )
+    made = _Server("wetware", instructions=granted, version=__version__, lifespan=lifespan, log_level="WARNING")
+    made.linked = Resources()
 
-    @made.tool(description=f"{_TOOL_DESCRIPTION}\n{granted}")
+    @made.tool(description=f"{_TOOL_DESCRIPTION}\n{lifetime}\n\n{granted}")
     async def run_python(
-        source: str, session: str = "", stdin: str = "", files: dict[str, str] | None = None
+        source: str,
+        session: str = "",
+        stdin: str = "",
+        files: dict[str, str] | None = None,
+        files_base64: dict[str, str] | None = None,
     ) -> Annotated[CallToolResult, dict[str, Any]]:
         try:
-            if not session:
-                given: RunSpec = {**spec, "stdin": stdin, "files": files}
-                result = await node.run(source, **given)
-                return _response(result, _result_json(result))
-            python, gone = await sessions.get_interpreter(session)
-            result = await sessions.run(python, source, stdin=stdin, files=files)
-            answer = _result_json(result)
+            uploads = _uploads(files or {}, files_base64 or {})
+            if session:
+                step = await sessions.run(session, source, stdin=stdin, files=uploads)
+            else:
+                step = await run_single_step(node, source, spec, stdin=stdin, files=uploads)
         except WetwareError as error:  # `mcp` hides other exceptions' messages from the model
-            raise ToolError(str(error)) from error
-        if python.ended is not None:
-            answer["session"] = f"ended with this call: {after}"
-        elif gone and keep:
-            answer["session"] = f"restored from its last saved state, or new; since then, {gone}"
-        elif gone:
-            answer["session"] = f"new, without the variables and files of the one before: {gone}"
-        return _response(result, answer)
+            raise ToolError(join_texts(str(error))) from error
+        return response(step, made.linked)
 
     return made
 
 
-def _describe_grants(network: Sequence[str], functions: Sequence[str], spec: RunSpec) -> str:
-    """Describe the grants and limits for the model."""
-    dirs = normalize_granted_directories(spec.get("dirs"))
-    given = [f"the package {package}" for package in spec.get("packages") or ()]
-    given += [f"the directory {each.guest}, to {'write' if each.writable else 'read'}" for each in dirs]
-    given += [f"network connections to {place}" for place in network]
-    given += [f"the function {function}" for function in functions]
-    limits = with_default_limits(spec.get("limits"))
-    bounds = [f"{format_size(limits.memory)} of memory", f"{format_size(limits.output or 0)} of output"]
-    bounds += [f"{format_duration(limits.cpu)} of CPU time"] if limits.cpu is not None else []
-    return (
-        "Snippets run in Python 3.14 in a sandbox, which has the standard library"
-        + "".join(f"; {each}" for each in given)
-        + f"; and nothing else. Each has {', '.join(bounds)}, and {format_duration(limits.deadline or 0)}."
-    )
-
-
-def _response(result: Result, described: dict[str, object]) -> CallToolResult:
-    """Build the response: the result as JSON, plus the displayed images."""
-    text = TextContent(text=json.dumps(described, ensure_ascii=False))
-    images = [image for forms in result.display if (image := _image(forms)) is not None]
-    return CallToolResult(content=[text, *images], structured_content=described)
-
-
-def _image(forms: Mapping[str, str | bytes]) -> ContentBlock | None:
-    """Convert a displayed value for the model. SVG is sent as text, since models reject it as an image."""
-    media_type = next((each for each in _IMAGE_TYPES if each in forms), "")
-    content = forms.get(media_type)
-    if isinstance(content, bytes):
-        return ImageContent(data=base64.b64encode(content).decode(), mime_type=media_type)
-    if content is None:
-        return None
-    resource = TextResourceContents(uri="snippet:display", mime_type=media_type, text=content)
-    return EmbeddedResource(resource=resource)
-
-
-def _result_json(result: Result) -> dict[str, object]:
-    """Return a result as JSON, omitting empty fields."""
-    files, others = {}, {}
-    for name, content in result.files.items():
+def _uploads(texts: Mapping[str, str], encoded: Mapping[str, str]) -> dict[str, str | bytes]:
+    files: dict[str, str | bytes] = {**texts}
+    for name, content in encoded.items():
+        if name in files:
+            raise LocalError(f"the file {name!r} is in both `files` and `files_base64`: send it once")
         try:
-            files[name] = content.decode()
-        except UnicodeDecodeError:
-            others[name] = base64.b64encode(content).decode()
-    fields = {
-        "stdout": result.stdout,
-        "stderr": result.stderr,
-        "value": result.value_repr if result.value is None else repr(result.value),
-        "files": files,
-        "files_base64": others,
-    }
-    return {"end": str(result.reason), **{name: what for name, what in fields.items() if what}}
+            files[name] = base64.b64decode("".join(content.split()), validate=True)
+        except ValueError as error:
+            raise LocalError(f"the file {name!r} is not base64 ({error}): send text in `files`") from None
+    return files

@@ -1,0 +1,259 @@
+"""An agent's session on a local or remote node. Every adapter is a translation of it.
+
+Invariants:
+
+1. Steps run one at a time, in the order of the calls. Cancelling a call stops its code.
+2. An interpreter that has ended is replaced for the next step, with the same tools and setup.
+3. Each loss of the session's state is reported in exactly one step.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from contextvars import copy_context
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import TYPE_CHECKING, Final, Self, TypedDict, TypeVar, Unpack
+
+from wetware.agents.answers import describe_failure, encodable, truncate_middle
+from wetware.agents.options import SessionSpec, describe_sandbox, limits_of_single_run, run_spec_of
+from wetware.agents.tools import Tools
+from wetware.base.keyword_arguments import check_names
+from wetware.base.uninterrupted import uninterrupted
+from wetware.errors import ClosedError, LocalError
+from wetware.node import Node
+from wetware.sandbox.run import DEFAULT_DEADLINE_SECONDS
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Mapping
+
+    from wetware.client.remote import RemoteNode
+    from wetware.process.reasons import ExitReason
+    from wetware.sandbox.interpreter import Interpreter
+    from wetware.sandbox.result import Result
+
+__all__ = ["DEFAULT_IDLE_SECONDS", "AsyncSession", "Step", "StepInput", "run_single_step"]
+
+_T = TypeVar("_T")
+_log = logging.getLogger(__name__)
+
+DEFAULT_IDLE_SECONDS: Final = 3600.0
+
+
+class StepInput(TypedDict, total=False):
+    """The arguments of a step besides its source; see `Interpreter.run`."""
+
+    stdin: str | bytes
+    values: Mapping[str, object] | None
+    files: Mapping[str, bytes | str] | None
+    timeout: float | str
+
+
+@dataclass(frozen=True, slots=True)
+class Step:
+    """The outcome of a step.
+
+    Attributes:
+        result: The result of its code.
+        ended: Why the interpreter ended during this step, if it did.
+        notice: Tells the model of state that was lost before or during this step; usually empty.
+    """
+
+    result: Result
+    ended: ExitReason | None = None
+    notice: str = ""
+
+    def result_with_notice(self) -> Result:
+        """Return the result, with the notice at the end of its standard error."""
+        if not self.notice:
+            return self.result
+        return replace(self.result, stderr_bytes=self.result.stderr_bytes + f"{self.notice}\n".encode())
+
+
+class AsyncSession:
+    """A persistent interpreter with tools, which is restarted if it ends. Use it with `async with`.
+
+    Args:
+        node: The node that runs the code.
+        idle, keep: See `Node.interpreter`. Without `keep`, a session ends after an hour without a step.
+        **spec: The session's inputs, grants and limits; see `SessionSpec`.
+    """
+
+    def __init__(
+        self,
+        node: Node | RemoteNode,
+        *,
+        idle: float | str = DEFAULT_IDLE_SECONDS,
+        keep: str | None = None,
+        **spec: Unpack[SessionSpec],
+    ) -> None:
+        check_names(spec, SessionSpec, "a session")
+        self._spec = spec
+        self._is_kept = keep is not None
+        self._tools = Tools(reported_errors=tuple(spec.get("reported_errors", ())))
+        create: Callable[..., Interpreter] = node.interpreter
+        if keep is not None:
+            if not isinstance(node, Node):
+                raise LocalError(f"cannot keep the session {keep!r} on a remote node: use a local `Node`")
+            create = partial(create, keep=keep)
+        self._create_interpreter = partial(
+            create,
+            idle=idle,
+            step_limits=spec.get("step_limits"),
+            installable=spec.get("installable", ()),
+            **run_spec_of({**spec, "capabilities": {**(spec.get("capabilities") or {}), **self._tools.capabilities}}),
+        )
+        self._python: Interpreter | None = None
+        self._setup: dict[str, dict[str, object]] = {}
+        self._turn = asyncio.Lock()
+        self._start_lock = asyncio.Lock()  # or `close` would miss an interpreter that is starting
+        self._tasks: set[asyncio.Task[object]] = set()
+        self._loss = ""
+        self._closed = False
+
+    async def __aenter__(self) -> Self:
+        try:
+            await self._in_turn(self._interpreter)
+        except BaseException:
+            await self.close()
+            raise
+        return self
+
+    async def __aexit__(self, *_error: object) -> None:
+        await self.close()
+
+    @property
+    def description(self) -> str:
+        """Tells a model which tools, packages, directories, hosts and limits its code has."""
+        return describe_sandbox(self._spec, tools=self._tools.signatures())
+
+    @property
+    def is_busy(self) -> bool:
+        """Whether a step is running or waiting."""
+        return bool(self._tasks)
+
+    @property
+    def unreported_loss(self) -> str:
+        """Why the session has lost its state since the last step, or empty text."""
+        return f"it {self._python.ended}" if self._python and not self._python.alive else self._loss
+
+    def report_loss(self, why: str) -> None:
+        """Make the next step say that the state of an earlier session is lost, and why."""
+        self._loss = why
+
+    async def define(self, tools: Mapping[str, object]) -> None:
+        """Let the code call these sync or async functions, or tools of a framework."""
+        await self.set_up(*self._tools.define(tools))
+
+    async def define_variables(self, variables: Mapping[str, object]) -> None:
+        """Define variables, which are converted like the results of tools."""
+        await self.set_up(*self._tools.define_variables(variables))
+
+    async def set_up(self, source: str, values: Mapping[str, object] | None = None) -> None:
+        """Run a setup snippet now, and again whenever the interpreter is restarted."""
+
+        async def work() -> None:
+            await self._run_setup(await self._interpreter(), source, values)
+            self._setup.setdefault(source, {}).update(values or {})
+
+        await self._in_turn(work)
+
+    async def run(self, source: str, **given: Unpack[StepInput]) -> Step:
+        """Run a step. Its tools see the caller's context variables.
+
+        Raises:
+            ClosedError: The session is closed.
+            WetwareError: An argument is invalid, or no interpreter can be started.
+        """
+        return await self._in_turn(partial(self._run, source, given))
+
+    async def _in_turn(self, work: Callable[[], Awaitable[_T]]) -> _T:
+        """Do `work` after all earlier calls, in a task that is cancelled at most once.
+
+        anyio delivers a cancellation again in every event loop iteration. Waiting for the code to stop in
+        the cancelled task would therefore busy-loop. That would starve the interpreter, which is killed if it
+        does not respond in time.
+        """
+        if self._tools.is_calling:
+            raise LocalError("a tool cannot run code in the session that waits for it: use a second session")
+
+        async def take_turn() -> _T:
+            async with self._turn:
+                return await work()
+
+        task = asyncio.create_task(take_turn())
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        try:
+            return await asyncio.shield(task)
+        finally:
+            task.cancel()
+
+    async def _run(self, source: str, given: StepInput) -> Step:
+        python = await self._interpreter()
+        with self._tools.step(copy_context()):
+            result = await python.run(source, **given)
+        state = "from its last saved state" if self._is_kept else "without its variables, imports and files"
+        notices = [f"Before this call, the session was restarted {state}: {self._loss}."] if self._loss else []
+        ended = None if python.alive or self._closed else python.ended
+        if ended is not None:
+            notices.append(f"The session ended with this call, and is restarted {state}: it {ended}.")
+            await uninterrupted(python.close())
+            self._python = None
+        self._loss = ""  # only now, because a cancelled call reports nothing
+        return Step(result, ended, encodable(" ".join(notices)))
+
+    async def _interpreter(self) -> Interpreter:
+        async with self._start_lock:
+            if self._closed:
+                raise ClosedError("this session has ended because it was closed; create a new one")
+            if self._python is not None and self._python.alive:
+                return self._python
+            return await uninterrupted(self._start())  # or an interpreter could be left without its tools
+
+    async def _start(self) -> Interpreter:
+        if self._python is not None:
+            self._loss = self.unreported_loss
+            await self._python.close()
+        self._python = python = await self._create_interpreter().__aenter__()
+        for source, values in self._setup.items():
+            await self._run_setup(python, source, values)
+        return python
+
+    async def _run_setup(self, python: Interpreter, source: str, values: Mapping[str, object] | None) -> None:
+        # A step's deadline may be too short for the start of the interpreter.
+        seconds = max(DEFAULT_DEADLINE_SECONDS, limits_of_single_run(self._spec).deadline or 0)
+        with self._tools.step(copy_context()):
+            result = await python.run(source, values=values, timeout=seconds)
+        if not result.ok:
+            _log.warning("the setup of a session failed: %r", truncate_middle(describe_failure(result), 1000))
+
+    async def wait_until_idle(self) -> None:
+        """Wait until no step is running or waiting."""
+        while self._tasks:
+            await asyncio.wait(self._tasks)
+
+    async def close(self) -> None:
+        """End the session. With `keep`, it is saved first."""
+        self._closed = True
+        await uninterrupted(self._close())
+
+    async def _close(self) -> None:
+        async with self._start_lock:
+            python, self._python = self._python, None
+            if python is not None:
+                await python.close()
+        await self.wait_until_idle()
+
+
+async def run_single_step(
+    node: Node | RemoteNode, source: str, spec: SessionSpec, *, stdin: str, files: Mapping[str, bytes | str]
+) -> Step:
+    """Run a step in a new interpreter that ends with it."""
+    if spec.get("installable"):  # only a persistent interpreter can add packages
+        async with AsyncSession(node, **spec) as session:
+            return Step((await session.run(source, stdin=stdin, files=files)).result)
+    files = {**(spec.get("files") or {}), **files}
+    given = run_spec_of({**spec, "limits": limits_of_single_run(spec), "stdin": stdin, "files": files})
+    return Step(await node.run(source, **given))

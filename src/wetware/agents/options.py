@@ -1,0 +1,138 @@
+"""The options of an agent's session, and their description for a language model."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import TYPE_CHECKING, cast
+
+from wetware.agents.answers import MAX_PROMPT_CHARACTERS, encodable
+from wetware.agents.tools import Tools
+from wetware.base.units import format_duration, format_size
+from wetware.sandbox.run import RunSpec, with_default_limits
+from wetware.wasm.limits import Limits
+from wetware.wasm.wasi.setup import Directory
+from pathlib import Path
+from wetware.services.outbound.core.destinations import AllowList
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+__all__ = ["SessionSpec", "describe_capability", "describe_sandbox", "limits_of_single_run", "run_spec_of"]
+
+
+class SessionSpec(RunSpec, total=False):
+    """The inputs, grants and limits of an agent's session: those of `RunSpec`, and the following.
+
+    Attributes:
+        step_limits: The `deadline`, `cpu` and `output` of one step. `limits` is the whole session's budget.
+        installable: The packages that the code may add with `pip install`.
+        reported_errors: More exception classes whose messages the model sees if a tool raises them.
+    """
+
+    step_limits: Limits | Mapping[str, object] | None
+    installable: Sequence[str]
+    reported_errors: Sequence[type[Exception]]
+
+
+def run_spec_of(spec: SessionSpec) -> RunSpec:
+    """Return the options without those that only a session has."""
+    own = SessionSpec.__optional_keys__ - RunSpec.__optional_keys__
+    return cast("RunSpec", {name: given for name, given in spec.items() if name not in own})
+
+
+def limits_of_single_run(spec: SessionSpec) -> Limits:
+    """Return the limits of a session that has only one step: the lower of each pair."""
+    budget, step = Limits.of(spec.get("limits")), Limits.of(spec.get("step_limits"))
+    return replace(
+        budget,
+        deadline=min((each.deadline for each in (budget, step) if each.deadline is not None), default=None),
+        cpu=min((each.cpu for each in (budget, step) if each.cpu is not None), default=None),
+        output=min((each.output for each in (budget, step) if each.output is not None), default=None),
+    )
+
+
+def describe_sandbox(
+    spec: SessionSpec, *, tools: Sequence[str] = (), network: Sequence[str] = (), objects: Sequence[str] = ()
+) -> str:
+    """Tell a model what its code can use.
+
+    Args:
+        spec: The session's options.
+        tools: The signatures of its tools.
+        network, objects: The hosts, and the signatures of the capabilities, if leashes hide them in `spec`.
+    """
+    given = [f"the package {each}" for each in spec.get("packages") or () if isinstance(each, str)]
+    given += [f"the file {name}" for name in spec.get("files") or ()]
+    given += [f"the variable {name}" for name in spec.get("values") or ()]
+    given += _directories(spec)
+    hosts = network or [*_hosts(spec.get("http")), *_hosts(spec.get("tcp"))]
+    # The model needs only the host names, not the addresses that they map to.
+    given += [f"network connections to {place.partition('=')[0]}" for place in hosts]
+    capabilities = (spec.get("capabilities") or {}).items()
+    objects = objects or [line for each in capabilities for line in describe_capability(*each)]
+    given += [f"the function {signature}" for signature in (*tools, *objects)]
+    installable = ", ".join(spec.get("installable") or ())
+    lines = [
+        "The code runs in Python 3.14 in a sandbox, which has only:",
+        *(f"- {each}" for each in ("the standard library", *given)),
+        *([] if hosts else ["It has no network access."]),
+        f"`pip install` can add only {installable}." if installable else "`pip install` cannot add packages.",
+        "Files in the current directory and in /mnt/data can be read and written.",
+        _limits(spec),
+    ]
+    return encodable("\n".join(lines))
+
+
+def describe_capability(name: str, thing: object) -> list[str]:
+    """Return the signatures through which code calls a granted function, object or class."""
+    from wetware.spawn.host_objects import exported
+
+    kind = thing if inspect.isclass(thing) else type(thing)
+    # A leash hides its target, and creating an instance of a class could have effects.
+    if kind is thing or any(each.__module__.startswith("wetware.") for each in kind.__mro__):
+        return [f"or object {name}, whose calls need `await`"]
+    lines = []
+    for method, function in exported(thing).functions.items():
+        about = (inspect.getdoc(function) or "").partition("\n")[0]
+        called = f"await {name}{'.' if method else ''}{method}{inspect.signature(function)}"
+        lines.append(f"{called} ({about.rstrip('.')})" if about else called)
+    return lines
+
+
+def _directories(spec: SessionSpec) -> Iterator[str]:
+    dirs = spec.get("dirs") or ()
+    for path, given in dirs.items() if isinstance(dirs, Mapping) else ((each.guest, each) for each in dirs):
+        if isinstance(given, Directory | Path):
+            is_writable = isinstance(given, Directory) and given.writable
+            yield f"the directory {path}, to {'write' if is_writable else 'read'}"
+        else:  # a volume, whose rights only its node knows
+            yield f"the directory {path}"
+
+
+def _hosts(grant: object) -> Sequence[str]:
+    if grant is None:
+        return ()
+    if isinstance(grant, Sequence):
+        return [grant] if isinstance(grant, str) else grant
+    if isinstance(allowed := getattr(grant, "granted", None), AllowList):
+        return [str(each) for each in allowed.entries]
+    return ["the hosts that the operator permits"]
+
+
+def _limits(spec: SessionSpec) -> str:
+    budget = Limits.of(spec.get("limits"))
+    output = with_default_limits(limits_of_single_run(spec)).output or 0
+    text = (
+        f"Each step has {format_size(budget.memory)} of memory, {format_size(output)} of output, "
+        f"{_times(with_default_limits(spec.get('step_limits')))}."
+    )
+    if times := _times(budget):
+        text += f" A whole session has {times}."
+    return f"{text} Answers of more than {MAX_PROMPT_CHARACTERS:,} characters are cut in the middle."
+
+
+def _times(limits: Limits) -> str:
+    times = (limits.cpu, "CPU time"), (limits.deadline, "elapsed time")
+    return ", ".join(f"{format_duration(seconds)} of {what}" for seconds, what in times if seconds is not None)

@@ -1,0 +1,137 @@
+"""What a model can rely on through every adapter."""
+
+import asyncio
+import threading
+
+import pytest
+from agent_adapters import ADAPTERS, ASYNC_ADAPTERS
+from guests_fixtures import PYTHON_GUESTS
+
+pytestmark = PYTHON_GUESTS
+every_adapter = pytest.mark.parametrize("adapter", ADAPTERS)
+every_async_adapter = pytest.mark.parametrize("adapter", ASYNC_ADAPTERS)
+
+
+@pytest.fixture(autouse=True)
+def _patient(monkeypatch):
+    monkeypatch.setattr("wetware.sandbox.interpreter.INTERRUPT_GRACE_SECONDS", 30.0)
+
+
+def price(item: str) -> float:
+    """Look up a price."""
+    return {"tea": 2.5}[item]
+
+
+@pytest.mark.slow
+@every_adapter
+@pytest.mark.parametrize(
+    ("limit", "source", "named"),
+    [({"cpu": 0.5}, "while True: pass", "cpu"), ({"deadline": 3}, "import time; time.sleep(20)", "deadline")],
+)
+async def test_session_survives_a_step_that_exceeds_its_limit(adapter, limit, source, named):
+    async with adapter(step_limits=limit) as agent:
+        await agent.ask("x = 41000")
+        assert named in (await agent.ask(source)).text.lower()
+        assert "41001" in (await agent.ask("x + 1")).text
+
+
+@pytest.mark.slow
+@every_adapter
+async def test_session_that_has_used_its_budget_restarts_with_its_tools(adapter):
+    async with adapter({"price": price}, limits={"cpu": 1}) as agent:
+        assert "ended with this call" in (await agent.ask("x = 1\nwhile True: pass")).text
+        assert "[2.5, False]" in (await agent.ask(f"{agent.before_tool}price('tea'), 'x' in dir()")).text
+
+
+@every_adapter
+async def test_no_value_breaks_the_host(adapter):
+    odd = "type('Odd', (), {'__repr__': lambda _: chr(0xd83d), '_repr_svg_': lambda _: chr(0xd83d)})()"
+    async with adapter() as agent:
+        for source, expected in (
+            ("-3 * 10**5000", b"-3.000000e+5000"),
+            ("{2 * 10**5000: [7 * 10**6000]}", b"7.000000e+6000"),
+            ("chr(0xd83d)", b"ud83d"),
+            (odd, b"ud83d"),
+            ("raise ValueError(chr(0xd83d))", b"ValueError"),
+            ("x = []\nfor _ in range(300): x = [x]\nx", b"[[["),
+        ):
+            text = (await agent.ask(f"print(6 * 7)\n{source}")).text.encode()
+            assert b"42" in text
+            assert expected in text
+
+
+@every_adapter
+async def test_long_text_is_cut_in_the_middle(adapter):
+    async with adapter() as agent:
+        text = (await agent.ask("print('first', 'x' * 200_000, 'last')\nraise OSError('y' * 200_000)")).text
+    assert len(text) < 51_000
+    assert text.count("characters omitted") == 2
+    assert all(part in text for part in ("first x", "x last", "OSError: y"))
+
+
+@every_adapter
+async def test_every_picture_and_new_file_is_returned_but_no_cache(adapter):
+    source = """import os
+os.mkdir('.pytest_cache')
+for name, content in {'a.csv': b'a,b', 'b.bin': bytes([255]) * 99_000, '.pytest_cache/c': b'c'}.items():
+    with open(name, 'wb') as file: file.write(content)
+display({'image/png': b'picture'}, {'text/html': '<chart>'}, raw=True)"""
+    async with adapter() as agent:
+        text, contents = await agent.ask(source)
+    assert sorted(contents) == [b"<chart>", b"a,b", b"picture", b"\xff" * 99_000]
+    assert all(name in text for name in ("a.csv", "b.bin", "display-2.html"))
+    assert len(text) < 1000
+
+
+@every_adapter
+async def test_many_files_do_not_flood_the_model(adapter):
+    source = "for n in range(300):\n    with open(f'{n:0200}', 'w') as file: file.write(str(n))"
+    async with adapter() as agent:
+        text, contents = await agent.ask(source)
+    assert sorted(map(int, contents)) == list(range(300))
+    assert len(text) < 51_000
+
+
+@every_adapter
+async def test_model_is_told_what_it_has(adapter, tmp_path):
+    grants = {"dirs": {"/data": tmp_path}, "http": ["shop.test=127.0.0.1"], "installable": ["tabulate"]}
+    async with adapter({"price": price}, step_limits={"cpu": 7}, limits={"cpu": 50}, **grants) as agent:
+        for part in (
+            "price(item: str) -> float",
+            "Look up a price",
+            "the directory /data, to read",
+            "connections to shop.test\n",
+            "can add only tabulate",
+            "7s of CPU time, 37s of elapsed time",
+            "A whole session has 50s of CPU time",
+        ):
+            assert part in agent.description
+
+
+@every_adapter
+async def test_tool_works_after_await_and_explains_only_wrong_arguments(adapter):
+    def broken():
+        raise RuntimeError("a password")
+
+    async with adapter({"price": price, "broken": broken}) as agent:
+        start = f"import asyncio\nawait asyncio.sleep(0)\n{agent.before_tool}"
+        assert "2.5" in (await agent.ask(f"{start}price('tea')")).text
+        assert "item" in (await agent.ask(f"{start}price()")).text
+        assert "password" not in (await agent.ask(f"{start}broken()")).text
+
+
+@every_async_adapter
+async def test_cancelling_a_call_stops_its_code(adapter):
+    started = threading.Event()
+    async with adapter({"started": started.set}, step_limits={"deadline": "1h"}) as agent:
+        endless = asyncio.create_task(agent.ask(f"x = 41000\n{agent.before_tool}started()\nwhile True: pass"))
+        assert await asyncio.to_thread(started.wait, 60)
+        endless.cancel()
+        assert "41001" in (await agent.ask("x + 1")).text
+
+
+@every_async_adapter
+async def test_parallel_calls_run_in_order(adapter):
+    async with adapter() as agent:
+        await asyncio.gather(agent.ask("seen = []"), *(agent.ask(f"seen.append({n})") for n in range(5)))
+        assert "[0, 1, 2, 3, 4]" in (await agent.ask("seen")).text
