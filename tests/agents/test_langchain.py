@@ -68,7 +68,9 @@ async def test_config_reaches_a_tool_and_its_tool_exception_reaches_the_model(as
     assert list(python.args) == ["source"]
     for user in ("ada", "bob"):
         call = {"source": "orders()"}, {"configurable": {"user": user}}
-        assert f"{user} has no orders" in (await python.ainvoke(*call) if asynchronous else python.invoke(*call))
+        assert f"{user} has no orders" in (
+            await python.ainvoke(*call) if asynchronous else python.invoke(*call)
+        )
 
 
 def test_parallel_calls_run_in_the_order_of_the_message_even_if_the_first_starts_last(monkeypatch):

@@ -120,7 +120,9 @@ async def test_ww_mcp_serves_over_stdio():
 async def test_binary_files_can_be_uploaded(node, session):
     source = "open('/mnt/data/a', 'rb').read().hex() + open('b', 'rb').read().hex()"
     async with Client(mcp_server.server(node)) as client:
-        answer = await called(client, source, session=session, files_base64={"/mnt/data/a": "if8=", "b": "AA=="})
+        answer = await called(
+            client, source, session=session, files_base64={"/mnt/data/a": "if8=", "b": "AA=="}
+        )
         assert answer == {"end": "exited with code 0", "value": "'89ff00'"}
         refused = await client.call_tool("run_python", {"source": "1", "files_base64": {"c": "a,b"}})
         assert "'c' is not base64" in refused.content[0].text

@@ -65,7 +65,10 @@ async def mcp(tools=None, keep=None, **options):
     connect = pytest.importorskip("mcp").Client
     from wetware.mcp.server import server
 
-    async with Node() as node, connect(server(node, keep=bool(keep), capabilities=tools, **options)) as client:
+    async with (
+        Node() as node,
+        connect(server(node, keep=bool(keep), capabilities=tools, **options)) as client,
+    ):
 
         async def read(uri):
             (found,) = (await client.read_resource(uri)).contents
@@ -137,5 +140,8 @@ async def smolagents(tools=None, **options):
 
 
 _SLOW = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::DeprecationWarning")]
-ASYNC_ADAPTERS = [blocking_session, *(pytest.param(each, marks=_SLOW) for each in (async_session, mcp, langchain))]
+ASYNC_ADAPTERS = [
+    blocking_session,
+    *(pytest.param(each, marks=_SLOW) for each in (async_session, mcp, langchain)),
+]
 ADAPTERS = [*ASYNC_ADAPTERS, pytest.param(smolagents, marks=_SLOW)]

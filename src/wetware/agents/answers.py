@@ -40,7 +40,9 @@ MAX_PROMPT_CHARACTERS: Final = 50_000
 _MAX_INTEGER_BITS: Final = 14_000
 """Python refuses to print integers of more than 4,300 digits."""
 _MAX_DEPTH: Final = 100
-_CACHE_DIRECTORIES: Final = frozenset({"__pycache__", ".pytest_cache", ".mypy_cache", ".hypothesis", ".cache"})
+_CACHE_DIRECTORIES: Final = frozenset(
+    {"__pycache__", ".pytest_cache", ".mypy_cache", ".hypothesis", ".cache"}
+)
 _UNKNOWN_TYPE: Final = "application/octet-stream"
 _DISPLAY_SUFFIXES: Final = {
     "image/png": ".png",

@@ -24,6 +24,7 @@ from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import ClosedError, LocalError
 from wetware.node import Node
 from wetware.sandbox.run import DEFAULT_DEADLINE_SECONDS
+from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
@@ -68,7 +69,8 @@ class Step:
         """Return the result, with the notice at the end of its standard error."""
         if not self.notice:
             return self.result
-        return replace(self.result, stderr_bytes=self.result.stderr_bytes + f"{self.notice}\n".encode())
+        lines = filter(None, (self.result.stderr_bytes.rstrip(), f"{self.notice}\n".encode()))
+        return replace(self.result, stderr_bytes=b"\n".join(lines))
 
 
 class AsyncSession:
@@ -100,9 +102,11 @@ class AsyncSession:
         self._create_interpreter = partial(
             create,
             idle=idle,
-            step_limits=spec.get("step_limits"),
+            step_limits=Limits.of(spec.get("step_limits")),  # None would not bound threads between steps
             installable=spec.get("installable", ()),
-            **run_spec_of({**spec, "capabilities": {**(spec.get("capabilities") or {}), **self._tools.capabilities}}),
+            **run_spec_of(
+                {**spec, "capabilities": {**(spec.get("capabilities") or {}), **self._tools.capabilities}}
+            ),
         )
         self._python: Interpreter | None = None
         self._setup: dict[str, dict[str, object]] = {}
@@ -195,7 +199,9 @@ class AsyncSession:
         with self._tools.step(copy_context()):
             result = await python.run(source, **given)
         state = "from its last saved state" if self._is_kept else "without its variables, imports and files"
-        notices = [f"Before this call, the session was restarted {state}: {self._loss}."] if self._loss else []
+        notices = (
+            [f"Before this call, the session was restarted {state}: {self._loss}."] if self._loss else []
+        )
         ended = None if python.alive or self._closed else python.ended
         if ended is not None:
             notices.append(f"The session ended with this call, and is restarted {state}: it {ended}.")

@@ -5,34 +5,33 @@ from __future__ import annotations
 import inspect
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from pathlib import Path
 from typing import TYPE_CHECKING, cast
 
 from wetware.agents.answers import MAX_PROMPT_CHARACTERS, encodable
-from wetware.agents.tools import Tools
+from wetware.agents.tool_signatures import ToolSignature
 from wetware.base.units import format_duration, format_size
+from wetware.capnp.runtime import Server
+from wetware.sandbox.interpreter import InterpreterSpec
 from wetware.sandbox.run import RunSpec, with_default_limits
+from wetware.services.outbound.core.destinations import AllowList
+from wetware.spawn.host_objects import exported, exported_method_names
 from wetware.wasm.limits import Limits
 from wetware.wasm.wasi.setup import Directory
-from pathlib import Path
-from wetware.services.outbound.core.destinations import AllowList
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-__all__ = ["SessionSpec", "describe_capability", "describe_sandbox", "limits_of_single_run", "run_spec_of"]
+__all__ = ["SessionSpec", "describe_methods", "describe_sandbox", "limits_of_single_run", "run_spec_of"]
 
 
-class SessionSpec(RunSpec, total=False):
-    """The inputs, grants and limits of an agent's session: those of `RunSpec`, and the following.
+class SessionSpec(InterpreterSpec, total=False):
+    """The inputs, grants and limits of an agent's session: those of `InterpreterSpec`, and the following.
 
     Attributes:
-        step_limits: The `deadline`, `cpu` and `output` of one step. `limits` is the whole session's budget.
-        installable: The packages that the code may add with `pip install`.
         reported_errors: More exception classes whose messages the model sees if a tool raises them.
     """
 
-    step_limits: Limits | Mapping[str, object] | None
-    installable: Sequence[str]
     reported_errors: Sequence[type[Exception]]
 
 
@@ -70,8 +69,7 @@ def describe_sandbox(
     hosts = network or [*_hosts(spec.get("http")), *_hosts(spec.get("tcp"))]
     # The model needs only the host names, not the addresses that they map to.
     given += [f"network connections to {place.partition('=')[0]}" for place in hosts]
-    capabilities = (spec.get("capabilities") or {}).items()
-    objects = objects or [line for each in capabilities for line in describe_capability(*each)]
+    given += () if objects else _capabilities(spec)
     given += [f"the function {signature}" for signature in (*tools, *objects)]
     installable = ", ".join(spec.get("installable") or ())
     lines = [
@@ -85,20 +83,25 @@ def describe_sandbox(
     return encodable("\n".join(lines))
 
 
-def describe_capability(name: str, thing: object) -> list[str]:
-    """Return the signatures through which code calls a granted function, object or class."""
-    from wetware.spawn.host_objects import exported
-
-    kind = thing if inspect.isclass(thing) else type(thing)
-    # A leash hides its target, and creating an instance of a class could have effects.
-    if kind is thing or any(each.__module__.startswith("wetware.") for each in kind.__mro__):
-        return [f"or object {name}, whose calls need `await`"]
+def describe_methods(name: str, thing: object) -> list[str]:
+    """Return the signatures through which code calls a granted function or object."""
     lines = []
     for method, function in exported(thing).functions.items():
         about = (inspect.getdoc(function) or "").partition("\n")[0]
-        called = f"await {name}{'.' if method else ''}{method}{inspect.signature(function)}"
+        called = ToolSignature(f"await {name}{'.' if method else ''}{method}", function).text
         lines.append(f"{called} ({about.rstrip('.')})" if about else called)
     return lines
+
+
+def _capabilities(spec: SessionSpec) -> Iterator[str]:
+    for name, thing in (spec.get("capabilities") or {}).items():
+        is_ours = any(each.__module__.startswith("wetware.") for each in type(thing).__mro__)
+        is_exported = isinstance(thing, Server) and exported_method_names(thing) is not None
+        # A leash hides its target, and creating an instance of a class could have effects.
+        if inspect.isclass(thing) or (is_ours and not is_exported):
+            yield f"the capability {name}, whose calls need `await`"
+        else:
+            yield from (f"the function {signature}" for signature in describe_methods(name, thing))
 
 
 def _directories(spec: SessionSpec) -> Iterator[str]:
@@ -135,4 +138,6 @@ def _limits(spec: SessionSpec) -> str:
 
 def _times(limits: Limits) -> str:
     times = (limits.cpu, "CPU time"), (limits.deadline, "elapsed time")
-    return ", ".join(f"{format_duration(seconds)} of {what}" for seconds, what in times if seconds is not None)
+    return ", ".join(
+        f"{format_duration(seconds)} of {what}" for seconds, what in times if seconds is not None
+    )

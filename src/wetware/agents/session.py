@@ -36,7 +36,11 @@ class Session:
     """
 
     def __init__(
-        self, *, idle: float | str = DEFAULT_IDLE_SECONDS, keep: str | None = None, **spec: Unpack[SessionSpec]
+        self,
+        *,
+        idle: float | str = DEFAULT_IDLE_SECONDS,
+        keep: str | None = None,
+        **spec: Unpack[SessionSpec],
     ) -> None:
         async def start(node: Node) -> tuple[AsyncSession, asyncio.AbstractEventLoop]:
             session = AsyncSession(node, idle=idle, keep=keep, **spec)
@@ -71,7 +75,9 @@ class Session:
         """
         return self._call(lambda: self._run(source, order, given))
 
-    async def run_async(self, source: str, *, order: Sequence[str] = (), **given: Unpack[StepInput]) -> Result:
+    async def run_async(
+        self, source: str, *, order: Sequence[str] = (), **given: Unpack[StepInput]
+    ) -> Result:
         """Like `run`, from any event loop. Cancelling the call stops the snippet."""
         self._check_process()
         running = asyncio.run_coroutine_threadsafe(self._run(source, order, given), self._loop)

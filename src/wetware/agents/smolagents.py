@@ -20,7 +20,15 @@ from smolagents.local_python_executor import (  # type: ignore[import-untyped]  
     PythonExecutor,
 )
 
-from wetware.agents.answers import MAX_PROMPT_CHARACTERS, Attachment, attachments_of, describe_attachments, describe_failure, fit_texts, format_value, printable
+from wetware.agents.answers import (
+    Attachment,
+    attachments_of,
+    describe_attachments,
+    describe_failure,
+    fit_texts,
+    format_value,
+    printable,
+)
 from wetware.agents.session import Session
 
 if TYPE_CHECKING:

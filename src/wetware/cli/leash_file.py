@@ -17,7 +17,6 @@ Each table is named after a capability, and its keys are the arguments of `leash
 
 from __future__ import annotations
 
-import inspect
 import sys
 import time
 from pathlib import Path
@@ -37,7 +36,7 @@ if TYPE_CHECKING:
     from wetware.services.http.capability import Http
     from wetware.services.tcp.capability import Tcp
 
-__all__ = ["apply_leash_file", "describe_granted_objects", "leash_option", "report_unrestricted"]
+__all__ = ["apply_leash_file", "leash_option", "report_unrestricted"]
 
 RULE_KEYS: Final = ("only", "max_calls", "ask", "until", "record", "dry_run")
 
@@ -130,19 +129,6 @@ def _import_file(path: Path) -> ModuleType:
     sys.path.append(str(path.parent))
     spec.loader.exec_module(module)
     return module
-
-
-def describe_granted_objects(objects: Mapping[str, tuple[Leash, object]]) -> list[str]:
-    """Describe the call signatures of the granted objects, as text for a language model."""
-    from wetware.spawn.host_objects import exported
-
-    lines = []
-    for name, (_, thing) in objects.items():
-        for method, function in exported(thing).functions.items():
-            about = (inspect.getdoc(function) or "").partition("\n")[0]
-            called = f"await {name}{'.' if method else ''}{method}{inspect.signature(function)}"
-            lines.append(f"{called} ({about.rstrip('.')})" if about else called)
-    return lines
 
 
 def _make_leash(thing: object, table: Any, where: str, folder: Path, name: str) -> Leash:

@@ -11,7 +11,6 @@ import click
 from wetware.base.installing import install_command
 from wetware.cli.leash_file import (
     apply_leash_file,
-    describe_granted_objects,
     leash_option,
     report_unrestricted,
 )
@@ -25,7 +24,9 @@ __all__ = ["mcp"]
 
 @click.command(epilog="Example: ww mcp --memory 128MiB --package jinja2")
 @click.option("--package", multiple=True, help="A package that snippets may import. Repeatable.")
-@click.option("--installable", multiple=True, help="A package that snippets may add with pip install. Repeatable.")
+@click.option(
+    "--installable", multiple=True, help="A package that snippets may add with pip install. Repeatable."
+)
 @click.option("--import", "imports", multiple=True, help="A module to preload for all snippets. Repeatable.")
 @click.option("--keep", is_flag=True, help="Save sessions and resume them after a restart (see ww session).")
 @dir_option
@@ -63,6 +64,7 @@ def mcp(
         raise LocalError(f"ww mcp requires the mcp package: {install_command('mcp>=2,<3')}") from None
 
     async def serve() -> None:
+        from wetware.agents.options import describe_methods
         from wetware.node import Node
         from wetware.wasm.limits import Limits
         from wetware.wasm.wasi.setup import Directory
@@ -76,9 +78,8 @@ def mcp(
                 given["imports"] = imports
             if objects:
                 given["capabilities"] = {name: leash for name, (leash, _) in objects.items()}
-            await server(
-                node, network, describe_granted_objects(objects), keep=keep, **given
-            ).run_stdio_async()
+            functions = [line for name, (_, each) in objects.items() for line in describe_methods(name, each)]
+            await server(node, network, functions, keep=keep, **given).run_stdio_async()
 
     asyncio.run(serve())
     return SilentResult()

@@ -90,7 +90,9 @@ class _Attached:
         self.pictures: list[ContentBlock] = []
         self._room = _MAX_INLINE_CHARACTERS
         self.left_over = [
-            each for each in attachments if not (self._add_picture if each.is_displayed else self._add_file)(each)
+            each
+            for each in attachments
+            if not (self._add_picture if each.is_displayed else self._add_file)(each)
         ]
 
     def _take_room(self, name: str, text: str) -> bool:
@@ -131,7 +133,9 @@ def response(step: Step, resources: Resources) -> CallToolResult:
     result = step.result
     attached = _Attached(attachments_of(result))
     links = [
-        ResourceLink(uri=resources.add(each), name=each.name, mime_type=each.media_type, size=len(each.content))
+        ResourceLink(
+            uri=resources.add(each), name=each.name, mime_type=each.media_type, size=len(each.content)
+        )
         for each in attached.left_over[:_MAX_LINKS]
     ]
     texts = fit_texts(str(result.reason), result.stdout, result.stderr, format_value(result), step.notice)

@@ -161,7 +161,9 @@ def server(
         finally:
             await sessions.close()
 
-    made = _Server("wetware", instructions=granted, version=__version__, lifespan=lifespan, log_level="WARNING")
+    made = _Server(
+        "wetware", instructions=granted, version=__version__, lifespan=lifespan, log_level="WARNING"
+    )
     made.linked = Resources()
 
     @made.tool(description=f"{_TOOL_DESCRIPTION}\n{lifetime}\n\n{granted}")
