@@ -9,6 +9,7 @@ from typing import NamedTuple
 from unittest import mock
 
 import pytest
+from memory_cluster import Cluster
 
 from wetware import Node
 from wetware.agents.answers import attachments_of, format_result
@@ -38,7 +39,21 @@ def _answer(result):
 
 @asynccontextmanager
 async def async_session(tools=None, **options):
-    async with Node() as node, AsyncSession(node, **options) as session:
+    async with Node() as node, _session_on(node, tools, options) as agent:
+        yield agent
+
+
+@asynccontextmanager
+async def remote_session(tools=None, **options):
+    if options.keys() & {"keep", "dirs", "http"}:
+        pytest.skip("these options need a local node")
+    async with Cluster() as cluster, _session_on((await cluster.client()).node, tools, options) as agent:
+        yield agent
+
+
+@asynccontextmanager
+async def _session_on(node, tools, options):
+    async with AsyncSession(node, **options) as session:
         if tools:
             await session.define(tools)
 
@@ -142,6 +157,6 @@ async def smolagents(tools=None, **options):
 _SLOW = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::DeprecationWarning")]
 ASYNC_ADAPTERS = [
     blocking_session,
-    *(pytest.param(each, marks=_SLOW) for each in (async_session, mcp, langchain)),
+    *(pytest.param(each, marks=_SLOW) for each in (async_session, remote_session, mcp, langchain)),
 ]
 ADAPTERS = [*ASYNC_ADAPTERS, pytest.param(smolagents, marks=_SLOW)]

@@ -60,7 +60,8 @@ def describe_sandbox(
     Args:
         spec: The session's options.
         tools: The signatures of its tools.
-        network, objects: The hosts, and the signatures of the capabilities, if leashes hide them in `spec`.
+        network: Its hosts, if leashes hide them in `spec`.
+        objects: The signatures of its capabilities, likewise.
     """
     given = [f"the package {each}" for each in spec.get("packages") or () if isinstance(each, str)]
     given += [f"the file {name}" for name in spec.get("files") or ()]
