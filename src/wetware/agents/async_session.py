@@ -91,23 +91,17 @@ class AsyncSession:
         **spec: Unpack[SessionSpec],
     ) -> None:
         check_names(spec, SessionSpec, "a session")
-        self._spec = spec
+        self._spec = spec.copy()
         self._is_kept = keep is not None
-        self._tools = Tools(reported_errors=tuple(spec.get("reported_errors", ())))
+        self._tools = Tools(reported_errors=spec.pop("reported_errors", ()))
         create: Callable[..., Interpreter] = node.interpreter
         if keep is not None:
             if not isinstance(node, Node):
                 raise LocalError(f"cannot keep the session {keep!r} on a remote node: use a local `Node`")
             create = partial(create, keep=keep)
-        self._create_interpreter = partial(
-            create,
-            idle=idle,
-            step_limits=Limits.of(spec.get("step_limits")),  # None would not bound threads between steps
-            installable=spec.get("installable", ()),
-            **run_spec_of(
-                {**spec, "capabilities": {**(spec.get("capabilities") or {}), **self._tools.capabilities}}
-            ),
-        )
+        spec["step_limits"] = Limits.of(spec.get("step_limits"))  # None would not bound threads between steps
+        spec["capabilities"] = {**(spec.get("capabilities") or {}), **self._tools.capabilities}
+        self._create_interpreter = partial(create, idle=idle, **spec)
         self._python: Interpreter | None = None
         self._setup: dict[str, dict[str, object]] = {}
         self._turn = asyncio.Lock()
