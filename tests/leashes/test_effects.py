@@ -17,6 +17,7 @@ from wetware.leashes.validation import _warn, parse_rules
 from wetware.schema.capstore_capnp import CapStore, VersionedStore
 from wetware.schema.channel_capnp import Chan
 from wetware.schema.host_object_capnp import HostObject
+from wetware.schema.pubsub_capnp import Topic
 from wetware.schema.store_capnp import Store
 from wetware.schema.tcp_capnp import Connection, Dialer_Server, Revoker, Revoker_Server
 from wetware.services.capstore.liveness import is_alive
@@ -213,3 +214,17 @@ def test_leash_keeps_its_counters_on_a_later_event_loop():
 async def test_leash_that_expired_before_its_first_use_allows_no_call():
     with pytest.raises(WetwareError, match="expired"):
         await call(leash(lambda: "paid", until=0))
+
+
+@pytest.mark.parametrize("max_calls", [3, {"publish": 3}])
+@pytest.mark.parametrize(
+    ("method", "batch"), [("publishAll", {"messages": [b"a", b"b"]}), ("publishRow", {"sizes": [0, 0]})]
+)
+def test_each_message_of_a_batch_counts(max_calls, method, batch):
+    (info,) = (each for each in Topic.METHODS.values() if each.name == method)
+    two, empty = (
+        interface_of(Topic).effect(info, info.params.new(**fields)._m.reader(), None)
+        for fields in (batch, {})
+    )
+    rules = parse_rules({"max_calls": max_calls}, Topic, from_file=True)
+    assert [bool(rules.decide(effect)) for effect in (two, two, empty, empty)] == [False, True, False, True]

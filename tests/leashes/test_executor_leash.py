@@ -7,7 +7,7 @@ from tenant_cluster import tenant_cluster
 from wetware import leash
 from wetware.capnp.client import hook_of
 from wetware.cluster.core.policy import Grant
-from wetware.errors import WetwareError
+from wetware.errors import BrokenError, WetwareError
 from wetware.leashes.grants import LeashedGrants
 from wetware.schema.capstore_capnp import CapStore
 from wetware.schema.core_capnp import Executor
@@ -133,3 +133,76 @@ async def test_policys_leash_follows_a_child_to_the_node_that_it_dials(tmp_path)
         assert last.info().ppid == parent.pid
         with pytest.raises(WetwareError, match="all 3 calls of spawn"):  # its own node has counted only two
             await start(there, grandchild.exec, {})
+
+
+@pytest.mark.parametrize("method", ["spawn", "exec"])
+@pytest.mark.parametrize("stored", [False, True])
+async def test_revocation_reaches_a_childs_executor_and_what_it_obtained(cluster, executor, stored, method):
+    node = cluster.nodes[0]
+    store = node.guests.cap_store.local_client()._as(CapStore)
+    await store.set(id="x", cap=executor)
+    held = leash(store if stored else executor)
+    first = (await held.client.get(id="x")).cap._as(Executor) if stored else held.client
+    child, session = await start(node, first, {"exec": first}, method)
+    found = (await session.exec.find(pid=child.pid)).process
+    below = await session.exec.spawn(request={"program": {"bytecode": SLEEP}, "parent": found})
+    assert (await below.process.info()).info.ppid == child.pid
+    held.revoke()
+    for call in (session.exec.ps, found.info):
+        with pytest.raises(WetwareError, match="revoked"):
+            await call()
+
+
+async def test_executor_that_a_process_exports_passes_the_leashs_rules_to_a_child(cluster, executor):
+    node, held = cluster.nodes[0], leash(executor, max_calls={"spawn": 1}).client
+    exporter, own = await start(node, executor, {"exec": executor})
+    exporter.offer.set_capability(own.exec)
+    exported = (await held.find(pid=exporter.pid).process.bootstrap()).capability._as(Executor)
+    _, session = await start(node, held, {"exec": exported})
+    with pytest.raises(WetwareError, match="used up"):
+        await start(node, session.exec, {})
+
+
+@pytest.mark.parametrize("at", [0, 1])
+async def test_address_of_a_leashed_process_allows_links_but_no_way_around_the_leash(cluster, executor, at):
+    node, other = cluster.nodes[0], (await cluster.client(at)).node
+    spawned = await executor.spawn(request={"program": {"bytecode": SLEEP}})
+    process = node.guests.executor.find(spawned.started.pid)
+    process.offer.set_capability(node.guests.cap_store.local_client())
+    held = leash(spawned.process)
+    address, introduced = await held.client.address(), await other.introduce(held.client, CapStore)
+    await introduced.set(id="x", cap=executor)
+    partner = await other.spawn(SLEEP)
+    await partner.capability.link(other=held.client)
+    held.revoke()
+    with pytest.raises(WetwareError, match="revoked"):
+        await introduced.get(id="x")
+    with pytest.raises(WetwareError, match="no such process"):
+        await node.guests.remote_nodes.offered(bytes(address.reference))
+    await partner.kill()
+    await until(lambda: process.reason is not None)
+
+
+async def test_policys_leash_holds_in_detached_children_on_both_nodes_after_their_client_has_left(cluster):
+    (here, there), account = cluster.nodes, key_of("ada").peer
+    grant = Grant(everything=True, leashes={"exec": {"max_calls": {"spawn": 3}}})
+    bare = here.guests.executor_for_account(account, grant.limits)
+    held = LeashedGrants().apply_leash(account, grant, "exec", bare)
+    clients = [await cluster.client(at) for at in range(2)]
+    exporter = await clients[0].node.spawn(SLEEP)
+    here.find(exporter.pid).offer.set_capability(held)
+    passed = await exporter.capability(Executor)
+    children = []
+    for node, spawner in ((here, passed), (there, clients[1].node.executor)):
+        request = {"program": {"bytecode": CONNECTING}, "session": {"exec": passed}, "detached": True}
+        children.append(node.guests.executor.find((await spawner.spawn(request=request)).started.pid))
+    await until(lambda: all(child.connection for child in children))
+    near, far = (child.connection.session.exec for child in children)
+    await start(here, far, {})
+    for client in clients:
+        await client.close()
+    await start(here, near, {})
+    with pytest.raises(WetwareError, match="all 3 calls of spawn"):
+        await start(here, near, {})
+    with pytest.raises(BrokenError):  # its calls went through the client
+        await far.ps()

@@ -40,23 +40,26 @@ class UsageLimiter:
         """Return whether any of `kinds`, such as method names, has a separate limit besides the total one."""
         return any(kind in self._remaining for kind in kinds)
 
-    def consume(self, *kinds: str) -> None:
-        """Count one use against each separate limit named in `kinds`, or else against the total limit.
+    def consume(self, *kinds: str, count: int = 1) -> None:
+        """Count uses against each separate limit named in `kinds`, or else against the total limit.
 
-        Raises `LimitError` if no use is left.
+        Raises `LimitError` if fewer than `count` are left.
         """
         if not self._remaining:
             return
         names: list[str | None] = [kind for kind in kinds if kind in self._remaining]
         for name in names or (names := [None]):
-            if self._remaining.get(name) == 0:
+            if (left := self._remaining.get(name, count)) < count:
                 most, what = self._limits[name], f"{self._noun} of {name}" if name else self._noun
+                spent = (
+                    f"all {most} {what} that were granted are used up" if most else f"no {what} were granted"
+                )
                 raise LimitError(
-                    f"all {most} {what} that were granted are used up" if most else f"no {what} were granted",
+                    f"the batch needs {count} {what}, with only {left} left" if left else spent,
                     limit="granted",
-                    used=most,
+                    used=most - left,
                     allowed=most,
                 )
         for name in names:
             if name in self._remaining:
-                self._remaining[name] -= 1
+                self._remaining[name] -= count

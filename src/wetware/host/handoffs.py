@@ -48,7 +48,7 @@ if TYPE_CHECKING:
     from wetware.cluster.net.peers import Peers
     from wetware.schema.process_capnp import Process
 
-__all__ = ["NodeHandoffs", "fetch_export_by_handoff"]
+__all__ = ["NodeHandoffs", "fetch_export", "fetch_export_by_handoff"]
 
 CONNECT_TIMEOUT_SECONDS: Final = 3.0
 RETRY_INTERVAL_SECONDS: Final = 10.0
@@ -223,15 +223,21 @@ async def fetch_export_by_handoff(process: Process, host: bytes) -> Client | Non
     if holder is None or holder == host:
         return None
     try:
-        offered = (await process.bootstrap()).capability
+        offered = await fetch_export(process)
     except WetwareError:
         return None
+    return offered if _peer_hosting(offered) == host else None
+
+
+async def fetch_export(process: Process) -> Client:
+    """Ask a process for its exported capability, and wait for a handoff of it, if there is one."""
+    offered = (await process.bootstrap()).capability
     hook = hook_of(offered)
     if hook is not None and isinstance(pending := hook.resolved(), PromiseCap):
         ended = asyncio.Event()
         pending.watch(asyncio.Event.set, ended)
         await ended.wait()
-    return offered if _peer_hosting(offered) == host else None
+    return offered
 
 
 def _peer_hosting(client: Client) -> bytes | None:

@@ -7,7 +7,7 @@ Invariants:
    capability is held.
 3. An introduced capability is reached over this node's own connection, so it outlives the caller's connection
    (`test_introductions.py`). It holds no reference to its process; otherwise processes that know each other
-   would keep each other alive forever.
+   would keep each other alive forever. That of a leashed process is reached through the leash.
 4. Outside a cluster, every method that needs one raises an error that says so.
 
 Tested in `tests/host/test_remote_nodes.py`.
@@ -24,10 +24,11 @@ from wetware.capnp.rpc.exceptions import FailedError, UnimplementedError
 from wetware.cluster.keys.identity import PeerId
 from wetware.host.blob_peers import PeeringBlobs
 from wetware.host.dialled_sessions import DialledSessions
-from wetware.host.handoffs import fetch_export_by_handoff
+from wetware.host.handoffs import fetch_export, fetch_export_by_handoff
 from wetware.host.links import Links
 from wetware.host.program_fetch import Fetcher
 from wetware.host.resumption import Resumption
+from wetware.process.references import LINK_REFERENCE_BYTES, REFERENCE_BYTES, link_reference
 
 if TYPE_CHECKING:
     from wetware.capnp.client import Client
@@ -132,14 +133,14 @@ class RemoteNodes:
         """Return the address by which other nodes find a local process (`Process.address`)."""
         reference = self._references.get(process)
         if reference is None:
-            reference = self._references[process] = secrets.token_bytes(16)
-            self._processes_by_reference[reference] = process
+            reference = self._references[process] = secrets.token_bytes(REFERENCE_BYTES)
+            self._processes_by_reference[link_reference(reference)] = process
         node = b"" if self.cluster_peers is None else self.cluster_peers.me.binary
         return {"node": node, "reference": reference, "pid": process.process.pid}
 
     def find_by_reference(self, reference: bytes) -> ProcessFacade | None:
         """Return the process with this reference, or None."""
-        return self._processes_by_reference.get(reference)
+        return self._processes_by_reference.get(link_reference(reference))
 
     # --- offered capabilities ---
     async def introduce(self, process: ProcessClient) -> Client:
@@ -151,6 +152,8 @@ class RemoteNodes:
         """
         address = await process.address()
         node, reference = bytes(address.node), bytes(address.reference)
+        if len(reference) == LINK_REFERENCE_BYTES:  # the process is behind a leash
+            return await fetch_export(process)
         if node == (b"" if self.cluster_peers is None else self.cluster_peers.me.binary):
             return await self.offered(reference)
         if (direct := await fetch_export_by_handoff(process, node)) is not None:
@@ -161,7 +164,7 @@ class RemoteNodes:
     async def offered(self, reference: bytes) -> Client:
         """Return the capability that a local process exports. Raises the same errors as `introduce`."""
         found = self.find_by_reference(reference)
-        if found is None:
+        if found is None or not secrets.compare_digest(reference, self._references[found]):
             raise FailedError("no such process on this node, or all references to it were released")
         return await found.process.capability()
 

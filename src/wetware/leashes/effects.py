@@ -119,6 +119,8 @@ MAX_INSPECTED_CASES: Final = 8
 """A leash reads and copies the cases of a `select` up to this number. A larger one has all effects."""
 _FIRST_RESULT: Final = (0,)
 _VIEW_PATHS: Final[dict[str, tuple[int, ...]]] = {"dialPeer": (0, 3)}  # `session.exec`
+_BATCH_FIELDS: Final = {"publishAll": "messages", "publishRow": "sizes"}
+"""The lists that have an item for each message. Publishers form such batches without being asked."""
 _INHERITANCE: Final = frozenset({"inherit", "executorOf"})
 
 
@@ -131,12 +133,14 @@ class Effect:
         similar: The methods whose rules extend to this one, unless it has its own.
         included: The methods whose work this call does because of its arguments.
         http_method: The HTTP method in upper case, if the call sends an HTTP request.
+        count: The number of calls that this one counts as.
     """
 
     method: str
     similar: tuple[str, ...] = ()
     included: tuple[str, ...] = ()
     http_method: str | None = None
+    count: int = 1
 
 
 class Interface:
@@ -190,7 +194,9 @@ class Interface:
         """Return the effect of a call of one of `methods`."""
         if info.name not in self.similar:  # of a user's own schema
             return Effect(info.name)
-        return Effect(info.name, self.similar[info.name], _argument_effects(info, params), http_method)
+        batch = _BATCH_FIELDS.get(info.name)
+        count = 1 if batch is None else max(1, len(getattr(params.root(info.params), batch)))
+        return Effect(info.name, self.similar[info.name], _argument_effects(info, params), http_method, count)
 
 
 def class_names(heading: str) -> list[str]:

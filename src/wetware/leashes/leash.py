@@ -37,7 +37,6 @@ from wetware.base.units import parse_duration
 from wetware.capnp.client import Client
 from wetware.capnp.rpc.core.limits import NODE_COPIED_POINTERS
 from wetware.capnp.rpc.exceptions import FailedError, UnimplementedError
-from wetware.capnp.rpc.membrane import Membrane
 from wetware.capnp.runtime import outcome
 from wetware.capnp.values import to_dict
 from wetware.capnp.wire.message import MessageBuilder
@@ -46,7 +45,7 @@ from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.leashes.approvals.local import local_approval_requests, program_name, register_leash
 from wetware.leashes.calls import LeashedCall, sanitize, sanitize_positional
 from wetware.leashes.effects import Effect, interface_of
-from wetware.leashes.membrane import LeashMembrane
+from wetware.leashes.membrane import LeashMembrane, OthersMembrane
 from wetware.leashes.rules import LOWER_CASE_HTTP_METHODS, NeedsApproval, Rules
 from wetware.leashes.validation import parse_rules
 from wetware.leashes.visible_leashes import LeashStatus
@@ -183,7 +182,7 @@ class Leash:
         )
         self._in_flight: dict[Crossing, LeashedCall] = {}
         self._waiting = DecodedArguments()  # of the calls that await approval
-        others = Membrane(
+        others = OthersMembrane(
             partial(self._check, own=False),
             done=None if record is None else self._on_call_finished,
             patient=rules.may_need_approval,

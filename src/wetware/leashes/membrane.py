@@ -5,35 +5,95 @@ are other programs, so a holder could remove its leash by sending the object thr
 
 1. The object and its views (`effects.py`) are wrapped by `LeashMembrane`, which unwraps nothing in a call.
    The exception is the channels of a `select`, which the channel's host must recognise and never passes on.
-2. All other capabilities in calls and results cross a second, ordinary membrane. A process that an executor
-   has returned is therefore recognised when it is passed back.
-3. Both membranes are revoked together.
+2. All other capabilities in calls and results cross `OthersMembrane`, which does unwrap. A process that an
+   executor has returned is therefore recognised when it is passed back. A spawn's executor is not unwrapped.
+3. The membranes are revoked together.
+4. A process's address crosses without the part that reaches its exported capability.
 """
 
 from __future__ import annotations
 
+from contextlib import suppress
 from copy import copy
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, Final, cast
 
 from wetware.capnp.client import Client, hook_of
 from wetware.capnp.rpc.core.capability import Cap, failed_answer
 from wetware.capnp.rpc.core.promise import QueuedAnswer
-from wetware.capnp.rpc.membrane import Membrane, unwrap_outer_membrane
+from wetware.capnp.rpc.membrane import Membrane, methods, unwrap_outer_membrane
 from wetware.capnp.rpc.runner import Runner
 from wetware.capnp.runtime import outcome
 from wetware.errors import WetwareError
-from wetware.leashes.effects import MAX_INSPECTED_CASES
+from wetware.leashes.effects import MAX_INSPECTED_CASES, interface_of
+from wetware.process.references import link_reference
 from wetware.schema.channel_capnp import Selectable, Selectable_SelectParams
+from wetware.schema.core_capnp import Executor
+from wetware.schema.process_capnp import Process, Process_AddressResults
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from wetware.capnp.hooks import Content, Hook
     from wetware.capnp.rpc.core.capability import Answer, Path
     from wetware.capnp.rpc.membrane import Check, Crossing
     from wetware.leashes.effects import Interface
 
-__all__ = ["LeashMembrane"]
+__all__ = ["LeashMembrane", "OthersMembrane"]
 
 (_SELECT,) = Selectable.METHODS
+(_ADDRESS,) = methods(Process, "address")
+_GRANTED_EXECUTOR_PATHS: Final[dict[tuple[int, int], Path]] = {
+    **dict.fromkeys(methods(Executor, "spawn"), (0, 4, 3)),  # `request.session.exec`
+    **dict.fromkeys(methods(Executor, "exec", "execCached"), (0, 3)),  # `session.exec`
+}
+
+
+class OthersMembrane(Membrane):
+    """Wraps the capabilities that cross a leash, other than the leashed object and its views."""
+
+    __slots__ = ("_check_executors", "_executors")
+
+    def __init__(
+        self, check: Check, *, done: Callable[[Crossing, BaseException | None], None] | None, patient: bool
+    ) -> None:
+        super().__init__(check, done=done, patient=patient)
+        self._check_executors = check
+        self._executors: LeashMembrane | None = None
+
+    def wrap_or_unwrap(self, cap: Cap, *, inward: bool) -> Cap:
+        wrapped = unwrap_outer_membrane(cap)
+        if wrapped is not None and isinstance(wrapped[0], LeashMembrane) and wrapped[0].others is self:
+            return cap  # a second wrapper would unwrap everything that a child obtains through the first
+        return super().wrap_or_unwrap(cap, inward=inward)
+
+    def passed(
+        self,
+        crossing: Crossing | None,
+        cap: Cap,
+        interface_id: int,
+        method_id: int,
+        content: Content,
+        hints: int,
+        inward: bool,
+    ) -> Answer:
+        key = interface_id, method_id
+        if inward and key == _ADDRESS:
+            forwarded = super().passed(crossing, cap, interface_id, method_id, content, 0, inward)
+            return _with_changed_results(forwarded, _address_for_links)
+        if inward and key in _GRANTED_EXECUTOR_PATHS and self.revoked is None:
+            if self._executors is None:
+                self._executors = LeashMembrane(self._check_executors, self, interface_of(Executor))
+            with suppress(WetwareError):  # the executor refuses a malformed request itself
+                content = _move_at(content, _GRANTED_EXECUTOR_PATHS[key], self, self._executors)
+        return super().passed(crossing, cap, interface_id, method_id, content, hints, inward)
+
+    def revoke(self, reason: str = "the capability was revoked") -> None:
+        executors, self._executors = self._executors, None  # it revokes this membrane in turn
+        try:
+            super().revoke(reason)
+        finally:
+            if executors is not None:
+                executors.revoke(reason)
 
 
 class LeashMembrane(Membrane):
@@ -45,12 +105,12 @@ class LeashMembrane(Membrane):
         interface: The object's interface.
     """
 
-    __slots__ = ("_methods", "_others", "_views")
+    __slots__ = ("_methods", "_views", "others")
 
     def __init__(self, check: Check, others: Membrane, interface: Interface) -> None:
         super().__init__(check, patient=others.patient)
         self.deciding = others.deciding
-        self._others = others
+        self.others = others
         self._views = interface.views
         self._methods = interface.methods
 
@@ -70,36 +130,14 @@ class LeashMembrane(Membrane):
                 content = self._with_recognisable_channels(content)
             except WetwareError as error:
                 if crossing is not None:
-                    self._others.ended(crossing, error)
+                    self.others.ended(crossing, error)
                 return failed_answer(error)
         path = self._views.get(key)
         if path is None:
-            return self._others.passed(crossing, cap, interface_id, method_id, content, hints, inward)
+            return self.others.passed(crossing, cap, interface_id, method_id, content, hints, inward)
         # No hints: one of them would tell the callee that nobody needs the results.
-        forwarded = self._others.passed(crossing, cap, interface_id, method_id, content, 0, inward)
-        # Pipelined calls wait here. On `forwarded`, they would treat the view as any other object.
-        answer = QueuedAnswer(Runner.current().agenda)
-        answer.listen(lambda _: forwarded.cancel())
-        forwarded.listen(lambda _: self._return_view(answer, forwarded, path))
-        return answer
-
-    def _return_view(self, answer: Answer, forwarded: Answer, path: Path) -> None:
-        """Complete a call, after moving the view in its results to this membrane."""
-        if answer.done:
-            return
-        if (content := forwarded.content) is None:
-            answer.settle(None, forwarded.failure)
-            return
-        try:
-            index = content.cap_index(path)
-        except WetwareError as error:
-            answer.settle(None, error)
-            return
-        content = copy(content)
-        content.caps = [
-            _move(hook, self._others, self) if at == index else hook for at, hook in enumerate(content.caps)
-        ]
-        answer.settle(content, None)
+        forwarded = self.others.passed(crossing, cap, interface_id, method_id, content, 0, inward)
+        return _with_changed_results(forwarded, lambda results: _move_at(results, path, self.others, self))
 
     def _with_recognisable_channels(self, content: Content) -> Content:
         """Rebuild a `select`. Changing its capability table would also unwrap a channel in a sent value."""
@@ -110,7 +148,7 @@ class LeashMembrane(Membrane):
         for case in params.cases:
             sends = case.channel.which == "send"
             held = case.channel.send if sends else case.channel.receive
-            channel = Client(_move(hook_of(held), self, self._others))
+            channel = Client(_move(hook_of(held), self, self.others))
             cases.append(
                 {"channel": {"send": channel}, "value": case.value}
                 if sends
@@ -124,7 +162,41 @@ class LeashMembrane(Membrane):
         try:
             super().revoke(reason)
         finally:
-            self._others.revoke(reason)
+            self.others.revoke(reason)
+
+
+def _with_changed_results(forwarded: Answer, change: Callable[[Content], Content]) -> Answer:
+    # Pipelined calls wait here. On `forwarded`, they would reach the unchanged results.
+    answer = QueuedAnswer(Runner.current().agenda)
+
+    def complete(_: object) -> None:
+        if answer.done:
+            return
+        try:
+            content = None if forwarded.content is None else change(forwarded.content)
+        except WetwareError as error:
+            answer.settle(None, error)
+        else:
+            answer.settle(content, forwarded.failure)
+
+    answer.listen(lambda _: forwarded.cancel())
+    forwarded.listen(complete)
+    return answer
+
+
+def _address_for_links(results: Content) -> Content:
+    address = results.reader().root(Process_AddressResults)
+    fields = {"node": address.node, "reference": link_reference(address.reference), "pid": address.pid}
+    return cast("Content", outcome(Process_AddressResults.Builder, fields))
+
+
+def _move_at(content: Content, path: Path, source: Membrane, target: Membrane) -> Content:
+    """Return the content with `_move` applied to the capability at `path`."""
+    index, moved = content.cap_index(path), copy(content)
+    moved.caps = [
+        _move(hook, source, target) if at == index else hook for at, hook in enumerate(content.caps)
+    ]
+    return moved
 
 
 def _move(hook: Hook | None, source: Membrane, target: Membrane) -> Hook | None:

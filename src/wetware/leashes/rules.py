@@ -114,7 +114,7 @@ class Rules:
             if not self._has_free_calls(name, effect):
                 return self._approvers[name]
         try:
-            self._allowance.consume(*counted)
+            self._allowance.consume(*counted, count=effect.count)
         except LimitError as error:
             return self._approvers[asked[0]] if asked else self._default_approver or str(error)
         return ""
