@@ -185,7 +185,7 @@ async def test_private_paths_are_refused_for_every_kind_of_grant(node, work, tmp
 @pytest.mark.parametrize("option", ["data", "blob_dir", "cache_dir"])
 async def test_directories_of_a_node_are_private_while_it_runs(node, work, option):
     async with Node(runners=1, **{option: work / "own"}):
-        await assert_cannot_be_granted(node, work, "grant another directory")
+        await assert_cannot_be_granted(node, work, "use another directory")
     assert await (await node.spawn(NOTHING, dirs=[Dir(work)])).wait() == 0
 
 

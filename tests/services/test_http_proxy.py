@@ -9,7 +9,7 @@ from stream_server import stream_server
 import wetware.capnp.rpc.vat  # noqa: F401 - without RPC, no server becomes a capability
 from wetware.capnp.client import hook_of
 from wetware.errors import RemoteError
-from wetware.schema.http_capnp import Requester
+from wetware.schema.http_capnp import Requester, Requester_Server
 from wetware.services.http.capability import Http
 from wetware.services.http.proxy import serve
 from wetware.services.outbound.dialer import Dialer
@@ -129,3 +129,23 @@ async def test_request_target_is_not_rewritten():
         assert (await ask(http, GET.replace(b" / ", b" %b " % target) + b"\r\n"))[0] == 200
         assert site.asked.split(b" ")[1] == target
         http.released()
+
+
+@pytest.mark.parametrize(
+    ("method", "response", "status"),
+    [
+        (b"GET", {"status": 0}, 502),
+        (b"GET", {"status": 100, "error": "no"}, 502),
+        (b"GET", {"status": 200, "headers": [{"key": "a b", "value": "c"}]}, 502),
+        (b"GET", {"status": 200, "headers": [{"key": "Content-Length", "value": "1"}], "body": b"ab"}, 200),
+        (b"HEAD", {"status": 403, "error": "not granted"}, 403),
+    ],
+)
+async def test_response_that_cannot_be_sent_as_given_only_ends_the_connection(method, response, status):
+    class Fixed(Requester_Server):
+        get = post = narrowed = None
+
+        async def request(self, *, request, context):
+            return {"response": response}
+
+    assert (await ask(Fixed(), GET.replace(b"GET", method) + b"\r\n"))[0] == status

@@ -179,8 +179,8 @@ def _identities(real: str, known: dict[str, list[object]]) -> list[object]:
 
 def _exposure_error(directory: Path, exposed: str | Path, remedy: str) -> LocalError:
     return LocalError(
-        f"granting {directory} would expose the node's own files: programs could access "
-        f"{exposed}; grant another directory, or {remedy}"
+        f"sharing {directory} would expose the node's own files: programs could access "
+        f"{exposed}; use another directory, or {remedy}"
     )
 
 

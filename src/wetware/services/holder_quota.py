@@ -25,11 +25,14 @@ class HolderQuota:
     def __init__(self, limits: Mapping[str, int]) -> None:
         self._quota = Quota(limits)
         self._charge: SharedCharge | None = None
-        self._timer: asyncio.TimerHandle | None = None
+        self._timer_loop: asyncio.AbstractEventLoop | None = None
         self.used = self._quota.used
 
     def charge_to(self, memory: NodeMemory) -> None:
         """Select the node to charge, unless one is being charged."""
+        if self._timer_loop is not None and self._timer_loop.is_closed():
+            # An `Http` has outlived its node. The timer will never fire, so nothing would be released again.
+            self._charge = self._timer_loop = None
         if self._charge is None or not self._charge.charged:
             self._charge = SharedCharge(memory)
 
@@ -51,10 +54,11 @@ class HolderQuota:
         if self._charge is None:
             return True
         fits = self._charge.resize(sum(self.used.values()))
-        if self._charge.charged and self._timer is None:
-            self._timer = asyncio.get_running_loop().call_later(RELEASE_INTERVAL_SECONDS, self._on_timer)
+        if self._charge.charged and self._timer_loop is None:
+            self._timer_loop = asyncio.get_running_loop()
+            self._timer_loop.call_later(RELEASE_INTERVAL_SECONDS, self._on_timer)
         return fits
 
     def _on_timer(self) -> None:
-        self._timer = None
+        self._timer_loop = None
         self._update_charge()

@@ -6,7 +6,8 @@ Invariants:
    (`wasm/linking/`). A program runs in an interpreter with exactly its native modules.
 2. The interpreter's name is a hash of the libraries, the base interpreter and the linker with its support
    libraries. The `MAX_CACHED_INTERPRETERS` most recently used ones are kept on disk.
-3. No library code runs on the host, or outside the process that imports it.
+3. No library code runs on the host. A library's start function runs in every process of the program, even in
+   one that never imports it.
 4. Linking happens in the compiler process. If it fails or is cancelled, it leaves nothing in the cache.
 """
 
