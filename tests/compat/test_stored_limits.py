@@ -1,0 +1,38 @@
+"""Step limits work in a session that an earlier version saved with limits for its whole lifetime."""
+
+import subprocess
+import sys
+
+import pytest
+import versions
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(1200)]
+
+SAVE = """
+import asyncio, wetware
+async def main():
+    async with wetware.Node() as node, node.interpreter(keep="ada", limits={"cpu": 20, "deadline": 90}) as py:
+        await py.run("x = 7")
+asyncio.run(main())
+"""
+RESUME = """
+import asyncio, wetware, wetware.sandbox.interpreter
+wetware.sandbox.interpreter.INTERRUPT_GRACE_SECONDS = 30
+async def main():
+    async with wetware.Node() as node:
+        for limits in (None, {}):
+            spec = {"limits": limits, "step_limits": {"cpu": 0.2}, "installable": ["tree"]}
+            async with node.interpreter(keep="ada", **spec) as py:
+                reason = (await py.run("while True: pass")).reason
+                print(reason.allowed, (await py.run("x")).value, (await py.save()).limits.cpu == 20)
+asyncio.run(main())
+"""
+
+
+def test_session_of_format_5_keeps_its_budget_until_limits_replace_it(tmp_path):
+    def run(tree, source):
+        env = versions.environment(tree, tmp_path)
+        return subprocess.check_output([sys.executable, "-P", "-c", source], env=env, text=True, timeout=600)
+
+    run(versions.checkout_or_skip(5), SAVE)
+    assert run(versions.ROOT, RESUME).splitlines() == ["0.2 7 True", "0.2 7 False"]
