@@ -3,6 +3,7 @@
 import http.server
 import os
 import random
+import sys
 import threading
 from types import SimpleNamespace
 
@@ -16,8 +17,11 @@ from wetware.cluster.core.policy import AccountLimits, Grant, Policy
 from wetware.errors import LocalError
 from wetware.sandbox import packages
 from wetware.services.blobs.store import BlobStore
+from wetware.wasm.python import fetch as pip_runner
 from wetware.wasm.python import index_wheels
+from wetware.wasm.python.declared import DeclaredDependencies
 from wetware.wasm.python.index_wheels import fetch_index_wheels
+from wetware.wasm.python.pip_output import PipOutput
 from wetware.wasm.python.wheels import Wheel
 from wetware.work.node import package_programs
 
@@ -128,6 +132,24 @@ def test_download_is_bounded_in_size_and_time(index, monkeypatch):
         fetch_index_wheels(["endless"])
 
 
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="the memory of pip is measured only on Linux")
+def test_memory_of_pip_is_bounded(index, monkeypatch):
+    index.add("first", f"endless\n\n{'a' * 40_000_000}")  # after an empty line comes the description
+    index.add("endless")
+    monkeypatch.setattr(index_wheels, "MAX_PIP_MEMORY_BYTES", 100_000_000)
+    with pytest.raises(LocalError, match="more than 100000000 bytes of memory"):
+        fetch_index_wheels(["first"])
+
+
+def test_only_the_end_of_long_warnings_from_pip_is_kept(tmp_path, monkeypatch):
+    command = [sys.executable, "-Sc", "raise SystemExit('a' * 10_000_000 + 'the reason')"]
+    monkeypatch.setattr(pip_runner, "_pip_command", lambda _: command)
+    _, said = pip_runner._pip([], DeclaredDependencies(None, tmp_path, (), ()), PipOutput(print))
+    assert len(said) < 5_000_000
+    assert said.endswith("the reason\n")
+
+
 async def test_packages_stay_within_the_blob_limit(programs):
     for name in "abcc":
         await programs.get(name, 250_000)
@@ -148,6 +170,13 @@ async def test_number_of_cached_programs_is_bounded(programs, monkeypatch):
 
 async def test_policy_applies_to_the_dependencies_of_a_cached_program(programs):
     assert await programs.get("a") == await programs.get("a", allowed={"a", "base"})
+    with pytest.raises(LocalError, match="'base' is not allowed"):
+        await programs.get("a", allowed={"a"})
+
+
+async def test_policy_applies_to_a_program_that_the_user_has_cached(programs):
+    (shared := packages.cached_program_path(["a"], [], b"")).touch()
+    assert await programs.get("a") == shared
     with pytest.raises(LocalError, match="'base' is not allowed"):
         await programs.get("a", allowed={"a"})
 

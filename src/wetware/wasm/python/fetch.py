@@ -22,6 +22,8 @@ import sys
 import tempfile
 import threading
 import zipfile
+from collections import deque
+from functools import partial
 from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -69,6 +71,7 @@ _UNREACHABLE_PATTERN: Final = re.compile(
     r"|Connection timed out|Network is unreachable|Read timed out|ProxyError|SSLError|Max retries exceeded"
 )
 _MAX_MESSAGE_LENGTH: Final = 2_000
+_MAX_ERROR_LINES: Final = 2_000
 _PIP_RETRIES: Final = "2"  # at least one: only retry messages reveal an unreachable index
 _PIP_LOOKUP_TIMEOUT_SECONDS: Final = 60.0  # for looking up one package, to explain why it was rejected
 
@@ -277,8 +280,11 @@ def _pip(arguments: Sequence[str], needed: DeclaredDependencies, output: PipOutp
         encoding="utf-8",
         errors="replace",
     ) as pip:
-        complaints: list[str] = []
-        reader = threading.Thread(target=lambda: complaints.extend(pip.stderr or ()))
+        # Only the end is kept: pip's warnings quote the metadata of wheels, which can be of any size.
+        complaints: deque[str] = deque(maxlen=_MAX_ERROR_LINES)
+        assert pip.stderr is not None
+        lines = iter(partial(pip.stderr.readline, _MAX_MESSAGE_LENGTH), "")
+        reader = threading.Thread(target=lambda: complaints.extend(lines))
         reader.start()
         try:
             for line in pip.stdout or ():

@@ -77,8 +77,8 @@ def run() -> None:
     runpy.run_module("pip", run_name="__main__", alter_sys=True)
 
 
-def _enforce_bounds(allowed: list[str] | None, max_bytes: int, deadline: float) -> None:
-    """End pip if it looks for a package that is not allowed, downloads too much, or passes the deadline."""
+def _enforce_bounds(allowed: list[str] | None, max_bytes: int, max_memory: int, deadline: float) -> None:
+    """End pip if it looks for a package that is not allowed, or uses too much disk, memory or time."""
     finder = importlib.import_module("pip._internal.index.package_finder").PackageFinder
     find = finder.find_all_candidates
     downloads = Path(os.environ["TMPDIR"])  # `process_group` gives each command its own
@@ -99,6 +99,11 @@ def _enforce_bounds(allowed: list[str] | None, max_bytes: int, deadline: float) 
             with contextlib.suppress(OSError):  # pip has removed a file meanwhile
                 if sum(path.stat().st_size for path in downloads.rglob("*") if path.is_file()) > max_bytes:
                     stop(f"the packages take more than the {max_bytes} bytes that may be stored: use fewer")
+            # pip unpacks a wheel's metadata in memory, so a small download can take gigabytes.
+            with contextlib.suppress(OSError):  # only Linux has this file
+                pages = int(Path("/proc/self/statm").read_bytes().split()[1])
+                if pages * os.sysconf("SC_PAGE_SIZE") > max_memory:
+                    stop(f"resolving the packages takes more than {max_memory} bytes of memory: use fewer")
             time.sleep(_BOUNDS_CHECK_SECONDS)
         stop("fetching the packages took too long: use fewer, or give their exact versions")
 

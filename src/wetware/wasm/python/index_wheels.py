@@ -5,7 +5,7 @@ pip runs outside the sandbox, with this machine's configuration and credentials.
 1. The caller chooses only names and versions. Neither it nor a wheel's metadata can give pip a URL, a path or
    an option, so only wheels of the configured index are fetched, and no package code runs.
 2. The index is not asked about a package that is not allowed.
-3. Time and size are bounded, and nothing stays on disk, not even in pip's cache.
+3. Time, memory and size are bounded, and nothing stays on disk, not even in pip's cache.
 
 Tests: `tests/accounts/test_account_packages.py`.
 """
@@ -34,6 +34,7 @@ __all__ = ["check_allowed", "check_requirements", "fetch_index_wheels"]
 MAX_REQUIREMENTS: Final = 500
 MAX_REQUIREMENT_LENGTH: Final = 500
 MAX_FETCH_SECONDS: Final = 600.0
+MAX_PIP_MEMORY_BYTES: Final = 1 << 30
 
 
 def check_requirements(requirements: Sequence[str]) -> None:
@@ -68,7 +69,7 @@ def fetch_index_wheels(
         warn: Called for each package of which an older version had to be chosen.
 
     Raises:
-        BundleError: A requirement is invalid, not allowed or unavailable, or exceeds the size or time limit.
+        BundleError: A requirement is invalid, not allowed or unavailable, or exceeds a limit.
         LimitError: A wheel unpacks to more than a program can hold.
         BrokenError: The package index is unreachable.
     """
@@ -79,6 +80,7 @@ def fetch_index_wheels(
     bounds = {
         "allowed": None if allowed is None else [*allowed, COMPRESSION],
         "max_bytes": min(max_bytes, MAX_BUNDLE_BYTES),
+        "max_memory": MAX_PIP_MEMORY_BYTES,
         "deadline": time.monotonic() + MAX_FETCH_SECONDS,
     }
     options = guest_pip.INDEX_ONLY_OPTION, "--no-cache-dir", guest_pip.BOUNDS_OPTION + json.dumps(bounds)
