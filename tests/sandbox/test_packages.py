@@ -75,7 +75,8 @@ import importlib.metadata, os, second
 beside = os.path.dirname(second.__file__)
 with open("second.txt", "w") as own:
     own.write("mine")
-(open(f"{beside}/second.txt").read(), open("second.txt").read(), importlib.metadata.version("second"))
+os.chdir("/tmp")
+(open(f"{beside}/second.txt").read(), open("/second.txt").read(), importlib.metadata.version("second"))
 """
         result = await node.run(source, packages=["second", wheels])
         assert (result.value, result.stderr) == (["two", "mine", "1.0"], "")

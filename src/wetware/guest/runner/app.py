@@ -214,6 +214,10 @@ class _ProgramImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader
         self.files = files
         self.main = main
         self.name = name
+        # With relative paths, a snippet's `os.chdir` would make packages lose their data files, or find
+        # someone else's. Other programs keep the path that their author typed, for tracebacks.
+        runs_snippets = _SNIPPET_RUNNER_NAMES[0].encode() in files.get(main, b"")
+        self._folder = os.path.abspath(name) if runs_snippets else name  # noqa: PTH100 - as above
         self.main_code: CodeType | None = None
         self.is_large = _SOURCE_PLACEHOLDER in files.values() or (
             sum(len(files[path]) for path in files if path.endswith(".py")) >= _PRECOMPILE_THRESHOLD_BYTES
@@ -239,7 +243,7 @@ class _ProgramImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader
 
         That is the program's name, followed by the file's path if the program has several files.
         """
-        return self.name if len(self.files) == 1 else f"{self.name}/{path}"
+        return self.name if len(self.files) == 1 else f"{self._folder}/{path}"
 
     def find_spec(
         self, fullname: str, _path: object = None, _target: ModuleType | None = None
