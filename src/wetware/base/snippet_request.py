@@ -21,6 +21,7 @@ __all__ = [
     "MAX_FILE_BYTES",
     "MAX_VALUE_BYTES",
     "SNIPPET_FILENAME",
+    "STDIN_PATH",
     "decode",
     "default_fields",
     "encode",
@@ -35,6 +36,8 @@ JOB_VARIABLE: Final = "WW_FAIL_ON_UNSTARTED_CALLS"
 """Set to "1" in the environment of a Python job, which never sees it (`guest/unstarted.py`)."""
 MAX_FILE_BYTES: Final = 16 << 20
 """The maximum total size of a run's files."""
+STDIN_PATH: Final = "/tmp/.snippet-stdin"  # noqa: S108 - in the sandbox
+"""The path under which a session gives the host a snippet's input. An older node just creates the file."""
 
 _REQUEST_PREFIX: Final = '{"token":"'
 _REQUEST_SEPARATOR: Final = '","source":"'

@@ -41,7 +41,10 @@ _ASYNCIO_HANDLE_RUN_CODE: Final = Handle._run.__code__  # noqa: SLF001 - there i
 """The function that runs each callback of an event loop."""
 _SNIPPET_RUNNER_MODULE: Final = "wetware.guest.snippets"
 _UNINTERRUPTIBLE_MODULE_PREFIXES: Final = ("wetware.", "asyncio.")
-_BLOCKING_CALL_MODULES: Final = frozenset({"wetware.guest.pools", "wetware.guest.runner.file_control"})
+_BLOCKING_CALL_MODULES: Final = (
+    *("wetware.guest.pools", "wetware.guest.runner.file_control"),
+    "wetware.guest.notebook.",  # it runs the snippet's code
+)
 """Modules that replace blocking calls of the standard library. They may never return unless interrupted."""
 
 
@@ -172,7 +175,9 @@ def _interruptible_frame(frame: FrameType | None) -> tuple[FrameType | None, boo
         module = str(frame.f_globals.get("__name__"))
         if module == _SNIPPET_RUNNER_MODULE:
             break
-        if module.startswith(_UNINTERRUPTIBLE_MODULE_PREFIXES) and module not in _BLOCKING_CALL_MODULES:
+        if module.startswith(_UNINTERRUPTIBLE_MODULE_PREFIXES) and not module.startswith(
+            _BLOCKING_CALL_MODULES
+        ):
             found = None
         elif found is None:
             found = frame

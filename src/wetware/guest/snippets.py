@@ -6,7 +6,8 @@ the files that it lists. So a snippet that only prints needs no RPC connection.
 
 Invariants:
 
-1. Standard input after the first request belongs to the snippet.
+1. Standard input after the first request belongs to the snippet. In a persistent interpreter, descriptor 0
+   reads the snippet's own input instead of the requests (`wasm/wasi2/snippet_input.py`).
 2. A persistent interpreter is called once per request, and its stack is empty in between. A request that
    arrives while a snippet runs can only be an interrupt (`interruption.py`), and stays unread until the
    snippet ends.
@@ -27,6 +28,7 @@ import linecache
 import os
 import random
 import sys
+import traceback
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, Final
 
@@ -35,6 +37,7 @@ from wetware.errors import LocalError
 from wetware.guest import display, host, snapshot_resources, threads, unstarted
 from wetware.guest.interruption import Interruption
 from wetware.guest.loop import GuestLoop, new_event_loop
+from wetware.guest.notebook import changed_modules, hooks
 from wetware.guest.plain_values import to_plain
 from wetware.guest.relay import ACTIVE_RELAYS, Relay
 from wetware.guest.runner import preload, time_zone
@@ -61,6 +64,13 @@ _BYTES_PER_ARRAY_ELEMENT: Final = 8
 _runners: Final[list[SnippetRunner]] = []
 
 
+class _Input(io.BytesIO):
+    """The buffer of a session's `sys.stdin`. Descriptor 0 has the same content."""
+
+    def fileno(self) -> int:
+        return host.STDIN
+
+
 class SnippetRunner:
     """Runs snippets, and holds the interpreter's state between them."""
 
@@ -72,6 +82,7 @@ class SnippetRunner:
         self.persistent = False
         self._loop: GuestLoop | None = None
         self._empty_stdin: Any = None
+        self._has_input = False
         self._context = contextvars.copy_context()
         self._interruption = Interruption()
         self._relay = Relay(self._get_or_create_loop)
@@ -100,6 +111,8 @@ class SnippetRunner:
         self.persistent = first.get("persistent", False)
         if self.persistent:
             self._interruption.install()
+            self._detach_stdin()
+            changed_modules.watch()
             self._get_or_create_loop()
         self.module = sys.modules["__main__"] = ModuleType("__main__")
         names = self.module.__dict__
@@ -119,7 +132,17 @@ class SnippetRunner:
         self.load_inputs(request)
         names = self.module.__dict__
         names.pop(_VALUE_VARIABLE, None)
-        value = self._evaluate(_compile(request["source"], request["name"]), names)
+        if changed_modules.WATCHED and not _is_turn_of_function(request["source"]):
+            changed_modules.reload_changed()
+        source, name = request["source"], request["name"]
+        linecache.cache[name] = len(source), None, source.splitlines(keepends=True), name
+        try:
+            codes = _compile(source, name)
+        except SyntaxError:  # valid Python never pays for the translation, and is never changed by it
+            if not any(sign in source for sign in ("%", "!", "pip")):
+                raise
+            codes = []
+        value = self._evaluate(codes, names) if codes else self._evaluate_cell(source, name, names)
         value = names.pop(_VALUE_VARIABLE, value)
         if value is None:
             self._short_value = "null"
@@ -143,6 +166,13 @@ class SnippetRunner:
             if len(plain_data.encode(plain, large_numbers=self._large_numbers)) <= self._max_value:
                 return {"value": plain}
         return {}
+
+    def _evaluate_cell(self, source: str, name: str, names: dict[str, object]) -> object:
+        """Run a snippet that may have a notebook's magics and shell lines."""
+        from wetware.guest.notebook import magics, translation
+
+        with magics.CELL_WRAPPERS:
+            return self._evaluate(_compile(translation.translate(source), name), names)
 
     def _evaluate(self, codes: list[CodeType], names: dict[str, Any]) -> Any:
         """Run a snippet's one or two code objects in order, and return the value of the last one.
@@ -266,6 +296,7 @@ class SnippetRunner:
         """Initialize a process that was resumed from a snapshot, using its first request."""
         snapshot_resources.restore_resources(self._loop)
         self._interruption.install()
+        self._detach_stdin()
         self._token = first["token"]
         os.environ.update(first["environment"])
         time_zone.refresh()
@@ -307,14 +338,24 @@ class SnippetRunner:
             self.reply(reply)
             _write_all(2, self._token.encode())
 
+    def _detach_stdin(self) -> None:
+        """Separate descriptor 0 from the requests, and keep it open for all snippets."""
+        host.put_file(snippet_request.STDIN_PATH, b"")
+        # `open(0).read()` closes the descriptor, unless it has ever been duplicated (`duplicates.py`).
+        with contextlib.suppress(OSError):  # no descriptor is free
+            os.close(host.duplicate_descriptor(host.STDIN))
+
     def _open_stdin(self, content: bytes) -> None:
         """Give the snippet its standard input. An empty one is reused, because creating one is slow."""
+        if content or self._has_input:
+            host.put_file(snippet_request.STDIN_PATH, content)
+            self._has_input = bool(content)
         stream = self._empty_stdin
         # An earlier snippet's own wrapper around the buffer would close it on being garbage-collected.
         if content or stream is None or is_closed(stream) or sys.getrefcount(stream.buffer) > 2:
-            stream = io.TextIOWrapper(io.BytesIO(content), encoding="utf-8")
+            stream = io.TextIOWrapper(_Input(content), encoding="utf-8")
             self._empty_stdin = None if content else stream
-        sys.stdin = stream
+        sys.stdin = sys.__stdin__ = stream  # type: ignore[misc]  # or it would buffer across snippets
 
     def _reply_in_one_call(self) -> bool:
         """Send the snippet's reply in one host call, if the reply consists of only a short value.
@@ -333,8 +374,10 @@ class SnippetRunner:
         interruption.begin()
         try:
             return self.run(request)
-        except SystemExit:
-            raise
+        except SystemExit as end:
+            if not _is_raised_by_unittest(end):
+                raise
+            return {"failed": bool(end.code)}
         except BaseException as error:  # noqa: BLE001 - a snippet may raise anything
             interruption.active = False
             self._short_value = ""
@@ -349,6 +392,17 @@ class SnippetRunner:
             }
         finally:
             interruption.active = False
+
+
+def _is_raised_by_unittest(end: SystemExit) -> bool:
+    """Return whether `unittest.main()` has exited, which ends only the snippet."""
+    frames = traceback.walk_tb(end.__traceback__)
+    return any(frame.f_globals.get("__name__") == "unittest.main" for frame, _ in frames)
+
+
+def _is_turn_of_function(source: str) -> bool:
+    """Return whether a snippet drives a durable function, whose code must not change while it runs."""
+    return "wetware.guest.functions" in source
 
 
 def _cancel_and_wait(loop: asyncio.AbstractEventLoop, tasks: set[asyncio.Task[Any]]) -> None:
@@ -375,7 +429,6 @@ def _compile(source: str, name: str) -> list[CodeType]:
     If the snippet cannot be split, the single code object stores the expression's value in the variable named
     by `_VALUE_VARIABLE`.
     """
-    linecache.cache[name] = len(source), None, source.splitlines(keepends=True), name
     return _compile_last_line_separately(source, name) or [
         _compile_with_last_expression_assigned(source, name)
     ]
@@ -451,6 +504,7 @@ def prepare_snippet_runner() -> None:
     runner = SnippetRunner()
     runner.install()
     display.install()
+    hooks.install()
     sys.path.insert(0, "")  # let snippets import modules from the current directory
     _runners.append(runner)
 

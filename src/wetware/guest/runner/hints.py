@@ -97,8 +97,10 @@ _SUBPROCESS_HINTS: _HintByAudience = {
     "executor of its session (--grant executor)",
     "python": "a guest cannot start native programs: spawn WebAssembly or Python programs with the "
     "executor of its session (executor=True)",
-    "snippet": "a snippet cannot start native programs: pass it a function that does what it needs, "
+    "snippet": "a snippet cannot start native programs: do the work in Python, or pass it a function that "
+    "does what it needs, "
     'capabilities={"name": function}',
+    "agent": "there is no shell, and no program can be started: do the work in Python",
 }
 _INPUT_HINTS: _HintByAudience = {
     "shell": "a program has no input by default: --stdin connects it to this terminal or pipe",
@@ -175,6 +177,16 @@ _CAPABILITY_HINTS: _HintByAudience = {
 }
 
 _PACKAGE_BY_MODULE = {
+    **{
+        name: name
+        for name in ("aiohttp", "altair", "babel", "chardet", "click", "django", "faker", "fastapi")
+    },
+    **{name: name for name in ("flask", "httpx", "hypothesis", "jinja2", "jsonschema", "markdown", "mpmath")},
+    **{name: name for name in ("networkx", "numpy", "openpyxl", "plotly", "pydantic", "pygments", "pypdf")},
+    **{name: name for name in ("pytest", "pytz", "qrcode", "reportlab", "requests", "rich", "sqlalchemy")},
+    **{name: name for name in ("starlette", "sympy", "tabulate", "toml", "tqdm", "xlrd", "xlsxwriter")},
+    "Crypto": "pycryptodome",
+    "PyPDF2": "pypdf2",
     "PIL": "pillow",
     "attr": "attrs",
     "bs4": "beautifulsoup4",
@@ -182,8 +194,12 @@ _PACKAGE_BY_MODULE = {
     "dateutil": "python-dateutil",
     "docx": "python-docx",
     "dotenv": "python-dotenv",
+    "fitz": "pymupdf",
+    "fpdf": "fpdf2",
+    "grpc": "grpcio",
     "jwt": "pyjwt",
     "markdown_it": "markdown-it-py",
+    "mpl_toolkits": "matplotlib",
     "multipart": "python-multipart",
     "pkg_resources": "setuptools",
     "pptx": "python-pptx",
@@ -192,10 +208,20 @@ _PACKAGE_BY_MODULE = {
     "slugify": "python-slugify",
     "yaml": "pyyaml",
 }
-"""The distribution names of modules whose import name differs."""
+"""The distributions of well-known modules. Anyone can publish a package under another module's name."""
+_HINTS_BY_MODULE = {
+    **dict.fromkeys(
+        ("ace_tools", "caas_jupyter_tools"),
+        "this module exists only in ChatGPT: use display(value) or print(value)",
+    ),
+    "IPython": "of IPython, a snippet has only IPython.display and the common magics",
+    "pip": "pip is not a module here: use the line `%pip install NAME`",
+}
+"""The hints for modules that a snippet should not try to install."""
 _NATIVE_PACKAGES = {
-    *("cryptography", "duckdb", "gensim", "grpc", "lxml", "numba", "opencv-python", "orjson", "polars"),
+    *("cryptography", "duckdb", "gensim", "grpcio", "lxml", "numba", "opencv-python", "orjson", "polars"),
     *("psycopg2", "pyarrow", "scikit-image", "shapely", "statsmodels", "tensorflow", "torch", "wordcloud"),
+    *("psutil", "pycryptodome", "pymupdf"),
 } - EXTRAS.keys()
 """Popular packages that are useless without their native code, and that no extra provides."""
 _NATIVE_DEPENDENCIES = {
@@ -312,7 +338,20 @@ def _missing_module_hint(error: BaseException, files: Collection[str]) -> str | 
         return f"{top} is not available in a guest: it needs an operating system or native code"
     if top in _REMOVED_STDLIB_MODULES:
         return f"{top} was removed from the standard library before Python 3.14, which runs here"
-    return _installation_advice(top, _PACKAGE_BY_MODULE.get(top, top), files)
+    return _third_party_module_hint(top, files)
+
+
+def _third_party_module_hint(module: str, files: Collection[str]) -> str | None:
+    if not files and module in _HINTS_BY_MODULE:
+        return _HINTS_BY_MODULE[module]
+    if getattr(sys.modules.get(module), "__file__", None):  # the package is present, and lacks a submodule
+        return None
+    known = {*_PACKAGE_BY_MODULE, *_NATIVE_PACKAGES, *_NATIVE_DEPENDENCIES, *EXTRAS}
+    if module in known and module not in sys.modules:
+        return _installation_advice(module, _PACKAGE_BY_MODULE.get(module, module), files)
+    advice = _missing_package_hint(module, "PACKAGE", files)
+    caution = f" (look up which PACKAGE provides the module {module}: one of that name may be unrelated)"
+    return advice + caution if "PACKAGE" in advice else advice
 
 
 def _installation_advice(module: str, package: str, files: Collection[str]) -> str:
@@ -327,7 +366,8 @@ def _installation_advice(module: str, package: str, files: Collection[str]) -> s
     if _current_hint_audience(files) == "snippet":
         advice = f'pass packages=["{package}"]'
     subject = package if needed == package else f"{package} needs {needed}, which"
-    build = f"build it with `python3 make.py data {EXTRAS[needed]}` in wetware's checkout"
+    group = "" if EXTRAS[needed] == "data" else f" {EXTRAS[needed]}"  # the command's default
+    build = f"build it with `python3 make.py data{group}` in wetware's checkout"
     return f"{subject} comes with wetware[{EXTRAS[needed]}]: if the host lacks that, {build}; then {advice}"
 
 
@@ -344,7 +384,10 @@ def _missing_package_hint(module: str, package: str, files: Collection[str]) -> 
             audience, "runs here only from a wheel for WASI: `ww build --find-links WHEELS` takes one"
         )
     if audience == "agent":
-        return f"`ww mcp --package {package}` gives snippets the package"
+        return (
+            f"in a session, `%pip install {package}` works if it is listed as installable; otherwise "
+            f"`ww mcp --package {package}` gives snippets the package"
+        )
     if audience == "snippet":
         return f'packages=["{package}"] gives the snippet the package'
     declared = next((name for name in ("requirements.txt", "pyproject.toml") if name in files), None)
@@ -356,9 +399,10 @@ def _missing_package_hint(module: str, package: str, files: Collection[str]) -> 
     if len(files) == 1:
         command = {"shell": "`ww run`", "cluster": "`ww cluster run`"}.get(audience, "")
         source = next(iter(files.values())) if isinstance(files, dict) else b""
-        if b"# /// script" in source and package.encode() in source.lower().partition(b"# ///\n")[0]:
+        named = module.lower() if package == "PACKAGE" else package
+        if b"# /// script" in source and named.encode() in source.lower().partition(b"# ///\n")[0]:
             without = f", as does {command} without --no-fetch" if command else ""
-            return f"the head of the file names {package}: `ww build` puts it into the program{without}"
+            return f"the head of the file names {named}: `ww build` puts it into the program{without}"
         does = f"{command} fetches it" if command else "`ww build` makes a program with it"
         return (
             f'name the package in the head of the file, and {does}: # dependencies = ["{package}"] between '
@@ -426,6 +470,12 @@ def _scrypt_hint(error: BaseException, files: Collection[str]) -> str | None:
 
 
 def _subprocess_hint(error: BaseException, files: Collection[str]) -> str | None:
+    if commands := vars(error).get("refused_commands"):  # see `notebook/commands.py`
+        from wetware.guest.runner.command_hints import alternatives
+
+        return alternatives(commands) or _hint_for_audience(_SUBPROCESS_HINTS, files)
+    if isinstance(error, NameError) and error.name == "get_ipython" and not files:
+        return "write magics as lines of their own, such as `%matplotlib inline` or `%pip install NAME`"
     unable = isinstance(error, OSError | NotImplementedError) or "module 'os' has no attribute" in str(error)
     called = isinstance(error, AttributeError) and _PROCESS_CALLS.search(str(error))
     return (
@@ -455,6 +505,15 @@ def _database_hint(error: BaseException, files: Collection[str]) -> str | None:
 
 def _unsupported_sqlite_feature_hint(error: BaseException, _files: Collection[str]) -> str | None:
     return _SQLITE_HINTS.get(str(error)) if type(error).__module__ == "sqlite3" else None
+
+
+def _misplaced_file_hint(error: BaseException, files: Collection[str]) -> str | None:
+    """Return a hint if a snippet has confused its initial directory with `/mnt/data`."""
+    if files or not isinstance(error, FileNotFoundError) or getattr(error, "filename2", None):
+        return None
+    name = os.fsdecode(error.filename).removeprefix("/mnt/data/").removeprefix("./").lstrip("/")
+    found = next(filter(os.path.isfile, (f"/{name}", f"/mnt/data/{name}")), None)
+    return found and f"there is a file of that name at {found}"
 
 
 def _missing_file_hint(error: BaseException, files: Collection[str]) -> str | None:
@@ -528,6 +587,7 @@ _HINT_FUNCTIONS: tuple[Callable[[BaseException, Collection[str]], str | None], .
     _network_hint,
     _database_hint,
     _unsupported_sqlite_feature_hint,
+    _misplaced_file_hint,
     _missing_file_hint,
     _null_capability_hint,
     _missing_await_hint,

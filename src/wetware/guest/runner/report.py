@@ -25,6 +25,7 @@ _IMPORTLIB_PREFIX = "<frozen importlib"
 _HIDDEN_FILES = (
     *("guest/interruption.py", "guest/snapshot_resources.py", "wetware/guest/loop.py"),
     *("guest/runner/file_control.py", "guest/runner/os_functions.py"),
+    *(f"guest/notebook/{name}.py" for name in ("commands", "hooks", "ipython_display", "magics")),
 )
 """Modules of wetware that raise errors on behalf of a snippet."""
 _MEMORY_RESERVE_BYTES = 2 << 20

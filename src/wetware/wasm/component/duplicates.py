@@ -10,6 +10,7 @@ Invariants:
    code that bypasses the wrapper, such as `fclose`, never frees a record that is in use.
 2. The wrapper restores the original methods when it closes the last of those entries. If such code closes the
    last one, the file stays open until the process ends.
+3. Once descriptor 0 has been duplicated, closing it does nothing. A session uses this to keep its input open.
 
 Source: wasi-libc, `libc-bottom-half/headers/private/wasi/descriptor_table.h`.
 """
@@ -96,7 +97,9 @@ _MODULE_WAT: Final = f"""(module
 
     (func (export "close") (param $descriptor i32) (result i32) (local $entry i32)
       (if (local.tee $entry (call $entry (local.get $descriptor))) (then
-        (if (call $is_shared (local.get $entry)) (then (call $unshare_if_last (local.get $entry))))))
+        (if (call $is_shared (local.get $entry)) (then
+          (if (i32.eqz (local.get $descriptor)) (then (return (i32.const 0))))
+          (call $unshare_if_last (local.get $entry))))))
       (call $close (local.get $descriptor)))
 
     (func (export "appends") (param $descriptor i32) (result i32) (local $flags i32)

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from wetware.wasm.host_memory import HostMemory
+    from wetware.wasm.streams.inputs import BytesInput
     from wetware.wasm.wasi2.file_store import FileStore
     from wetware.wasm.wasi2.file_tree import FileTree
 
@@ -42,15 +43,27 @@ class Handles:
     Attributes:
         files: The file store of the granted directories; None if there are none.
         tree: The process's in-memory files; None until it first accesses a file.
+        snippet_input: See `wasi2/snippet_input.py`.
         memory: The charges for the resources and their buffers.
     """
 
-    __slots__ = ("_capacity", "_dropped", "_next", "_objects", "_types", "files", "memory", "tree")
+    __slots__ = (
+        "_capacity",
+        "_dropped",
+        "_next",
+        "_objects",
+        "_types",
+        "files",
+        "memory",
+        "snippet_input",
+        "tree",
+    )
 
     def __init__(self, memory: HostMemory, files: FileStore | None = None) -> None:
         self.memory = memory
         self.files = files
         self.tree: FileTree | None = None
+        self.snippet_input: BytesInput | None = None
         self._capacity = 0
         self._objects: dict[int, Any] = {}
         self._types: dict[int, str] = {}  # of the numbers that the guest may still use
@@ -116,6 +129,7 @@ class Handles:
             _close_resource(resource)
         self._objects.clear()
         self._types.clear()
+        self.snippet_input = None
         if self.files is not None:
             self.files.release()
         if self.tree is not None:  # this object may outlive the run, and must not keep the files alive

@@ -230,6 +230,10 @@ class PythonProgram(ComponentProgramBase):
         tree.mount("dev", DEVICES)
         tree.mount("usr/share/zoneinfo", time_zones())
         tree.mount("tmp", tree.new_folder(StorageSpace()))
+        granted = () if caller.wasi is None else caller.wasi.directories
+        # The tree shows through a granted directory, so the folder would appear among the user's files.
+        if sends_files and not any(each.guest.strip("/.") in {"", "mnt", "mnt/data"} for each in granted):
+            tree.add_data_folder()
         return tree
 
     def initial_memory_charge(self, memory: int) -> tuple[int, int]:

@@ -83,6 +83,10 @@ class BytesInput:
         """The unread bytes."""
         return bytes(self._content)
 
+    def replace(self, content: bytes) -> None:
+        """Replace the unread bytes."""
+        self._content = memoryview(content)
+
     def read(self, _waker: Waker, limit: int) -> bytes | None:
         chunk = bytes(self._content[:limit])
         self._content = self._content[limit:]

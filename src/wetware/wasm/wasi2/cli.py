@@ -11,7 +11,8 @@ from wetware.process.reasons import Exited
 from wetware.wasm.component.hostcall import ComponentFunction
 from wetware.wasm.traps import EndOfProcess
 from wetware.wasm.wasi.abi import FILETYPE_CHARACTER_DEVICE
-from wetware.wasm.wasi2.io import InputStream, OutputStream
+from wetware.wasm.wasi2.io import OutputStream
+from wetware.wasm.wasi2.snippet_input import standard_input
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -39,10 +40,6 @@ def _exit(_caller: Caller, status: tuple[bool, None]) -> Any:
 
 def _exit_with_code(_caller: Caller, code: int) -> Any:
     raise EndOfProcess(Exited(code))
-
-
-def _stdin(caller: Caller) -> InputStream:
-    return InputStream(caller.inputs.get(0))
 
 
 def _output_stream_getter(descriptor: int) -> Callable[[Caller], OutputStream]:
@@ -78,7 +75,7 @@ EXIT_FUNCTIONS: Final = {
     "exit": ComponentFunction(_exit),
     "exit-with-code": ComponentFunction(_exit_with_code),
 }
-STDIN: Final = {"get-stdin": ComponentFunction(_stdin)}
+STDIN: Final = {"get-stdin": ComponentFunction(standard_input)}
 STDOUT: Final = {"get-stdout": ComponentFunction(_output_stream_getter(1))}
 STDERR: Final = {"get-stderr": ComponentFunction(_output_stream_getter(2))}
 TERMINAL_FUNCTIONS: Final = {

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 __all__ = [
     "DEVICES",
     "PROGRAM_FILES_SPACE",
+    "STDIN_DEVICE",
     "TIME_ZONES",
     "Node",
     "OpenFile",
@@ -219,6 +220,7 @@ def folder_of(files: Iterable[tuple[str, bytes]]) -> Node:
 def _build_dev_folder() -> Node:
     """Build the folder `/dev`."""
     read: dict[str, Callable[[int], bytes]] = {"null": lambda _: b"", "zero": bytes, "urandom": os.urandom}
+    read["stdin"] = read["null"]  # only its streams have content (`filesystem.py`)
     devices = {
         name: Node(
             SYSTEM_FILES_SPACE,
@@ -302,6 +304,7 @@ PROGRAM_FILES_SPACE: Final = StorageSpace(writable=False)
 SYSTEM_FILES_SPACE: Final = StorageSpace(writable=False)
 """The space of devices and time zones."""
 DEVICES: Final = _build_dev_folder()
+STDIN_DEVICE: Final[Node] = DEVICES.content["stdin"]
 TIME_ZONES: Final = _TimeZones()
 
 

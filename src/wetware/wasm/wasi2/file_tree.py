@@ -9,10 +9,12 @@ Invariants:
 3. Other spaces are mounted, so files cannot be renamed or linked across them. A mount point can be opened but
    is not listed, so a program that lists its folders finds only its own files.
 4. As on Unix, an unlinked file keeps its content while it is open.
+5. A snippet's `/mnt/data` is an ordinary folder, but `/mnt` is neither listed nor saved while it is unused.
 """
 
 from __future__ import annotations
 
+import contextlib
 import posixpath
 import stat
 import time
@@ -74,7 +76,7 @@ class FileTree:
         changed: The root mount's files that the process has written.
     """
 
-    __slots__ = ("_next", "_open", "_storage", "_top", "changed", "pipes", "places", "roots", "umask")
+    __slots__ = ("_mnt", "_next", "_open", "_storage", "_top", "changed", "pipes", "places", "roots", "umask")
 
     def __init__(self, space: StorageSpace, reserve: Callable[[int], bool]) -> None:
         self.roots = range(_ROOT_FD, _ROOT_FD + 1)
@@ -84,6 +86,7 @@ class FileTree:
         self._storage = TreeStorage(space, reserve)
         self._top, self.changed = self._storage.top, self._storage.changed
         self._next = _ROOT_FD + 1
+        self._mnt: Node | None = None
         self._open = {_ROOT_FD: OpenFile(self._top, [])}
 
     # --- the whole tree
@@ -110,6 +113,23 @@ class FileTree:
         if node.space.writable:
             self.roots = range(_ROOT_FD, self.open(_ROOT_FD, 0, path, 0, read=True, write=False) + 1)
             self.places.append((f"/{path}", True))
+
+    def add_data_folder(self) -> None:
+        """Create `/mnt/data`, which code for hosted interpreters expects."""
+        is_new, possible = "mnt" not in self._top.content, self.changed.possible
+        with contextlib.suppress(FileError):  # the memory is full, or a file has one of the names
+            above, name = self._make_parents("mnt/data")
+            self._put_entry(above, name, None)
+            self._mnt = above[-1] if is_new else None
+        self.changed.possible = possible
+
+    def _unused_data_folders(self) -> tuple[Node, ...]:
+        """Return the nodes of `/mnt` and `/mnt/data` if they are as `add_data_folder` left them."""
+        mnt = self._mnt
+        if mnt is None or self._top.content.get("mnt") is not mnt or len(mnt.content) != 1:
+            return ()
+        data = mnt.content.get("data")
+        return (mnt, data) if data is not None and data.is_folder and not data.content else ()
 
     def add_initial_file(self, path: str, content: bytes) -> None:
         """Write a file and any missing parents, without marking it as changed. Raises `FileError`."""
@@ -157,9 +177,11 @@ class FileTree:
         )
 
     def _writable_nodes(self) -> Iterator[tuple[str, Node]]:
+        unused = self._unused_data_folders()
         for number, (place, writable) in zip(self.roots, self.places, strict=True):
             if writable:
-                yield from walk(f"{place.strip('/')}/".lstrip("/"), self._open[number].node)
+                found = walk(f"{place.strip('/')}/".lstrip("/"), self._open[number].node)
+                yield from (each for each in found if each[1] not in unused)
         nameless = {each.node.inode: each.node for each in self._open.values() if not each.node.names}
         yield from (
             (f"{_UNLINKED_PREFIX}{inode}", node) for inode, node in nameless.items() if not node.is_folder
@@ -170,6 +192,9 @@ class FileTree:
         # Hard links share an inode. Earlier versions restored them as copies, which may differ by now.
         nodes: dict[tuple[int, object], Node] = {}
         restored = []
+        if unused := self._unused_data_folders():  # saved files may have their names or inode numbers
+            self._storage.unlink(unused[0], "data")
+            self._storage.unlink(self._top, "mnt")
         for each in saved:
             above, name = self._make_parents(each.path)
             node = None if each.content is None else nodes.get((each.inode, each.content))
@@ -188,6 +213,8 @@ class FileTree:
                 node.mode = stat.S_IMODE(each.mode)
                 if stat.S_ISFIFO(each.mode) and node.kind == abi.FILETYPE_REGULAR:
                     node.kind = FILETYPE_FIFO
+        if unused:
+            self.add_data_folder()
 
     def storage_space_containing(self, path: str) -> StorageSpace:
         """Return the `StorageSpace` (mounted part of the tree) that contains a path. Raises `FileError`."""
@@ -426,9 +453,9 @@ class FileTree:
         folder = self._open[descriptor].node
         if not folder.is_folder:
             raise FileError(abi.ENOTDIR)
-        out = []
+        out, hidden = [], self._unused_data_folders()[:1]
         for number, (name, node) in enumerate(folder.content.items(), 1):
-            if node.space is folder.space:
+            if node.space is folder.space and node not in hidden:
                 encoded = name.encode(errors="replace")
                 out.append(DIRENT_HEADER.pack(number, node.inode, len(encoded), node.kind) + encoded)
         return b"".join(out), True
@@ -504,7 +531,7 @@ class FileTree:
     def release(self) -> None:
         """Free the files, because the process has ended."""
         self._open.clear()
-        self._top.content = {}
+        self._top.content, self._mnt = {}, None
 
 
 def _ancestor_bytes(opened: OpenFile) -> int:

@@ -25,8 +25,11 @@ from wetware.wasm.component.hostcall import ComponentFunction
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2 import file_control
 from wetware.wasm.wasi2.descriptors import TYPE_NAMES, Cursor, Descriptor, Entries, tree_of
+from wetware.wasm.wasi2.file_nodes import STDIN_DEVICE
+from wetware.wasm.wasi2.file_tree import FileTree
 from wetware.wasm.wasi2.file_types import FILETYPE_FIFO, FileError, Stat
 from wetware.wasm.wasi2.signatures import FILE_ERROR
+from wetware.wasm.wasi2.snippet_input import standard_input
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
@@ -129,7 +132,10 @@ def _write_text(_caller: Caller, descriptor: Descriptor, text: bytes, offset: in
     return descriptor.files.write_text(descriptor.number, text, offset)
 
 
-def _read_via_stream(_caller: Caller, descriptor: Descriptor, offset: int) -> InputStream:
+def _read_via_stream(caller: Caller, descriptor: Descriptor, offset: int) -> InputStream:
+    tree = descriptor.files
+    if isinstance(tree, FileTree) and tree.get_open_file(descriptor.number).node is STDIN_DEVICE:
+        return standard_input(caller)
     return descriptor.input_stream(offset)
 
 

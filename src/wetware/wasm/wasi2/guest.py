@@ -13,6 +13,7 @@ import time
 from typing import TYPE_CHECKING, Final, NoReturn
 
 from wetware.base.data_file_names import DATA_FILE_PREFIX
+from wetware.base.snippet_request import STDIN_PATH
 from wetware.process.reasons import Exited, Limit
 from wetware.wasm.component.hostcall import BLOCKED, Blocked, ComponentFunction, NoArgumentFunction
 from wetware.wasm.streams.channel import Writer
@@ -25,6 +26,7 @@ from wetware.wasm.wasi2.file_tree import FileTree
 from wetware.wasm.wasi2.file_types import MAX_PATH_BYTES, FileError
 from wetware.wasm.wasi2.filesystem import Descriptor, file_identity_hash, tree_of
 from wetware.wasm.wasi2.signatures import MAX_READ_BYTES, WRITE_REFUSED
+from wetware.wasm.wasi2.snippet_input import set_snippet_input
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -250,6 +252,9 @@ def _file_usage_flags(caller: Caller) -> int:
 
 
 def _put_file(caller: Caller, path: str, content: bytes) -> None:
+    if path == STDIN_PATH:
+        set_snippet_input(caller, content)
+        return
     tree, name = tree_of(caller), path.removeprefix(DATA_FILE_PREFIX)
     if tree is not None:
         try:

@@ -1,0 +1,1 @@
+"""Lets snippets that were written for a notebook run unchanged (docs/notebooks.md)."""

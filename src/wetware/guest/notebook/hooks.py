@@ -1,0 +1,62 @@
+"""Connects `subprocess`, `os.system` and `import IPython` to this package, which is loaded on first use."""
+
+from __future__ import annotations
+
+import functools
+import importlib.abc
+import os
+import subprocess
+import sys
+from importlib.machinery import ModuleSpec
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from types import ModuleType
+
+__all__ = ["install"]
+
+_IPYTHON_MODULES: Final = frozenset({"IPython", "IPython.core", "IPython.core.display", "IPython.display"})
+_popen_init: Final = subprocess.Popen.__init__
+
+
+def _system(command: str | bytes) -> int:
+    from wetware.guest.notebook import commands
+
+    return commands.system(command)
+
+
+@functools.wraps(_popen_init)
+def _start_process(*given: object, **named: object) -> None:
+    from wetware.guest.notebook import commands
+
+    commands.complete_process(_popen_init, *given, **named)
+
+
+class _IPythonImporter(importlib.abc.MetaPathFinder, importlib.abc.Loader):
+    """Provides `IPython.display` if the real package is absent."""
+
+    def find_spec(self, fullname: str, _path: object = None, _target: object = None) -> ModuleSpec | None:
+        if fullname not in _IPYTHON_MODULES:
+            return None
+        frame = sys._getframe(1)  # noqa: SLF001 - there is no public way
+        while frame.f_back and "importlib" in frame.f_code.co_filename:
+            frame = frame.f_back
+        # A library that probes for IPython would expect all of it.
+        return None if frame.f_globals.get("__package__") else ModuleSpec(fullname, self, is_package=True)
+
+    def exec_module(self, module: ModuleType) -> None:
+        from wetware.guest.notebook import ipython_display
+
+        if module.__name__ == "IPython":  # matplotlib and others use these names once IPython is imported
+            vars(module).update(get_ipython=lambda: None, version_info=(9, 0, 0, ""), __version__="9.0.0")
+            vars(module)["display"] = ipython_display
+            sys.modules["IPython.display"] = ipython_display
+        elif module.__name__.endswith(".display"):
+            sys.modules[module.__name__] = ipython_display
+
+
+def install() -> None:
+    """Install the hooks in an interpreter that runs snippets."""
+    vars(os)["system"] = _system
+    subprocess.Popen.__init__ = _start_process  # type: ignore[method-assign]  # it takes the same arguments
+    sys.meta_path.append(_IPythonImporter())

@@ -1,0 +1,111 @@
+"""The translation of notebook lines, the spellings of pip, and the hints, without a sandbox."""
+
+import subprocess
+import sys
+from types import ModuleType, SimpleNamespace
+from unittest.mock import patch
+
+import pytest
+
+import wetware.errors
+
+
+@pytest.fixture
+def guest():
+    """Import the modules under test without their package's `__init__.py`, which works only in a guest."""
+    package = ModuleType("wetware.guest")
+    package.__path__ = [f"{wetware.__path__[0]}/guest"]
+    with patch.dict(sys.modules, {"wetware.guest": package}):
+        from wetware.guest.notebook import commands, translation
+        from wetware.guest.runner.hints import hint
+
+        yield SimpleNamespace(commands=commands, translate=translation.translate, hint=hint)
+
+
+@pytest.fixture
+def pip_calls(monkeypatch):
+    """Replace pip with one that refuses the package "bad", and return the list of its calls."""
+    calls = []
+
+    def run(arguments):
+        calls.append(arguments)
+        return (1, "refused") if "bad" in arguments else (0, "done")
+
+    monkeypatch.setitem(sys.modules, "wetware.guest.pip_command", SimpleNamespace(run=run))
+    return calls
+
+
+@pytest.mark.parametrize(
+    "python",
+    [
+        'text = """\n%time x\n!ls\npip install x\n"""\n',
+        'text = f"""{1}\n!ls\n"""\n',
+        "x = (7\n%time)\n",
+        "x = 7 \\\n%time\n",
+        "# it's\nx = 'a\f!ls'\r\n",
+        "if x:\n    y = [1\n  != 2]\n",
+    ],
+)
+def test_python_between_notebook_lines_keeps_its_text_and_line_numbers(guest, python):
+    translated = guest.translate(f"!echo it's \\\n  (\n{python}%pwd")
+    assert translated.split("\n", 2)[2].startswith(python)
+    compile(translated, "cell", "exec")
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "pip install a>=1",
+        "pip3 install 'a>=1'  # it's needed",
+        "/usr/bin/python3.12 -m pip install a>=1 > /dev/null 2>&1",
+        "uv pip install a>=1 2>&1 | tail -n 1",
+        " -m pip install a>=1",
+        "pip install a>=1 || pip install b",
+        ["", "-m", "pip", "install", "a>=1"],
+    ],
+)
+def test_each_spelling_reaches_pip(guest, pip_calls, command):
+    assert guest.commands.run(command) == (0, "done\n", "")
+    assert pip_calls == [["install", "a>=1"]]
+
+
+def test_failed_pip_stops_a_chain(guest, pip_calls):
+    assert guest.commands.run("pip install bad && pip install b") == (1, "", "refused\n")
+    assert len(pip_calls) == 1
+
+
+def test_refusal_is_shown_even_if_the_output_is_discarded(guest, pip_calls, capsys):
+    process = SimpleNamespace()
+    guest.commands.complete_process(
+        subprocess.Popen.__init__, process, "pip install bad", stderr=subprocess.DEVNULL
+    )
+    assert (process.returncode, capsys.readouterr().err, len(pip_calls)) == (1, "refused\n", 1)
+
+
+@pytest.mark.parametrize(
+    ("command", "advice"),
+    [
+        ("pip install a; ls -la", "os.listdir"),
+        ("cat a | wc -l", "len(open"),
+        ("python a.py 1", "`%run a.py 1`"),
+        (["", "-m", "unittest"], "`%run -m unittest`"),
+        ("pytest -q", "pytest.main(['-q'])"),
+        ("ffmpeg 'a", "do the work in Python"),
+    ],
+)
+def test_other_commands_are_refused_with_an_alternative(guest, pip_calls, command, advice):
+    with pytest.raises(OSError, match="no shell") as refused:
+        guest.commands.run(command)
+    assert advice in guest.hint(refused.value, [])
+    assert not pip_calls
+
+
+@pytest.mark.parametrize("files", [{}, {"a.py": b""}, {"a.py": b"", "requirements.txt": b""}])
+@pytest.mark.parametrize(
+    ("module", "package"),
+    [("fitz", "pymupdf"), ("Crypto.Cipher", "pycryptodome"), ("google", "PACKAGE"), ("nowhere", "PACKAGE")],
+)
+def test_hint_names_only_a_known_package(guest, files, module, package):
+    advice = guest.hint(ModuleNotFoundError(name=module), files)
+    assert package in advice
+    assert f'"{module}"' not in advice

@@ -1,0 +1,172 @@
+"""Code that was written for a notebook or a hosted interpreter works in single runs and in sessions."""
+
+from functools import partial
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+
+from wetware import Dir
+
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
+
+FAKE_PIP = """import os, subprocess, sys, types
+sys.modules["wetware.guest.pip_command"] = types.SimpleNamespace(run=lambda words: (0, " ".join(words)))
+name = "tea"
+"""
+
+
+@pytest.fixture
+async def python(node):
+    async with node.interpreter() as python:
+        yield python
+
+
+@pytest.fixture(params=["single", "session"])
+def run(node, python, request):
+    return node.run if request.param == "single" else python.run
+
+
+@pytest.mark.parametrize(
+    ("source", "value", "printed"),
+    [
+        ("%matplotlib inline\n%load_ext autoreload\n%autoreload 2\n'''\n%pwd'''", "\n%pwd", ""),
+        ("def f():\n    %time x = 2\n    y = %time x + 1 # sum\n    return y\nf()", 3, "Wall time"),
+        ("%%time\nimport asyncio\nawait asyncio.sleep(0, 4)", 4, "Wall time"),
+        ("x = 1\nr = %timeit -n 2 -r2 -o x + 1\nr.loops", 2, "per loop"),
+        ("%%timeit -n1 x = 1\nx + 1", None, "per loop"),
+        ("%cd /mnt/data\n%pwd", "/mnt/data", "/mnt/data"),
+        ("x = 5\n%env A={x}\n%env A", "5", "A=5"),
+        (
+            "open('a.py', 'w').write('import sys; x = __name__, sys.argv[1]')\n%run a.py 1\nx",
+            ["__main__", "1"],
+            "",
+        ),
+    ],
+)
+async def test_magics_work(run, source, value, printed):
+    result = await run(source)
+    assert (result.stderr, result.value) == ("", value)
+    assert printed in result.stdout
+
+
+async def test_cell_magics_write_files_and_capture_output(python):
+    assert (await python.run("%%writefile a.txt\nit's\n!ls")).files == {"a.txt": b"it's\n!ls\n"}
+    result = await python.run("%%capture seen\nprint(1)\n1 / 0")
+    assert not result.stdout
+    assert "line 3" in result.stderr
+    assert (await python.run("seen.show()")).stdout == "1\n"
+
+
+async def test_code_inside_a_magic_can_be_interrupted(python):
+    await python.run("%pwd", files={"a.py": "while True: pass"})
+    assert (await python.run("%run a.py", timeout=1)).reason.which == "deadline"
+    assert python.alive
+
+
+async def test_each_spelling_reaches_pip(run):
+    lines = [
+        "!pip install $name",
+        "%pip install tea",
+        "pip install tea",
+        "!{sys.executable} -m pip install {name}",
+        "os.system('python -m pip install tea')",
+        "subprocess.check_call([sys.executable, '-m', 'pip', 'install', name])",
+        "print(subprocess.run('pip install tea', shell=True, capture_output=True, text=True).stdout, end='')",
+        "print(os.popen('pip install tea').read(), end='')",
+    ]
+    result = await run(FAKE_PIP + "\n".join(lines))
+    assert (result.stderr, result.stdout) == ("", "install tea\n" * len(lines))
+
+
+@pytest.mark.parametrize("source", ["!ls", "%%bash\nls", "import subprocess; subprocess.run(['ls'])"])
+async def test_other_commands_get_an_alternative(run, source):
+    result = await run(source)
+    assert result.stderr.endswith("hint: instead of ls, use os.listdir(path)\n")
+    assert "wetware/" not in result.stderr
+
+
+async def test_ipython_display_works(run):
+    source = """
+from IPython.display import Image, Markdown, display
+from IPython.core.display import HTML
+display(Image("a.jpg"), Markdown("# a"))
+HTML("<p>" * 2000)
+"""
+    result = await run(source, files={"a.jpg": b"\xff\xd8\xff"})
+    assert list(result.display) == [
+        {"image/jpeg": b"\xff\xd8\xff"},
+        {"text/markdown": "# a"},
+        {"text/html": "<p>" * 2000},
+    ], result.stderr
+
+
+async def test_data_folder_takes_uploads_and_returns_new_files(run):
+    assert (await run("open('/mnt/data/a', 'w').write('1')")).files == {"mnt/data/a": b"1"}
+    result = await run("open('/mnt/data/b', 'rb').read()", files={"/mnt/data/b": b"\xff"})
+    assert (result.value, result.files) == (b"\xff", {})
+    assert (await run("open('/mnt/data/c')", files={"c": ""})).stderr.endswith("at /c\n")
+
+
+@pytest.mark.parametrize("files", [{}, {"mnt/data/a": b"1"}])
+async def test_data_folder_is_saved(node, python, files):
+    await python.run("import os; os.chdir('/mnt/data')", files=files)
+    async with node.interpreter(start=await python.save()) as resumed:
+        result = await resumed.run("os.listdir('/'), os.listdir('/mnt/data')")
+    assert result.value == ([["mnt"], ["a"]] if files else [[], []])
+
+
+@pytest.mark.parametrize("place", ["/mnt", "/mnt/data"])
+async def test_granted_directory_replaces_the_data_folder(node, tmp_path, place):
+    (folder := tmp_path / "granted").mkdir()
+    source = (
+        f"import os; open('{place}/a', 'w').close(); os.listdir('{place}'), os.path.exists('{place}/data')"
+    )
+    result = await node.run(source, dirs=[Dir(folder, place, writable=True)])
+    assert (result.value, result.files, (folder / "a").exists()) == ([["a"], False], {}, True)
+
+
+@pytest.mark.parametrize("file", ["0", "'/dev/stdin'", "sys.stdin.fileno()"])
+async def test_descriptor_0_is_the_input_of_each_snippet(run, file):
+    read = partial(run, f"import sys; open({file}).read()")
+    for text in ("", "one", "é" * 100_000, ""):
+        result = await read(stdin=text)
+        assert (result.stderr, result.value) == ("", text)
+
+
+@pytest.mark.parametrize("isolation", ["shared", "process"])
+async def test_unread_input_is_dropped_and_a_resumed_session_has_its_own(node, isolation):
+    async with node.interpreter(isolation=isolation) as python:
+        assert (await python.run("import os; os.read(0, 1)", stdin="ab")).value == b"a"
+        assert (await python.run("open(0).read()")).value == ""
+        saved = await python.save()
+    async with node.interpreter(start=saved, isolation=isolation) as resumed:
+        for text in ("", "c", "d"):
+            assert (await resumed.run("open(0).read()", stdin=text)).value == text
+
+
+async def test_changed_module_and_its_importers_are_imported_again(python):
+    files = {"a.py": "x = old = 1", "b.py": "from a import x", "c.py": "print('once')"}
+    await python.run("import b, a, c, importlib", files=files)
+    result = await python.run("a.x, b.x, hasattr(a, 'old')", files={**files, "a.py": "x = 2"})
+    assert (result.value, result.stdout) == ([2, 2, False], "")
+    assert "imported a, b again" in result.stderr
+    result = await python.run("importlib.reload(a).x")
+    assert (result.value, result.stderr) == (2, "")
+
+
+async def test_broken_new_version_is_reported_and_can_be_repaired(python):
+    await python.run("import a; open('a.py', 'w').write('x = (')", files={"a.py": "x = 1"})
+    result = await python.run("open('a.py', 'w').write('x = 3'); a.x")
+    assert result.value == 1
+    assert "SyntaxError" in result.stderr
+    assert (await python.run("import a; a.x")).value == 3
+
+
+@pytest.mark.parametrize("passes", [True, False])
+async def test_unittest_main_ends_only_the_snippet(python, passes):
+    source = (
+        f"import unittest\nclass T(unittest.TestCase):\n    def test(self): assert {passes}\nunittest.main()"
+    )
+    result = await python.run(source)
+    assert (result.ok, "Ran 1 test" in result.stderr) == (passes, True)
+    assert (await python.run("T.__name__")).value == "T"
