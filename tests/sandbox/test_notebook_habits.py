@@ -85,6 +85,11 @@ async def test_other_commands_get_an_alternative(run, source):
     assert "wetware/" not in result.stderr
 
 
+async def test_asyncio_subprocess_is_refused_instead_of_awaited_forever(node):
+    result = await node.run("import asyncio\nawait asyncio.create_subprocess_exec('pip', 'list')")
+    assert "through subprocess.run\nhint: " in result.stderr
+
+
 async def test_ipython_display_works(run):
     source = """
 from IPython.display import Image, Markdown, display

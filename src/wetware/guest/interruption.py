@@ -42,7 +42,7 @@ _ASYNCIO_HANDLE_RUN_CODE: Final = Handle._run.__code__  # noqa: SLF001 - there i
 _SNIPPET_RUNNER_MODULE: Final = "wetware.guest.snippets"
 _UNINTERRUPTIBLE_MODULE_PREFIXES: Final = ("wetware.", "asyncio.")
 _BLOCKING_CALL_MODULES: Final = (
-    *("wetware.guest.pools", "wetware.guest.runner.file_control"),
+    *("wetware.guest.pip_command", "wetware.guest.pools", "wetware.guest.runner.file_control"),
     "wetware.guest.notebook.",  # it runs the snippet's code
 )
 """Modules that replace blocking calls of the standard library. They may never return unless interrupted."""

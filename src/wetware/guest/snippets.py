@@ -33,12 +33,12 @@ from types import ModuleType
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base import plain_data, snippet_request
+from wetware.base.plain_values import to_plain
 from wetware.errors import LocalError
 from wetware.guest import display, host, snapshot_resources, threads, unstarted
 from wetware.guest.interruption import Interruption
 from wetware.guest.loop import GuestLoop, new_event_loop
 from wetware.guest.notebook import changed_modules, hooks
-from wetware.guest.plain_values import to_plain
 from wetware.guest.relay import ACTIVE_RELAYS, Relay
 from wetware.guest.runner import preload, time_zone
 from wetware.guest.runner.ending import end_program, flush_files
@@ -68,7 +68,9 @@ class _Input(io.BytesIO):
     """The buffer of a session's `sys.stdin`. Descriptor 0 has the same content."""
 
     def fileno(self) -> int:
-        return host.STDIN
+        # `input()` asks too, and would then make a host call for each line to test for a terminal.
+        is_explicit = "fileno" in sys._getframe(1).f_code.co_names  # noqa: SLF001 - there is no public way
+        return host.STDIN if is_explicit else super().fileno()
 
 
 class SnippetRunner:

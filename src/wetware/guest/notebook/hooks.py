@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import functools
 import importlib.abc
 import os
@@ -29,6 +30,9 @@ def _system(command: str | bytes) -> int:
 def _start_process(*given: object, **named: object) -> None:
     from wetware.guest.notebook import commands
 
+    if sys._getframe(1).f_globals.get("__package__") == "asyncio":  # noqa: SLF001 - there is no public way
+        # It would wait for a real process, so even pip is refused.
+        raise OSError(errno.ENOTSUP, "there are no subprocesses; only pip runs, through subprocess.run")
     commands.complete_process(_popen_init, *given, **named)
 
 

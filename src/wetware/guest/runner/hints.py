@@ -384,10 +384,9 @@ def _missing_package_hint(module: str, package: str, files: Collection[str]) -> 
             audience, "runs here only from a wheel for WASI: `ww build --find-links WHEELS` takes one"
         )
     if audience == "agent":
-        return (
-            f"in a session, `%pip install {package}` works if it is listed as installable; otherwise "
-            f"`ww mcp --package {package}` gives snippets the package"
-        )
+        is_native = package == "numpy" or (needed or package) in EXTRAS  # a session cannot add native code
+        install = "" if is_native else f"use `%pip install {package}` if it is installable; otherwise "
+        return f"{install}`ww mcp --package {package}` gives snippets the package"
     if audience == "snippet":
         return f'packages=["{package}"] gives the snippet the package'
     declared = next((name for name in ("requirements.txt", "pyproject.toml") if name in files), None)
