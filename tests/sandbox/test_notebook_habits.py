@@ -81,7 +81,7 @@ async def test_each_spelling_reaches_pip(run):
 @pytest.mark.parametrize("source", ["!ls", "%%bash\nls", "import subprocess; subprocess.run(['ls'])"])
 async def test_other_commands_get_an_alternative(run, source):
     result = await run(source)
-    assert result.stderr.endswith("hint: instead of ls, use os.listdir(path)\n")
+    assert "\nhint: instead of ls, use os.listdir(path); " in result.stderr
     assert "wetware/" not in result.stderr
 
 

@@ -472,7 +472,7 @@ def _subprocess_hint(error: BaseException, files: Collection[str]) -> str | None
     if commands := vars(error).get("refused_commands"):  # see `notebook/commands.py`
         from wetware.guest.runner.command_hints import alternatives
 
-        return alternatives(commands) or _hint_for_audience(_SUBPROCESS_HINTS, files)
+        return "; ".join(filter(None, (alternatives(commands), _hint_for_audience(_SUBPROCESS_HINTS, files))))
     if isinstance(error, NameError) and error.name == "get_ipython" and not files:
         return "write magics as lines of their own, such as `%matplotlib inline` or `%pip install NAME`"
     unable = isinstance(error, OSError | NotImplementedError) or "module 'os' has no attribute" in str(error)
