@@ -149,6 +149,11 @@ async def test_unread_input_is_dropped_and_a_resumed_session_has_its_own(node, i
             assert (await resumed.run("open(0).read()", stdin=text)).value == text
 
 
+async def test_new_session_has_not_touched_its_files(python):
+    """Otherwise each snippet would lose the fast reply."""
+    assert (await python.run("from wetware.guest import host; host.file_usage_flags()")).value == 0
+
+
 async def test_changed_module_and_its_importers_are_imported_again(python):
     files = {"a.py": "x = old = 1", "b.py": "from a import x", "c.py": "print('once')"}
     await python.run("import b, a, c, importlib", files=files)

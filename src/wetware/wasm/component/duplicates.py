@@ -10,7 +10,8 @@ Invariants:
    code that bypasses the wrapper, such as `fclose`, never frees a record that is in use.
 2. The wrapper restores the original methods when it closes the last of those entries. If such code closes the
    last one, the file stays open until the process ends.
-3. Once descriptor 0 has been duplicated, closing it does nothing. A session uses this to keep its input open.
+3. Closing a shared descriptor 0 does nothing. `duplicate(-1)` marks it as shared without adding an entry,
+   which a session uses to keep its input open.
 
 Source: wasi-libc, `libc-bottom-half/headers/private/wasi/descriptor_table.h`.
 """
@@ -74,6 +75,9 @@ _MODULE_WAT: Final = f"""(module
       (i32.const 0))
 
     (func (export "duplicate") (param $descriptor i32) (result i32) (local $entry i32) (local $methods i32)
+      (local $pins i32)
+      (if (local.tee $pins (i32.eq (local.get $descriptor) (i32.const -1))) (then
+        (local.set $descriptor (i32.const 0))))
       (if (i32.eqz (local.tee $entry (call $entry (local.get $descriptor)))) (then
         (return (i32.const {-_EBADF}))))
       (if (i32.ge_u (local.get $descriptor) (i32.const {MAX_DESCRIPTORS})) (then
@@ -86,6 +90,7 @@ _MODULE_WAT: Final = f"""(module
         (i32.store (local.get $methods) (global.get $do_nothing))
         (i32.store offset={_METHOD_TABLE_BYTES} (local.get $methods) (i32.load offset=4 (local.get $entry)))
         (i32.store offset=4 (local.get $entry) (local.get $methods))))
+      (if (local.get $pins) (then (return (i32.const 0))))
       ;; libc reads the entry before it moves its table.
       (local.set $descriptor (call $insert (local.get $entry)))
       (if (i32.lt_s (local.get $descriptor) (i32.const 0)) (then (return (i32.const {-_ENOMEM}))))
