@@ -222,3 +222,18 @@ def test_command_lines(index, monkeypatch, line, code, text):
         outcome = run(line.split())
     assert outcome[0] == code
     assert text in outcome[1]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "line",
+    [
+        "!pip install -q tree",
+        "%pip install tree",
+        "import subprocess, sys\nsubprocess.check_call([sys.executable, '-m', 'pip', 'install', 'tree'])",
+    ],
+)
+async def test_usual_spellings_install_the_package(node, fetched, line):
+    async with node.interpreter(installable=["tree"]) as python:
+        result = await python.run(f"{line}\nimport tree\ntree.N")
+        assert result.value == 7, result.stdout + result.stderr
