@@ -6,6 +6,9 @@ import threading
 import pytest
 from agent_adapters import ADAPTERS, ASYNC_ADAPTERS
 from guests_fixtures import PYTHON_GUESTS
+from tiny_wheels import make_wheel
+
+from wetware.wasm.python.wheels import read_wheel
 
 pytestmark = PYTHON_GUESTS
 every_adapter = pytest.mark.parametrize("adapter", ADAPTERS)
@@ -135,3 +138,13 @@ async def test_parallel_calls_run_in_order(adapter):
     async with adapter() as agent:
         await asyncio.gather(agent.ask("seen = []"), *(agent.ask(f"seen.append({n})") for n in range(5)))
         assert "[0, 1, 2, 3, 4]" in (await agent.ask("seen")).text
+
+
+@pytest.mark.slow
+@every_adapter
+async def test_notebook_line_installs_only_a_listed_package(adapter, tmp_path, monkeypatch):
+    wheel = make_wheel(tmp_path, "leaf", files={"leaf.py": "N = 41001"})
+    monkeypatch.setattr("wetware.sandbox.installer.fetch_index_wheels", lambda *_, **__: [read_wheel(wheel)])
+    async with adapter(installable=["leaf"]) as agent:
+        assert "installable" in (await agent.ask("!pip install other")).text
+        assert "41001" in (await agent.ask("%matplotlib inline\n%pip install leaf\nimport leaf\nleaf.N")).text

@@ -5,6 +5,7 @@ import sys
 
 from guests_fixtures import PYTHON_GUESTS
 
+from wetware.agents.options import limits_of_single_run
 from wetware.agents.session import Session, format_result
 
 pytestmark = PYTHON_GUESTS
@@ -77,3 +78,16 @@ def test_setup_does_not_swallow_the_notice_of_a_restart():
         session.define({"one": lambda: 1})
         assert "restarted" in session.run("one()").stderr
         assert session.run("one()").stderr == ""
+
+
+def test_budget_of_a_session_does_not_lengthen_a_single_step():
+    assert limits_of_single_run({"limits": {"deadline": "2h"}, "step_limits": {}}).deadline == 30
+    assert limits_of_single_run({"limits": {"deadline": 5}, "step_limits": {}}).deadline == 5
+
+
+def test_attachments_beyond_the_limit_are_counted(monkeypatch):
+    monkeypatch.setattr("wetware.agents.answers.MAX_ATTACHMENTS", 2)
+    with Session() as session:
+        text = format_result(session.run("display(*[{'text/html': 'a'}] * 5, raw=True)"))
+    assert text.count("Displayed") == 2
+    assert "3 more were omitted" in text

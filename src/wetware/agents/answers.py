@@ -11,6 +11,7 @@ from __future__ import annotations
 import math
 import mimetypes
 from dataclasses import dataclass
+from itertools import islice
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Final
 
@@ -39,6 +40,8 @@ __all__ = [
 MAX_PROMPT_CHARACTERS: Final = 50_000
 _MAX_INTEGER_BITS: Final = 14_000
 """Python refuses to print integers of more than 4,300 digits."""
+MAX_ATTACHMENTS: Final = 10_000
+"""For files and for displayed values. A reply can list a million, which would occupy the host for seconds."""
 _MAX_DEPTH: Final = 100
 _CACHE_DIRECTORIES: Final = frozenset(
     {"__pycache__", ".pytest_cache", ".mypy_cache", ".hypothesis", ".cache"}
@@ -140,16 +143,16 @@ def join_texts(*texts: str, max_length: int = MAX_PROMPT_CHARACTERS) -> str:
 def attachments_of(result: Result) -> list[Attachment]:
     """Return what a step displayed and wrote, except the caches of Python and its tools."""
     files: dict[str, Attachment] = {}
-    for given, content in result.files.items():
+    for given, content in islice(result.files.items(), MAX_ATTACHMENTS):
         path = PurePosixPath(name := encodable(given))
         if _CACHE_DIRECTORIES.isdisjoint(path.parts[:-1]):
             while name in files:  # escaping can make two names equal
-                name += "_"
+                name += f"~{len(files)}"
             # Not `guess_type(name)`, which parses a URL and can raise.
             media_type, _ = mimetypes.guess_type(f"file{path.suffix if path.suffix[1:].isalnum() else ''}")
             files[name] = Attachment(name, media_type or _UNKNOWN_TYPE, content)
     displayed = []
-    for number, forms in enumerate(filter(None, result.display), 1):
+    for number, forms in enumerate(filter(None, result.display[:MAX_ATTACHMENTS]), 1):
         media_type = next((each for each in _DISPLAY_SUFFIXES if each in forms), _UNKNOWN_TYPE)
         form = forms.get(media_type, next(iter(forms.values())))
         name = f"display-{number}{_DISPLAY_SUFFIXES.get(media_type, '')}"
@@ -157,6 +160,11 @@ def attachments_of(result: Result) -> list[Attachment]:
             name = f"_{name}"
         content = form if isinstance(form, bytes) else encodable(form).encode()
         displayed.append(Attachment(name, media_type, content, is_displayed=True))
+    if omitted := sum(max(0, len(each) - MAX_ATTACHMENTS) for each in (result.files, result.display)):
+        text = f"A step returns at most {MAX_ATTACHMENTS} files and as many pictures: put more in an archive."
+        # No file's name begins with a slash.
+        notice = Attachment(f"/{omitted} more were omitted", "text/plain", text.encode())
+        displayed.insert(0, notice)
     return [*displayed, *files.values()]
 
 

@@ -85,7 +85,7 @@ def _call_order(tool: str, runtime: object) -> list[str]:
         elif isinstance(message, AIMessage):
             calls = [each["id"] for each in message.tool_calls if each["name"] == tool]
             calls = calls[: calls.index(own) + 1] if own in calls else []
-            # Some models number their calls anew in each message.
+            # Some models reuse the IDs of calls in each message.
             return [f"{message.id} {call}" for call in calls if call not in answered]
     return []
 

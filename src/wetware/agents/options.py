@@ -44,6 +44,10 @@ def run_spec_of(spec: SessionSpec) -> RunSpec:
 def limits_of_single_run(spec: SessionSpec) -> Limits:
     """Return the limits of a session that has only one step: the lower of each pair."""
     budget, step = Limits.of(spec.get("limits")), Limits.of(spec.get("step_limits"))
+    if spec.get("step_limits") is not None and (budget.deadline or budget.cpu):
+        step = replace(
+            step, deadline=with_default_limits(step).deadline
+        )  # or a budget would lengthen the step
     return replace(
         budget,
         deadline=min((each.deadline for each in (budget, step) if each.deadline is not None), default=None),
