@@ -30,6 +30,7 @@ if TYPE_CHECKING:
 
     from wetware.capnp.client import Client
     from wetware.capnp.runtime import Server
+    from wetware.capnp.wire.message_reader import Sender
     from wetware.cluster.core.policy import Grant, Policy
     from wetware.cluster.net.view import ViewServer
     from wetware.host.extension import Extension
@@ -74,7 +75,13 @@ class AccountSessions:
         self._extras = extras
 
     def make(
-        self, account: PeerId, grant: Grant, *, introduced: bool = False, for_program: bool = False
+        self,
+        account: PeerId,
+        grant: Grant,
+        keyless_sender: Sender | None = None,
+        *,
+        introduced: bool = False,
+        for_program: bool = False,
     ) -> Session_Builder:
         """Build an account's session, after a direct login or when another node vouches for the account."""
         builder, guests = Session.new(), self._guests()
@@ -97,6 +104,9 @@ class AccountSessions:
             executor = guests.executor_for_account(
                 account, grant.limits, own_only="exec" not in grant, isolation=grant.isolation
             )
+            assert executor.client_session is not None, "the executor belongs to an account"
+            executor.client_session.for_program = for_program
+            executor.client_session.keyless_sender = keyless_sender
             builder.exec = held("exec", executor)
         builder.cap_store = held("capStore", guests.cap_store.create_handle_for_grant(account, grant))
         named: dict[str, Any] = {}
@@ -112,7 +122,8 @@ class AccountSessions:
                 # Only `Cluster.extras` may replace a capability.
                 if name in named and not isinstance(extension, ClusterServices):
                     raise LocalError(f"{providers[name]} and {provider} both provide {name!r}: rename one")
-                named[name], providers[name] = capability, provider
+                named[name] = extension.narrow_for_program(name, capability) if for_program else capability
+                providers[name] = provider
         if "accounts" in named:  # a field of the session, not an extra
             builder.accounts = named.pop("accounts")
         if named:

@@ -28,6 +28,7 @@ from wetware.wasm.limits import DEFAULT_LIMITS
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from wetware.capnp.wire.message_reader import Sender
     from wetware.cluster.core.policy import Isolation
     from wetware.cluster.keys.identity import PeerId
     from wetware.host.process import Process
@@ -52,9 +53,21 @@ class ClientSession:
 
     Attributes:
         account, owner, limits, blobs, isolation: as passed to the constructor.
+        for_program: whether a program has requested the session.
+        keyless_sender: the connection that logged in, if its client sends no dial key.
     """
 
-    __slots__ = ("_executors", "_holders", "account", "blobs", "isolation", "limits", "owner")
+    __slots__ = (
+        "_executors",
+        "_holders",
+        "account",
+        "blobs",
+        "for_program",
+        "isolation",
+        "keyless_sender",
+        "limits",
+        "owner",
+    )
 
     def __init__(
         self,
@@ -69,13 +82,17 @@ class ClientSession:
         self.limits = limits
         self.blobs = blobs
         self.isolation = isolation
+        self.for_program = False
+        self.keyless_sender: Sender | None = None
         self._executors = 0
         # process spawned through this session -> number of live capabilities to it, or None if it is detached
         self._holders: weakref.WeakKeyDictionary[Process, int | None] = weakref.WeakKeyDictionary()
 
     def narrowed(self) -> ClientSession:
         """Return a new session for the same account, which can access only the processes that it spawns."""
-        return ClientSession(self.account, self.owner, self.limits, self.blobs, self.isolation)
+        narrowed = ClientSession(self.account, self.owner, self.limits, self.blobs, self.isolation)
+        narrowed.for_program = self.for_program
+        return narrowed
 
     # --- processes ---
     def record_spawned_process(self, process: Process, *, detached: bool) -> None:

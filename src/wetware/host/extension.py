@@ -125,6 +125,10 @@ class Extension:
         """Restrict a capability that is being added to a new session. By default, return it unchanged."""
         return capability
 
+    def narrow_for_program(self, name: str, capability: Client | Server) -> Client | Server:
+        """Return what a program gets of a capability in `for_programs`. By default, return it unchanged."""
+        return capability
+
     def peer_capability(self, method: str, account: PeerId) -> Server | None:
         """Return the result of a `Peering` method, or None if this feature does not handle the method."""
         return None

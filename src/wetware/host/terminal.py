@@ -23,6 +23,7 @@ from wetware.schema.core_capnp import Terminal_Server
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from wetware.capnp.wire.message_reader import Sender
     from wetware.cluster.core.login import Channel
     from wetware.cluster.core.policy import Grant, Policy
     from wetware.cluster.keys.identity import PeerId
@@ -40,13 +41,16 @@ class Terminal(Terminal_Server):
     Args:
         channel: the connection, as seen by this node.
         policy: the login policy.
-        session: builds an account's session from its grant.
+        session: builds an account's session from its grant and its `ClientSession.keyless_sender`.
     """
 
     __slots__ = ("_channel", "_pending", "_policy", "_session")
 
     def __init__(
-        self, channel: Channel, policy: Policy, session: Callable[[PeerId, Grant], Session_Builder]
+        self,
+        channel: Channel,
+        policy: Policy,
+        session: Callable[[PeerId, Grant, Sender | None], Session_Builder],
     ) -> None:
         self._channel = channel
         self._policy = policy
@@ -66,10 +70,11 @@ class Terminal(Terminal_Server):
         self._pending += 1
         try:
             async with asyncio.timeout(LOGIN_TIMEOUT_SECONDS):
-                signed = (await account.sign(challenge=login.challenge)).signed
+                answer = await account.sign(challenge=login.challenge)
         except TimeoutError:
             raise LoginError("the login challenge was not signed in time: log in again") from None
         finally:
             self._pending -= 1
-        name = login.finish(bytes(signed), loop.time())
-        return {"session": self._session(name, self._policy.decide(name))}
+        name = login.finish(bytes(answer.signed), loop.time())
+        keyless_sender = None if answer.sends_dial_key else context.sender
+        return {"session": self._session(name, self._policy.decide(name), keyless_sender)}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from functools import cached_property
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 from wetware.host.extension import Extension
 
@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from wetware.base.metrics import Metric
+    from wetware.capnp.client import Client
     from wetware.capnp.runtime import Server
     from wetware.cluster.core.policy import Grant
     from wetware.cluster.keys.identity import PeerId
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
     from wetware.host.guest_sessions import Guests
     from wetware.kv.cluster_names import ClusterNames
     from wetware.kv.cluster_store import ClusterStore
+    from wetware.kv.server import StoreHandle
     from wetware.kv.session_replicas import SessionReplicas
 
 __all__ = ["KvExtension"]
@@ -73,6 +75,9 @@ class KvExtension(Extension):
         if "backup" in grant and not introduced:
             held["backup"] = self.store.backups
         return held
+
+    def narrow_for_program(self, name: str, capability: Client | Server) -> Server:
+        return cast("StoreHandle", capability).narrowed(administer=False)
 
     def peer_capability(self, method: str, account: PeerId) -> Server | None:
         return self.store.member() if method == "store" else None

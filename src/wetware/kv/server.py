@@ -287,7 +287,16 @@ class StoreHandle(Store_Server):
         holder: the account.
     """
 
-    __slots__ = ("_prefix", "_readable", "_rules", "_sees_internal_keys", "_service", "_writable", "holder")
+    __slots__ = (
+        "_administers",
+        "_prefix",
+        "_readable",
+        "_rules",
+        "_sees_internal_keys",
+        "_service",
+        "_writable",
+        "holder",
+    )
 
     def __init__(
         self,
@@ -297,6 +306,7 @@ class StoreHandle(Store_Server):
         rules: tuple[_PrefixAccessRule, ...] = (_PrefixAccessRule(),),
         *,
         whole: bool = False,
+        administer: bool = True,
     ) -> None:
         self._service = service
         self.holder = holder
@@ -305,12 +315,18 @@ class StoreHandle(Store_Server):
         self._readable = tuple(rule.prefix for rule in rules)
         self._writable = tuple(rule.prefix for rule in rules if rule.write)
         self._sees_internal_keys = whole
+        self._administers = administer
 
-    def narrowed(self, prefix: str = "", *, write: bool = True) -> StoreHandle:
+    def narrowed(self, prefix: str = "", *, write: bool = True, administer: bool = True) -> StoreHandle:
         """Return a handle restricted to `prefix`. It never has more rights than this handle."""
         rules = tuple(_PrefixAccessRule(rule.prefix, write=write and rule.write) for rule in self._rules)
         return StoreHandle(
-            self._service, self.holder, self._prefix + prefix, rules, whole=self._sees_internal_keys
+            self._service,
+            self.holder,
+            self._prefix + prefix,
+            rules,
+            whole=self._sees_internal_keys,
+            administer=administer and self._administers,
         )
 
     def _engine(self, keys: Iterable[str], *, write: bool = False) -> Engine:
@@ -479,10 +495,18 @@ class StoreHandle(Store_Server):
     async def status(self, *, context: Any) -> Any:
         return await self._authorized_admin_operations(write=False).status()
 
+    def _check_administers(self) -> None:
+        if not self._administers:
+            raise RemoteError(
+                "programs cannot change the store's members: use `ww kv` as a logged-in account"
+            )
+
     async def remove_member(self, *, member: int, context: Any) -> None:
+        self._check_administers()
         await self._authorized_admin_operations(write=True).remove(member)
 
     async def recover(self, *, context: Any) -> Any:
+        self._check_administers()
         self._engine([""], write=True)
         if self._prefix:
             raise RemoteError(

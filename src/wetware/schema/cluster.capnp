@@ -5,7 +5,9 @@
 # are the same.
 
 interface Signer {
-  sign @0 (challenge :Data) -> (signed :Data);
+  sign @0 (challenge :Data) -> (signed :Data, sendsDialKey :Bool);
+  # Set `sendsDialKey` if you pass `Session.dialKey` to `dialPeer`. Otherwise every `dialPeer` on this
+  # connection counts as yours, even one that you forward for a program.
 }
 
 struct Heartbeat {

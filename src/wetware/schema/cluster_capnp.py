@@ -25,10 +25,11 @@ class Signer_SignParams(_rt.StructReader, size=(0, 1), id=0xb2250c16d3064727):
         return _rt.new_message(Signer_SignParams_Builder, fields)
 class Signer_SignParams_Builder(Signer_SignParams, _rt.StructBuilder): __slots__ = ()
 
-class Signer_SignResults(_rt.StructReader, size=(0, 1), id=0xf00b0072c6dcfae7):
+class Signer_SignResults(_rt.StructReader, size=(1, 1), id=0xf00b0072c6dcfae7):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Signer_SignResults_Builder"
     signed: _rt.Data = _rt.at(0)
+    sends_dial_key: _rt.Bool = _rt.at(0)
     @staticmethod
     def new(**fields: _rt.Unpack[Signer_SignResults_Fields]) -> Signer_SignResults_Builder:
         return _rt.new_message(Signer_SignResults_Builder, fields)
@@ -41,7 +42,11 @@ class Signer(_rt.Client, id=0xf1f2e144cec1f2bc):
     SignResults: _rt.TypeAlias = "Signer_SignResults"
     Server: _rt.TypeAlias = "Signer_Server"
     @_rt.method(0)
-    def sign(self, **params: _rt.Unpack[Signer_SignParams_Fields]) -> Signer_SignResults_Promise: ...
+    def sign(self, **params: _rt.Unpack[Signer_SignParams_Fields]) -> Signer_SignResults_Promise:
+        """Set `sendsDialKey` if you pass `Session.dialKey` to `dialPeer`. Otherwise every `dialPeer` on this
+        connection counts as yours, even one that you forward for a program.
+        """
+        ...
 class Signer_Server(_rt.Server, client=Signer):
     __slots__ = ()
     @_rt.abstractmethod
@@ -434,7 +439,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "challenge": "_rt.Bytes | None",
     }, total=False)
     Signer_SignResults_Fields = _rt.TypedDict("Signer_SignResults_Fields", {
-        "signed": "_rt.Bytes",
+        "signed": "_rt.Bytes", "sends_dial_key": "bool",
     }, total=False)
     Heartbeat_Fields = _rt.TypedDict("Heartbeat_Fields", {
         "ttl": "int", "server": "int", "host": "str", "meta": "_rt.Iterable[str]", "epoch": "int",

@@ -74,6 +74,7 @@ interface Executor {
   # Return the caller's session on another node. If the peer is this node, `self` is true and `session` is
   # null. `peerId` is either the 38-byte binary id or the text in `View.Record.peer`. Without the account's
   # `Session.dialKey`, the caller counts as a program, and gets only the capabilities meant for programs.
+  # A client that has logged in without `sendsDialKey` needs no key on the connection of that login.
 
   spawn @5 (request :SpawnRequest) -> (process :Process.Process, isolated :Bool, end :End, started :Started);
   # Run a program with POSIX-style arguments and only the resources that the request lists. `isolated` is true

@@ -492,6 +492,7 @@ class Executor(_rt.Client, id=0x804fe3440f678ff3):
         """Return the caller's session on another node. If the peer is this node, `self` is true and `session` is
         null. `peerId` is either the 38-byte binary id or the text in `View.Record.peer`. Without the account's
         `Session.dialKey`, the caller counts as a program, and gets only the capabilities meant for programs.
+        A client that has logged in without `sendsDialKey` needs no key on the connection of that login.
         """
         ...
     @_rt.method(5)

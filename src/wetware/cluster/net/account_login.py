@@ -29,7 +29,7 @@ class Account(Signer_Server):
 
     async def sign(self, *, challenge: Any, context: Any) -> Any:  # noqa: ARG002 - as the schema names them
         """Sign a login challenge. A challenge that was issued for another connection is refused."""
-        return {"signed": self._signer.sign(bytes(challenge))}
+        return {"signed": self._signer.sign(bytes(challenge)), "sends_dial_key": True}
 
 
 async def log_in(connection: Connection, key: NodeKey) -> Session:
