@@ -37,6 +37,9 @@ class RemoteNodes:
 
     resumption = SimpleNamespace(watch=lambda *_: None)
 
+    def dial_key(self, _account):
+        return b""
+
     def join(self, cluster_peers):
         """Do nothing."""
 
