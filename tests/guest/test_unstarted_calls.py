@@ -52,6 +52,8 @@ async def test_function_fails_with_the_line_that_never_ran(node):
         _, result = await run_function(node, body)
         assert not result.ok
         assert f"add `await` in line 3 of work: {body}" in result.stderr.splitlines()[-1]
+        assert "`close()`" in result.stderr
+        assert "Traceback" not in result.stderr
     _, result = await run_function(node, "yield 1")
     assert "generator, which nothing runs: return a list instead; see line 2 of work" in result.stderr
 
@@ -78,3 +80,50 @@ async def test_job_may_close_or_cancel_a_call(node):
     )
     result = await node.run(source, env={JOB_VARIABLE: "1"}, capabilities={"pay": lambda: None})
     assert (result.ok, result.value, result.stderr) == (True, ["HOME"], "")
+
+
+HELPERS = """
+async def later(call): await asyncio.sleep(99); await call
+async def fail(*calls): raise ValueError
+async def give_up(call):
+    try: await fail()
+    except ValueError: return
+async def start(): asyncio.gather(asyncio.sleep(99))
+"""
+
+
+async def run_as_function_and_job(node, body):
+    source = f"import asyncio\nasync def work():{textwrap.indent(HELPERS + body, ' ')}\nasyncio.run(work())"
+    job = await node.run(source, env={JOB_VARIABLE: "1"}, capabilities={"pay": lambda: None})
+    return (await run_function(node, HELPERS + body))[1], job
+
+
+async def test_interrupted_and_background_coroutines_need_not_start_their_calls(node):
+    body = """
+asyncio.create_task(asyncio.wait_for(later(pay()), 99)).cancel()
+try: await asyncio.wait_for(asyncio.gather(later(pay()), later(pay())), 0.001)
+except TimeoutError: pass
+try: await fail(pay(), pay())
+except ValueError: pass
+await give_up(pay())
+background = asyncio.create_task(later(pay()))
+asyncio.gather(later(pay()))
+await asyncio.create_task(start())
+asyncio.gather(background)
+asyncio.gather(pay()).cancel()"""
+    for result in await run_as_function_and_job(node, body):
+        assert result.ok, result.stderr
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        "asyncio.gather(later(pay()))",
+        "later(pay())",
+        "paid = pay()\ntry: await fail()\nexcept ValueError: pass",
+    ],
+)
+async def test_missing_await_fails_around_other_calls_and_before_a_handled_error(node, body):
+    for result in await run_as_function_and_job(node, body):
+        assert not result.ok
+        assert f"of work: {body.splitlines()[0]}" in result.stderr

@@ -312,13 +312,13 @@ async def begin(
     mine = _DurableFunctionState(name, loop)
     _active_function[:] = [mine]
     time.sleep = _sleep
-    unstarted.watch()
 
     async def call() -> Any:
         value = function(*arguments, **named)
         return await value if inspect.isawaitable(value) else value
 
     mine.task = loop.create_task(call(), name="function")
+    unstarted.watch(mine.task)
     return await mine.run_until_blocked({}, patience)
 
 
@@ -331,12 +331,12 @@ async def go_on(answers: Mapping[str, Any], patience: float) -> dict[str, Any]:
 
 
 def result() -> Any:
-    """Return the function's value, or raise its exception. Raises `LocalError` if a call never started."""
+    """Return the function's value, or raise its exception. Exit with code 1 if a call never started."""
     _mine().release_outputs()
     value = _mine().task.result()
     unstarted.note_result(value)
     if problem := unstarted.first_problem():
-        raise LocalError(problem)
+        raise SystemExit(problem)  # a traceback would show none of the program's frames
     return value
 
 

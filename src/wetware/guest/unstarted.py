@@ -6,34 +6,50 @@ for the program's author, and no security check.
 
 from __future__ import annotations
 
+import asyncio
 import gc
 import inspect
 import linecache
 import sys
+import traceback
 import warnings
-from types import AsyncGeneratorType, CodeType, CoroutineType, GeneratorType
+from collections.abc import Coroutine
+from types import AsyncGeneratorType, CellType, CodeType, CoroutineType, GeneratorType
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Reversible
 
 __all__ = ["first_problem", "note_result", "watch"]
 
 _RUNTIME_FOLDERS: Final = ("/wetware/", "/asyncio/")
 _ORIGIN_FRAMES: Final = 2
 """The second frame is the program's if a function such as `approve` creates the coroutine for it."""
+_MONITORING_TOOL: Final = 4
+"""An id that `sys.monitoring` does not reserve for debuggers, profilers or coverage."""
+_MAX_NESTING: Final = 8
+_MAIN_TASK_RUNNERS: Final = ("Runner.run", "GuestLoop.run_task")
+"""The functions whose variable `task` is a program's main task."""
+
+
+class _ExcusedName(str):
+    """Marks a call that need not start. A weak set would forget the call before its finalizer runs."""
+
+    __slots__ = ()
 
 
 class _Watch:
     is_active = False
     problem = ""
+    main_task: object = None
 
 
 _watch: Final = _Watch()
 
 
-def watch() -> None:
+def watch(main_task: object = None) -> None:
     """Start recording calls that are dropped before they have started."""
+    _watch.main_task = main_task
     if _watch.is_active:
         return
     _watch.is_active = True
@@ -42,6 +58,8 @@ def watch() -> None:
     warn = vars(warnings)["_warn_unawaited_coroutine"]
 
     def note_and_warn(call: CoroutineType[object, object, object]) -> None:
+        if type(call.__name__) is _ExcusedName:
+            return
         frame = sys._getframe().f_back  # noqa: SLF001 - as `inspect` does
         # Only this thread tracks origins. In others, the line that drops the call usually made it too.
         dropped_at = [(frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_name)] if frame else []
@@ -49,6 +67,91 @@ def watch() -> None:
         warn(call)
 
     vars(warnings)["_warn_unawaited_coroutine"] = note_and_warn
+    _watch_gather()
+    if sys.version_info >= (3, 12):  # always, in a guest
+        sys.monitoring.use_tool_id(_MONITORING_TOOL, "wetware")
+        sys.monitoring.register_callback(_MONITORING_TOOL, sys.monitoring.events.RAISE, _on_exception)
+        sys.monitoring.set_events(_MONITORING_TOOL, sys.monitoring.events.RAISE)
+
+
+def _on_exception(code: CodeType, _offset: int, error: BaseException) -> None:
+    """Excuse the calls that a coroutine might have awaited, had this exception not interrupted it."""
+    if not code.co_flags & (inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR):
+        return
+    if isinstance(error, (StopIteration, StopAsyncIteration, SystemExit, MemoryError)):
+        return
+    given = code.co_varnames[: code.co_argcount + code.co_kwonlyargcount] + code.co_freevars
+    is_cancelled = not isinstance(error, Exception)
+    for name, value in list(sys._getframe(1).f_locals.items()):  # noqa: SLF001 - as `inspect` does
+        # Otherwise any handled error would hide the missing `await` in `paid = pay()`.
+        if is_cancelled or name in given or type(value) in (list, tuple, dict):
+            _excuse(value)
+
+
+def _excuse(value: object, depth: int = _MAX_NESTING) -> bool:
+    """Excuse the unstarted calls in a value, and those passed to them. Return whether any is new."""
+    if not depth:
+        return False
+    if type(value) is list or type(value) is tuple or type(value) is dict:
+        items = value.values() if type(value) is dict else value
+        # Testing the last item first keeps each exception from scanning all of a program's data.
+        if not _excuse(_last_item(items), depth - 1):
+            return False
+    elif type(value) is CoroutineType:
+        if not _must_start(value):
+            return False
+        value.__name__ = _ExcusedName(value.__name__)
+    elif type(value) is CellType or Coroutine in type(value).__mro__:  # such as a pending approval
+        return any(_excuse(each, depth - 1) for each in gc.get_referents(value))
+    else:
+        return False
+    for each in gc.get_referents(value):
+        _excuse(each, depth - 1)
+    return True
+
+
+def _last_item(items: Reversible[object]) -> object:
+    try:
+        return next(reversed(items), None)
+    except RuntimeError:  # another thread has changed the dictionary
+        return None
+
+
+def _must_start(call: CoroutineType[object, object, object]) -> bool:
+    return type(call.__name__) is not _ExcusedName and inspect.getcoroutinestate(call) == inspect.CORO_CREATED
+
+
+def _watch_gather() -> None:
+    """Check each `gather`. Its tasks take one step after the program's end, so Python does not warn."""
+    kind = vars(asyncio.tasks)["_GatheringFuture"]  # replacing `gather` would miss earlier imports of it
+    initialize = kind.__init__
+
+    def initialize_and_check(
+        self: object, children: list[asyncio.Future[object]], *, loop: asyncio.AbstractEventLoop
+    ) -> None:
+        initialize(self, children, loop=loop)
+        tasks = (each for each in children if isinstance(each, asyncio.Task))
+        new = [each for each in tasks if not getattr(each.get_coro(), "cr_suspended", False)]
+        if new and (caller := asyncio.current_task(loop)):
+            frame = sys._getframe(2)  # noqa: SLF001 - as `inspect` does
+            origin = frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_name
+            loop.call_soon(_check_gather, caller, new, origin)
+
+    kind.__init__ = initialize_and_check
+
+
+def _check_gather(
+    caller: asyncio.Task[object], tasks: list[asyncio.Task[object]], origin: tuple[str, int, str]
+) -> None:
+    """Record a problem if the main task has ended without letting the tasks of its `gather` start."""
+    if not caller.done() or all(each.done() or each.cancelling() for each in tasks):
+        return
+    is_main = caller is _watch.main_task or any(
+        frame.f_code.co_qualname in _MAIN_TASK_RUNNERS and frame.f_locals.get("task") is caller
+        for frame, _ in traceback.walk_stack(inspect.currentframe())
+    )
+    if is_main and not caller.cancelled() and not isinstance(caller.exception(), Exception):
+        _note_call([origin])
 
 
 def note_result(value: object) -> None:
@@ -64,16 +167,23 @@ def note_result(value: object) -> None:
 def first_problem() -> str:
     """Describe the first code that never ran, at the program's end. Return "" if there is none."""
     if _watch.is_active and not _watch.problem:
-        for each in gc.get_objects():  # a global variable or a cycle keeps a call from being dropped
-            if type(each) is CoroutineType and inspect.getcoroutinestate(each) == inspect.CORO_CREATED:
-                _note_call(each.cr_origin or ())
+        # A global variable or a cycle keeps a call from being dropped.
+        calls = [each for each in gc.get_objects() if type(each) is CoroutineType]
+        for held in gc.get_referents(*(each for each in calls if each.cr_suspended)):
+            if type(held) is not dict:  # it could be the program's globals
+                _excuse(held)  # a background task has yet to reach it
+        for each in filter(_must_start, calls):
+            _note_call(each.cr_origin or ())
     return _watch.problem
 
 
 def _note_call(origin: Iterable[tuple[str, int, str]]) -> None:
     for file, line, function in origin:
         if not _watch.problem and not any(folder in f"/{file}" for folder in _RUNTIME_FOLDERS):
-            _watch.problem = f"a call never started: add `await` in {_describe_line(file, line, function)}"
+            place = _describe_line(file, line, function)
+            _watch.problem = (
+                f"a call never started: `close()` it if that is intended, or add `await` in {place}"
+            )
 
 
 def _note_generator(code: CodeType) -> None:
