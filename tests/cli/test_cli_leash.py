@@ -8,6 +8,7 @@ from wetware import Http
 from wetware.admin.command_error import CommandError
 from wetware.cli.leash_file import apply_leash_file
 from wetware.errors import LocalError, WetwareError
+from wetware.leashes.validation import _warn
 
 
 @pytest.fixture
@@ -83,6 +84,13 @@ def test_missing_rules_file_or_log_folder_is_reported(rules, tmp_path):
 def test_unrestricted_requests_are_stated_at_the_start(rules, capsys, text, calls):
     apply_leash_file(Http("example.org"), None, rules(text))
     assert capsys.readouterr() == ("", f"ww: [http] allows without a limit or approval: {calls}\n")
+
+
+def test_approvers_and_a_lower_case_http_method_are_stated_at_the_start(rules, capsys, caplog):
+    _warn.cache_clear()
+    apply_leash_file(Http("example.org"), None, rules("[http]\nonly = ['get']\nask = 'ada'"))
+    assert "[http] asks these accounts for approval: 'ada'" in capsys.readouterr().err
+    assert "allows just `get()`: write 'GET'" in caplog.text
 
 
 def test_unrestricted_methods_of_an_object_are_stated_at_the_start(rules, capsys, tmp_path, monkeypatch):

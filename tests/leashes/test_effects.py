@@ -171,6 +171,7 @@ async def test_object_that_is_passed_through_itself_stays_leashed(store):
         ({"ask": "true"}, NeedsApproval(""), "remove the quotes"),
         ({"ask": {"set": "True"}}, NeedsApproval(""), "remove the quotes"),
         ({"ask": "false", "max_calls": 0}, "no calls were granted", "remove the quotes"),
+        ({"ask": "no"}, NeedsApproval("no"), "approver's account"),
         ({"ask": []}, "", "empty `ask`"),
         ({"max_calls": {"set": 1, "compareAndSet": 1}}, "", "limits add up"),
     ],

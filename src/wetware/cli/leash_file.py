@@ -99,6 +99,8 @@ def report_unrestricted(granted: Mapping[str, Http | Tcp | Leash | None]) -> Non
 
             calls = ", ".join(held.unrestricted()) if isinstance(held, Leash) else "all calls"
             note(f"[{name}] allows without a limit or approval: {calls or 'nothing'}")
+            if isinstance(held, Leash) and (accounts := held.approver_accounts()):
+                note(f"[{name}] asks these accounts for approval: {', '.join(map(repr, accounts))}")
 
 
 def _load_object(place: object, where: str, folder: Path) -> object:

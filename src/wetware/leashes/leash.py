@@ -246,6 +246,10 @@ class Leash:
         found = filter(self._rules.is_unrestricted, effects)
         return sorted({effect.http_method or effect.method or self._name for effect in found})
 
+    def approver_accounts(self) -> list[str]:
+        """Return the accounts that `ask` names."""
+        return self._rules.approver_accounts()
+
     def _as_client(self) -> Client:
         """Return the wrapped capability, so that a `Leash` can be passed in RPC parameters and results."""
         return self.client

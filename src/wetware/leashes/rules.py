@@ -129,6 +129,11 @@ class Rules:
             or self._allowance.has_limit_for(*self._counted_names(effect))
         )
 
+    def approver_accounts(self) -> list[str]:
+        """Return the accounts that the rules name as approvers."""
+        approvers = (self._default_approver, *self._approvers.values())
+        return sorted({each.who for each in approvers if each and isinstance(each.who, str)} - {""})
+
     def _is_among(self, name: str, names: Collection[str]) -> bool:
         return any(each in names for each in self._same.get(name, (name,)))
 

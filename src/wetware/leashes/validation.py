@@ -61,7 +61,7 @@ def parse_rules(
     rules = Rules(allowed, limits, default, approvers, same, dry_run=bool(dry_run))
     if kind is not None:
         _check_names({*(allowed or ()), *limited, *approvers}, kind, exported)
-        _warn_about_names(limited, approvers.keys(), kind)
+        _warn_about_names(allowed or (), limited, approvers.keys(), kind)
     return rules
 
 
@@ -95,6 +95,10 @@ def _parse_ask(ask: object) -> tuple[NeedsApproval | None, dict[str, NeedsApprov
 def _parse_approver(who: object) -> NeedsApproval:
     if who is True:
         return NeedsApproval("")
+    if isinstance(who, str) and who.lower() in {"yes", "no", "on", "off"}:
+        _warn(
+            f"ask={who!r} is read as the name of the approver's account: for a boolean, write true or false"
+        )
     if (isinstance(who, str) and who) or callable(who):
         return NeedsApproval(who)
     raise LocalError(f"invalid approver {who!r}: use an account name, true for yourself, or a function")
@@ -114,9 +118,13 @@ def _check_names(named: set[str], kind: type[Client], exported: Collection[str] 
         )
 
 
-def _warn_about_names(limited: Collection[str], asked: Collection[str], kind: type[Client]) -> None:
+def _warn_about_names(
+    allowed: Collection[str], limited: Collection[str], asked: Collection[str], kind: type[Client]
+) -> None:
     if issubclass(kind, Requester):
         for upper, name in LOWER_CASE_HTTP_METHODS.items():
+            if name in allowed and upper not in allowed and "request" not in allowed:
+                _warn(f"{name!r} in `only` allows just `{name}()`: write {upper!r} for every {upper} request")
             if name in limited or name in asked:
                 _warn(f"the rule for {name!r} applies to every {upper} request: write {upper!r}")
     for same in interface_of(kind).same.values():
