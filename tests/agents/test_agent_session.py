@@ -91,3 +91,16 @@ def test_attachments_beyond_the_limit_are_counted(monkeypatch):
         text = format_result(session.run("display(*[{'text/html': 'a'}] * 5, raw=True)"))
     assert text.count("Displayed") == 2
     assert "3 more were omitted" in text
+
+
+def test_named_tuple_keeps_its_labels_in_the_text():
+    with Session() as session:
+        result = session.run("import collections\ncollections.namedtuple('Point', 'x y')(0, 1)")
+        assert (result.value, format_result(result)) == ([0, 1], "Point(x=0, y=1)")
+        assert format_result(session.run("[_]")) == "[Point(x=0, y=1)]"
+
+
+def test_limits_that_a_session_survives_are_described_accurately():
+    with Session() as session:
+        assert "value limit of 4 MiB" in format_result(session.run("'a' * 4_200_000"))
+        assert format_result(session.run("bytearray(10**9)")).endswith("then raised MemoryError")

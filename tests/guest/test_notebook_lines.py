@@ -109,3 +109,25 @@ def test_hint_names_only_a_known_package(guest, files, module, package):
     advice = guest.hint(ModuleNotFoundError(name=module), files)
     assert package in advice
     assert f'"{module}"' not in advice
+
+
+@pytest.mark.parametrize(
+    ("error", "advice"),
+    [
+        (ModuleNotFoundError(name="duckdb"), "use sqlite3"),
+        (ModuleNotFoundError(name="cv2"), "use pillow"),
+        (ModuleNotFoundError(name="pdfplumber"), "use pypdf"),
+        (ImportError("Unable to find a usable engine; tried using: 'pyarrow', 'fastparquet'."), "use CSV"),
+        (OSError("Cannot save file into a non-existent directory: '/no/such'"), "os.makedirs('/no/such')"),
+        (FileNotFoundError(2, "No such file", "/no/such/a.txt"), "os.makedirs('/no/such')"),
+    ],
+)
+def test_hint_names_a_way_that_works(guest, error, advice):
+    assert advice in guest.hint(error, {})
+
+
+def test_coverage_option_names_its_package_if_that_is_missing(guest):
+    error = OSError()
+    error.refused_commands = [["python", "-m", "pytest", "--cov=calc"]]
+    with patch.dict(sys.modules, pytest_cov=None):
+        assert "pytest-cov" in guest.hint(error, {})

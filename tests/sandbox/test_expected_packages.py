@@ -6,6 +6,8 @@ from pathlib import Path
 import pytest
 
 from wetware import Limits
+from wetware.base.package_extras import EXTRAS
+from wetware.base.unavailable_packages import ALTERNATIVES
 from wetware.errors import LocalError
 from wetware.wasm.python import data_package
 
@@ -92,3 +94,8 @@ async def test_package_behaves_as_documented(node, package, says):
         return
     result = await node.run(WORK[package], packages=[package], limits=limits)
     assert result.value is True or result.value_repr == "np.True_", result.stderr or result.reason
+
+
+def test_exactly_the_packages_that_do_not_work_have_an_alternative():
+    assert dict(listed()).keys() - ALTERNATIVES.keys() == WORK.keys()
+    assert not ALTERNATIVES.keys() & EXTRAS.keys()

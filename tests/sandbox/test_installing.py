@@ -237,3 +237,23 @@ async def test_usual_spellings_install_the_package(node, fetched, line):
     async with node.interpreter(installable=["tree"]) as python:
         result = await python.run(f"{line}\nimport tree\ntree.N")
         assert result.value == 7, result.stdout + result.stderr
+
+
+@pytest.mark.slow
+async def test_installed_package_is_patched_like_a_granted_one(node, index, fetched):
+    modules = {"plotly/__init__.py": "", "plotly/io/__init__.py": "", "plotly/io/_renderers.py": "show = id"}
+    make_wheel(index, "plotly", files=modules)
+    async with node.interpreter(installable=["plotly"]) as python:
+        await python.run("%pip install plotly\nclass Chart: _repr_html_ = lambda _: 'chart'")
+        result = await python.run("from plotly.io._renderers import show\nshow(Chart())")
+        assert list(result.display) == [{"text/html": "chart"}], result.stderr
+
+
+@pytest.mark.slow
+async def test_refusal_names_an_alternative_and_is_not_recommended_again(node, fetched):
+    async with node.interpreter(installable=["tqdm"]) as python:
+        await python.run("from wetware.guest.runner import hints\nhints.set_hint_audience('agent')")
+        assert "use sqlite3" in (await python.run("%pip install DuckDB==1")).stderr
+        await python.run("%pip install fpdf2 tqdm")
+        assert "pip could not install it" in (await python.run("import fpdf")).stderr
+        assert "%pip install tqdm" in (await python.run("import tqdm")).stderr

@@ -8,6 +8,7 @@ import native_python
 import pytest
 
 from wetware import Limits
+from wetware.agents.async_session import AsyncSession
 from wetware.agents.tools import Tools
 from wetware.mcp import server as mcp_server
 from wetware.wasm.python import data_package
@@ -201,3 +202,20 @@ async def test_figures_and_arrays_reach_a_tool_and_return(node):
     source += "import numpy\nplt.plot([1])\necho(plt.gcf()).mode, echo(numpy.arange(2))"
     result = await run(node, source, values=values, capabilities=tools.capabilities)
     assert result.value == ["RGBA", [0, 1]]
+
+
+async def test_each_step_of_an_agent_returns_only_its_own_figures(node):
+    async with AsyncSession(node, limits=LIMITS, **PYPLOT) as session:
+
+        async def step(source):
+            return (await session.run(f"import matplotlib.pyplot as plt\n{source}")).result
+
+        alone = (await step("plt.bar([1], [2]); plt.show()")).display
+        assert len(alone) == 1
+        for ending, images in {"plt.gca()": 1, "pass": 1, "plt.savefig('a.png')": 0, "1 / 0": 0}.items():
+            for second in ("plt.bar([1], [2]); plt.show()", "plt.gca().bar([1], [2])"):
+                assert len((await step(f"plt.plot([5, 9]); {ending}")).display) == images
+                assert (await step(second)).display == alone
+        before = await step("plt.plot([1, 2]); plt.savefig('b.png')")
+        after = await step("plt.savefig('c.png'); plt.show()")
+        assert (after.files["c.png"], after.display) == (before.files["b.png"], ())

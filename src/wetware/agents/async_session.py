@@ -101,7 +101,7 @@ class AsyncSession:
             create = partial(create, keep=keep)
         spec["step_limits"] = Limits.of(spec.get("step_limits"))  # None would not bound threads between steps
         spec["capabilities"] = {**(spec.get("capabilities") or {}), **self._tools.capabilities}
-        self._create_interpreter = partial(create, idle=idle, **spec)
+        self._create_interpreter = partial(create, idle=idle, **_with_inline_figures(spec))
         self._python: Interpreter | None = None
         self._setup: dict[str, dict[str, object]] = {}
         self._turn = asyncio.Lock()
@@ -247,6 +247,11 @@ class AsyncSession:
         await self.wait_until_idle()
 
 
+def _with_inline_figures(spec: SessionSpec) -> SessionSpec:
+    """Make each step finish its figures. The setting is a variable, which older interpreters ignore."""
+    return {**spec, "values": {**(spec.get("values") or {}), "__inline_figures__": True}}
+
+
 async def run_single_step(
     node: Node | RemoteNode, source: str, spec: SessionSpec, *, stdin: str, files: Mapping[str, bytes | str]
 ) -> Step:
@@ -255,5 +260,7 @@ async def run_single_step(
         async with AsyncSession(node, **spec) as session:
             return Step((await session.run(source, stdin=stdin, files=files)).result)
     files = {**(spec.get("files") or {}), **files}
-    given = run_spec_of({**spec, "limits": limits_of_single_run(spec), "stdin": stdin, "files": files})
+    given = run_spec_of(
+        {**_with_inline_figures(spec), "limits": limits_of_single_run(spec), "stdin": stdin, "files": files}
+    )
     return Step(await node.run(source, **given))

@@ -21,12 +21,16 @@ from importlib import metadata
 from pathlib import Path
 from typing import Final
 
+from wetware.base.unavailable_packages import ALTERNATIVES
 from wetware.errors import LocalError, WetwareError
 
-__all__ = ["run"]
+__all__ = ["FAILED_PACKAGES", "run"]
 
 SITE_PACKAGES: Final = "/tmp/.local/site-packages"  # noqa: S108 - the sandbox's own
 """Files under /tmp are saved with the session, but not returned as a snippet's results."""
+
+FAILED_PACKAGES: Final[set[str]] = set()
+"""The packages that the host has refused, which hints must not recommend installing again."""
 
 _HOW_TO_GRANT: Final = (
     "Only the operator grants packages: at the start of a session with packages=[...] (`ww mcp --package`), "
@@ -199,16 +203,29 @@ async def _receive(missing: list[str], present: list[str], abandoned: threading.
     try:
         size = await installer.fetch(missing, present)
     except NotGrantedError:
-        raise LocalError(f"{', '.join(missing)} is not installable here. {_HOW_TO_GRANT}") from None
+        raise _refusal(missing, f"{', '.join(missing)} is not installable here") from None
     except (PermissionError, LookupError, RuntimeError) as error:
-        raise LocalError(f"{error}. {_HOW_TO_GRANT}") from None
+        raise _refusal(missing, str(error)) from None
     while archive.tell() < size and not abandoned.is_set():
         if not archive.write(await installer.read(archive.tell())):
             raise LocalError("an interrupted `pip install` has taken the download: try again")
     return archive
 
 
+def _refusal(missing: list[str], why: str) -> LocalError:
+    """Return the error for a refused installation, and record which packages caused it."""
+    names = [_normalized(re.split(r"[^\w.-]", text)[0]) for text in missing]
+    if unavailable := [name for name in names if name in ALTERNATIVES]:  # a grant would not help
+        rest = " Nothing was installed: install the others separately." if names != unavailable else ""
+        return LocalError(f"{why}; {'; '.join(ALTERNATIVES[name] for name in unavailable)}.{rest}")
+    blamed = re.findall(r"[\w-]+", _normalized(why.partition(";")[0]))  # the rest lists what is installable
+    FAILED_PACKAGES.update(set(names).intersection(blamed) or names)
+    return LocalError(f"{why}. {_HOW_TO_GRANT}")
+
+
 def _unpack(content: io.BytesIO) -> None:
+    from wetware.guest.runner.package_patches import patch_packages_in
+
     target = Path(SITE_PACKAGES)
     target.mkdir(parents=True, exist_ok=True)
     before = set(target.iterdir())
@@ -224,4 +241,5 @@ def _unpack(content: io.BytesIO) -> None:
         raise
     if SITE_PACKAGES not in sys.path:
         sys.path.append(SITE_PACKAGES)
+        patch_packages_in(SITE_PACKAGES)
     importlib.invalidate_caches()

@@ -40,7 +40,7 @@ from wetware.guest.interruption import Interruption
 from wetware.guest.loop import GuestLoop, new_event_loop
 from wetware.guest.notebook import changed_modules, hooks
 from wetware.guest.relay import ACTIVE_RELAYS, Relay
-from wetware.guest.runner import preload, time_zone
+from wetware.guest.runner import figures, preload, time_zone
 from wetware.guest.runner.ending import end_program, flush_files
 from wetware.guest.runner.output import flush_output, is_closed, open_output
 from wetware.guest.runner.report import is_out_of_memory, report, restore_emergency_memory_reserve
@@ -82,6 +82,7 @@ class SnippetRunner:
         self._large_numbers = False
         self._short_value = ""  # the encoded value, if the snippet has succeeded with a short, plain one
         self.persistent = False
+        self._inline_figures = False
         self._loop: GuestLoop | None = None
         self._empty_stdin: Any = None
         self._has_input = False
@@ -125,13 +126,24 @@ class SnippetRunner:
     # --- running
     def load_inputs(self, request: dict[str, Any]) -> None:
         """Set the variables and files of a request."""
-        self.module.__dict__.update(request["values"])
+        if values := request["values"]:
+            self._inline_figures |= bool(values.pop("__inline_figures__", False))  # `agents/async_session.py`
+            self.module.__dict__.update(values)
         for name, content in request["files"].items():
             host.put_file(name, content)
 
     def run(self, request: dict[str, Any]) -> dict[str, Any]:
         """Run one snippet and return the fields of its reply. The snippet's exceptions propagate."""
         self.load_inputs(request)
+        reply = None
+        try:
+            reply = self._run_source(request)
+        finally:
+            if self._inline_figures and "matplotlib.pyplot" in sys.modules:
+                figures.finish_step(succeeded=reply is not None)
+        return reply
+
+    def _run_source(self, request: dict[str, Any]) -> dict[str, Any]:
         names = self.module.__dict__
         names.pop(_VALUE_VARIABLE, None)
         if changed_modules.WATCHED and not _is_turn_of_function(request["source"]):
@@ -157,6 +169,9 @@ class SnippetRunner:
             unstarted.note_result(value)
             display.queue_display(value)
             return {"repr": _safe_repr(value), **self._plain_value_field(value)}
+        first = value[0] if type(value) is list and value else value
+        if isinstance(first, tuple) and type(first) is not tuple and size <= self._max_value:
+            return {"value": value, "repr": _safe_repr(value)}  # plain data lacks a named tuple's labels
         if size <= min(self._max_value, _MAX_SHORT_VALUE_BYTES):
             self._short_value = encoded.decode()
         return {"value": value} if size <= self._max_value else {"repr": _safe_repr(value), "too_large": size}

@@ -52,7 +52,16 @@ DEADLINE: Final = "deadline"
 _FORMATTER_BY_LIMIT: Final[dict[str, Callable[[float], str]]] = {
     **dict.fromkeys((DEADLINE, "cpu", "total-cpu", "idle"), format_duration),
     **dict.fromkeys(
-        ("memory", "total-memory", "node-memory", "output", "send-bytes", "message-bytes", "results"),
+        (
+            "memory",
+            "total-memory",
+            "node-memory",
+            "output",
+            "send-bytes",
+            "message-bytes",
+            "results",
+            "value",
+        ),
         format_size,
     ),
 }

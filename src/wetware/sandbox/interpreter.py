@@ -481,7 +481,7 @@ class Interpreter:
         if reply.get("interrupted"):
             return stopped or Killed()
         if reply.get("starved"):
-            return Limit("memory", None, self._limits.memory, str(Exited(1)))
+            return Limit("memory", None, self._limits.memory, "raised MemoryError")
         return Exited(1 if reply.get("failed") else 0)
 
     async def _interrupt(self, why: ExitReason) -> dict[str, Any] | None:

@@ -24,7 +24,7 @@ class Result:
         stderr_bytes: The standard error, including the traceback if the snippet raised an exception.
         reason: The exit reason; `str(reason)` describes it.
         value: The value of the snippet's last expression if it is plain data, otherwise None.
-        value_repr: The `repr` of a value that is not plain data.
+        value_repr: The `repr` of a value that is not plain data, or is a named tuple or a list of them.
         display: The images, tables and charts that the snippet displayed, as in a notebook. Each maps media
             types ("text/html", "image/png") to content: bytes for images, otherwise text.
         files: The files that the snippet received or created, by name; empty if it was stopped.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import shlex
+from importlib.util import find_spec
 from typing import Final
 
 __all__ = ["alternatives"]
@@ -49,7 +50,14 @@ _BY_COMMAND: Final = {name: text for names, text in _ALTERNATIVES.items() for na
 
 def alternatives(commands: list[list[str]]) -> str:
     """Return advice for the commands, each given as its words; "" if there is none."""
-    return "; ".join(dict.fromkeys(filter(None, map(_alternative, commands))))
+    advice = [*map(_alternative, commands), *map(_pytest_plugin, commands)]
+    return "; ".join(dict.fromkeys(filter(None, advice)))
+
+
+def _pytest_plugin(words: list[str]) -> str | None:
+    if re.search(r"\bpytest .*--cov\b", " ".join(words)) and find_spec("pytest_cov") is None:
+        return "--cov needs the package pytest-cov: install that first, or leave the option out"
+    return None
 
 
 def _alternative(words: list[str]) -> str | None:

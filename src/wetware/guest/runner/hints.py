@@ -21,6 +21,7 @@ from contextlib import suppress
 from types import TracebackType
 
 from wetware.base.package_extras import EXTRAS
+from wetware.base.unavailable_packages import ALTERNATIVES
 from wetware.errors import LocalError
 
 __all__ = ["AWAIT_HINT", "hint", "is_parser_overflow", "set_hint_audience"]
@@ -218,22 +219,17 @@ _HINTS_BY_MODULE = {
     "pip": "pip is not a module here: use the line `%pip install NAME`",
 }
 """The hints for modules that a snippet should not try to install."""
-_NATIVE_PACKAGES = {
-    *("cryptography", "duckdb", "gensim", "grpcio", "lxml", "numba", "opencv-python", "orjson", "polars"),
-    *("psycopg2", "pyarrow", "scikit-image", "shapely", "statsmodels", "tensorflow", "torch", "wordcloud"),
-    *("psutil", "pycryptodome", "pymupdf"),
-} - EXTRAS.keys()
-"""Popular packages that are useless without their native code, and that no extra provides."""
 _NATIVE_DEPENDENCIES = {
     **dict.fromkeys(("bokeh", "imageio"), "pillow"),
     **dict.fromkeys(("nltk", "textblob"), "regex"),
     **dict.fromkeys(("python-docx", "python-pptx"), "lxml"),
     "geopandas": "shapely",
     "librosa": "numba",
+    "pdfplumber": "cryptography",
     "seaborn": "matplotlib",
     "xarray": "pandas",
 }
-"""Packages that cannot be installed without one of `_NATIVE_PACKAGES` or `EXTRAS`."""
+"""Packages that cannot be installed without one of `ALTERNATIVES` or `EXTRAS`."""
 _REMOVED_STDLIB_MODULES = {
     *("aifc", "asynchat", "asyncore", "audioop", "cgi", "cgitb", "chunk", "crypt", "distutils", "imghdr"),
     *("imp", "lib2to3", "mailcap", "msilib", "nis", "nntplib", "ossaudiodev", "pipes", "smtpd", "sndhdr"),
@@ -346,7 +342,7 @@ def _third_party_module_hint(module: str, files: Collection[str]) -> str | None:
         return _HINTS_BY_MODULE[module]
     if getattr(sys.modules.get(module), "__file__", None):  # the package is present, and lacks a submodule
         return None
-    known = {*_PACKAGE_BY_MODULE, *_NATIVE_PACKAGES, *_NATIVE_DEPENDENCIES, *EXTRAS}
+    known = {*_PACKAGE_BY_MODULE, *ALTERNATIVES, *_NATIVE_DEPENDENCIES, *EXTRAS}
     if module in known and module not in sys.modules:
         return _installation_advice(module, _PACKAGE_BY_MODULE.get(module, module), files)
     advice = _missing_package_hint(module, "PACKAGE", files)
@@ -373,17 +369,20 @@ def _installation_advice(module: str, package: str, files: Collection[str]) -> s
 
 def _missing_package_hint(module: str, package: str, files: Collection[str]) -> str:
     audience = _current_hint_audience(files)
-    if (needed := _NATIVE_DEPENDENCIES.get(package)) in _NATIVE_PACKAGES:
-        return f"{package} needs {needed}, which has native code and no wheel for WASI in the index"
-    if package in _NATIVE_PACKAGES:
+    if (needed := _NATIVE_DEPENDENCIES.get(package)) in ALTERNATIVES:
+        problem = f"{package} needs {needed}, which has native code and no wheel for WASI in the index"
+        return f"{problem}; {ALTERNATIVES[package]}"
+    if package in ALTERNATIVES:
         way = {
             "agent": "is not available here",
             "snippet": f'runs here only from a wheel for WASI: packages=["{package}", Path("WHEELS")]',
         }
-        return f"{package} has native code, and " + way.get(
-            audience, "runs here only from a wheel for WASI: `ww build --find-links WHEELS` takes one"
-        )
+        default = "runs here only from a wheel for WASI: `ww build --find-links WHEELS` takes one"
+        return f"{package} has native code, and {way.get(audience, default)}; {ALTERNATIVES[package]}"
     if audience == "agent":
+        failed = getattr(sys.modules.get("wetware.guest.pip_command"), "FAILED_PACKAGES", ())
+        if package in failed or (package == "PACKAGE" and module.lower().replace("_", "-") in failed):
+            return f"pip could not install it: do without {module}, or ask for `ww mcp --package {package}`"
         is_native = package == "numpy" or (needed or package) in EXTRAS  # a session cannot add native code
         install = "" if is_native else f"use `%pip install {package}` if it is installable; otherwise "
         return f"{install}`ww mcp --package {package}` gives snippets the package"
@@ -421,6 +420,11 @@ def _chart_hint(error: BaseException, files: Collection[str]) -> str | None:
     if not of_pandas:
         return None
     return _installation_advice("matplotlib", "matplotlib", files)
+
+
+def _parquet_hint(error: BaseException, files: Collection[str]) -> str | None:
+    of_pandas = isinstance(error, ImportError) and "usable engine; tried using: 'pyarrow'" in str(error)
+    return _missing_package_hint("pyarrow", "pyarrow", files) if of_pandas else None
 
 
 def _network_hint(error: BaseException, files: Collection[str]) -> str | None:
@@ -515,6 +519,22 @@ def _misplaced_file_hint(error: BaseException, files: Collection[str]) -> str | 
     return found and f"there is a file of that name at {found}"
 
 
+def _missing_folder_hint(error: BaseException, files: Collection[str]) -> str | None:
+    """Return a hint if a snippet uses a folder that does not exist. Only pandas says that it was writing."""
+    if files or not isinstance(error, OSError):
+        return None
+    if of_pandas := re.fullmatch("Cannot save file into a non-existent directory: '(.+)'", str(error)):
+        folder = of_pandas[1]
+    elif isinstance(error, FileNotFoundError):
+        folder = os.fsdecode(error.filename2 or error.filename).rstrip("/").rpartition("/")[0]
+    else:
+        return None
+    if not folder or os.path.exists(folder):  # noqa: PTH110 - avoids importing pathlib
+        return None
+    advice = f"the folder does not exist: to write there, first call os.makedirs({folder!r})"
+    return "; ".join(filter(None, (advice, _missing_file_hint(error, files))))
+
+
 def _missing_file_hint(error: BaseException, files: Collection[str]) -> str | None:
     if not isinstance(error, OSError):
         return None
@@ -575,6 +595,7 @@ def _missing_await_hint(error: BaseException, _files: Collection[str]) -> str | 
 
 _HINT_FUNCTIONS: tuple[Callable[[BaseException, Collection[str]], str | None], ...] = (
     _chart_hint,
+    _parquet_hint,
     _missing_module_hint,
     _thread_hint,
     _subprocess_hint,
@@ -587,6 +608,7 @@ _HINT_FUNCTIONS: tuple[Callable[[BaseException, Collection[str]], str | None], .
     _database_hint,
     _unsupported_sqlite_feature_hint,
     _misplaced_file_hint,
+    _missing_folder_hint,
     _missing_file_hint,
     _null_capability_hint,
     _missing_await_hint,

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextvars
 import sys
+from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.guest import display
@@ -13,10 +14,35 @@ from wetware.guest.runner.integer_width import warn_of_32_bit_numpy
 from wetware.guest.runner.linear_algebra import patch_linalg_to_raise_errors
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Sequence
     from types import ModuleType
 
-__all__ = ["MODULE_PATCHES", "STANDARD_LIBRARY_PATCHES"]
+__all__ = ["MODULE_PATCHES", "STANDARD_LIBRARY_PATCHES", "patch_packages_in"]
+
+
+class _PatchingLoader(SourceFileLoader):
+    def exec_module(self, module: ModuleType) -> None:
+        super().exec_module(module)
+        MODULE_PATCHES[self.name](module)
+
+
+class _PatchingFinder:
+    def __init__(self, folder: str) -> None:
+        self._prefix = f"{folder}/"
+
+    def find_spec(
+        self, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
+    ) -> ModuleSpec | None:
+        spec = PathFinder.find_spec(name, path, target) if name in MODULE_PATCHES else None
+        if spec is None or spec.origin is None or not spec.origin.startswith(self._prefix):
+            return None
+        spec.loader = _PatchingLoader(name, spec.origin)
+        return spec
+
+
+def patch_packages_in(folder: str) -> None:
+    """Patch the packages in a folder too. The program's importer patches only the bundled ones."""
+    sys.meta_path.insert(0, _PatchingFinder(folder))
 
 
 def _run_synchronously(module: ModuleType) -> None:

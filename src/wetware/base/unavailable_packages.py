@@ -1,0 +1,33 @@
+"""Well-known packages that cannot run in a sandbox, and what to use instead, for `import` and for pip."""
+
+from __future__ import annotations
+
+from typing import Final
+
+__all__ = ["ALTERNATIVES"]
+
+_GROUPS: Final = {
+    "pyarrow fastparquet": "CSV (to_csv, read_csv), pickle or sqlite3",
+    "duckdb": "sqlite3 (with pandas: to_sql, read_sql)",
+    "polars": "pandas",
+    "h5py": "numpy.savez or CSV",
+    "psycopg2 psycopg2-binary": "sqlite3",
+    "statsmodels": "scipy.stats or sklearn.linear_model",
+    "xgboost lightgbm catboost": "sklearn.ensemble",
+    "tensorflow torch": "sklearn.neural_network or numpy",
+    "numba": "numpy",
+    "pymupdf pdfplumber pypdfium2": "pypdf (to read PDF) or reportlab (to write it)",
+    "opencv-python opencv-python-headless scikit-image": "pillow or scipy.ndimage",
+    "wordcloud": "collections.Counter and a bar chart",
+    "gensim spacy": "nltk or sklearn.feature_extraction.text",
+    "librosa soundfile": "wave or scipy.signal",
+    "geopandas shapely": "json (for GeoJSON), matplotlib.path or scipy.spatial",
+    "psutil": "time.process_time, tracemalloc or shutil.disk_usage",
+    "cryptography pycryptodome": "hashlib, hmac or secrets (which have no ciphers)",
+    "grpcio": "HTTP (urllib.request)",
+    "orjson": "json",
+}
+ALTERNATIVES: Final = {
+    name: f"instead of {name}, use {text}" for names, text in _GROUPS.items() for name in names.split()
+}
+"""The advice for each package that needs native code which no extra provides, by normalized name."""
