@@ -19,7 +19,7 @@ from wetware.capnp.values import StructReader
 from wetware.capnp.wire.notation import to_camel_case
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Mapping
 
     from wetware.capnp.hooks import Handler
 
@@ -114,7 +114,26 @@ def handler(name: str, info: MethodInfo, declared: Any) -> Handler:
     async def handle(server: Any, message: Any, context: Any) -> Any:
         given = message.root(params)
         fields = {"params": given} if is_union else {one: getattr(given, one) for one in names}
-        answer = await getattr(server, name)(**fields, context=context)
+        method = getattr(server, name)
+        try:
+            answering = method(**fields, context=context)
+        except TypeError:
+            known = _without_added_fields(method, fields)
+            if len(known) == len(fields):
+                raise
+            answering = method(**known, context=context)
+        answer = await answering
         return None if results is None else outcome(results, answer)
 
     return handle
+
+
+def _without_added_fields(method: Callable[..., object], fields: dict[str, object]) -> dict[str, object]:
+    """Omit the last fields if a method does not take them, so that a schema can gain parameters."""
+    import inspect
+
+    accepted, known = inspect.signature(method).parameters, dict(fields)
+    if all(each.kind is not each.VAR_KEYWORD for each in accepted.values()):
+        while known and next(reversed(known)) not in accepted:
+            known.popitem()
+    return known
