@@ -421,3 +421,8 @@ seen
             held.revoke("the manager said so")
             for result in await asyncio.gather(*runs):
                 assert "the manager said so" in result.stderr
+
+
+def test_record_that_is_not_a_function_is_refused():
+    with pytest.raises(LocalError, match=r"record must be a function .* not 'calls\.log'"):
+        leash(len, record="calls.log")

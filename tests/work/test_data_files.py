@@ -7,7 +7,9 @@ from guests_fixtures import PYTHON_GUESTS
 
 from wetware import Cluster, Node
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.errors import LocalError
 from wetware.work.core.records import Job
+from wetware.work.job_checks import validate_files
 
 pytestmark = PYTHON_GUESTS
 
@@ -117,3 +119,9 @@ async def test_queue_can_run_a_data_file_on_purpose(node):
     await jobs.use("import runpy\nrunpy.run_path('script.py')['N']")
     await add_as_guest(node, jobs, {"script.py": "N = 4"})
     assert (await results(jobs))["k"].value == 4
+
+
+@pytest.mark.parametrize("names", [["rules.py\0"], ["./a"], ["a", "a/b"]])
+def test_impossible_files_are_refused_before_the_job_is_added(names):
+    with pytest.raises(LocalError, match="invalid file"):
+        validate_files(dict.fromkeys(names, ""))

@@ -112,6 +112,8 @@ def leash(
     Raises:
         LocalError: The object cannot be exported, or lacks a method that the rules name.
     """
+    if record is not None and not callable(cast("object", record)):
+        raise LocalError(f"record must be a function that takes each call, such as `print`, not {record!r}")
     table = {"only": only, "max_calls": max_calls, "ask": ask, "dry_run": dry_run}
     return leash_from_table(thing, table, record, until, shown=shown, from_file=False)
 

@@ -18,7 +18,8 @@ from wetware.errors import LimitError, LocalError
 from wetware.sandbox.function_source import ITEM_VARIABLE, source_with_call
 from wetware.sandbox.run import files_as_bytes
 from wetware.sandbox.source_text import reject_file_name
-from wetware.wasm.python.bundle import BundleError, check_name
+from wetware.wasm.python.bundle import MAX_FILES, BundleError, check_name
+from wetware.wasm.python.path_conflicts import check_paths_form_tree
 
 __all__ = [
     "MAX_KEY_BYTES",
@@ -91,10 +92,16 @@ def validate_files(files: object) -> dict[str, bytes]:
     for name, content in files.items():
         try:
             check_name(name)
-        except BundleError as error:
-            raise LocalError(f"invalid file name {name!r}: {error}") from None
+        except BundleError:
+            raise LocalError(
+                f"invalid file name {name[:80]!r}: use a short, safe relative path such as 'in/data.csv'"
+            ) from None
         if not isinstance(content, str | bytes | bytearray | memoryview):
             raise LocalError(f"the file {name!r} is a {type(content).__name__}: use text or bytes")
+    try:
+        check_paths_form_tree(((name, False) for name in files), MAX_FILES)
+    except ValueError as error:
+        raise LocalError(f"invalid files: {error}; rename or remove some") from None
     found = files_as_bytes(files)
     check_size("the content of the files", b"".join(found.values()), MAX_FILE_BYTES)
     return found

@@ -247,7 +247,7 @@ def _check_entries(entries: Sequence[ZipInfo], archive_bytes: int) -> None:
 def check_name(name: str) -> None:
     """Raise `BundleError` if a file name would lead outside its archive."""
     parts = name.split("/")
-    if len(name) > MAX_NAME_LENGTH or not all(parts) or {".", ".."} & set(parts):
+    if len(name) > MAX_NAME_LENGTH or not all(parts) or "\0" in name or {".", ".."} & set(parts):
         raise BundleError(
             f"the archive has a file {name[:80]!r}, whose name is not a safe relative path; rebuild it"
         )

@@ -124,9 +124,10 @@ class AdmissionControl:
             grant = self._accounts.grant_of(account)
             check_stored_values(spec)
             if grant.packages is not None and spec.get("packages"):
-                from wetware.wasm.python.index_wheels import check_allowed  # it loads the code that runs pip
+                from wetware.wasm.python import index_wheels  # it loads the code that runs pip
 
-                check_allowed(spec["packages"], grant.packages)
+                index_wheels.check_requirements(spec["packages"])
+                index_wheels.check_allowed(spec["packages"], grant.packages)
             session.executor  # noqa: B018 - raises if it is not granted
             check_kernel_provides(grant.isolation)
             if spec.get("network"):
