@@ -31,6 +31,7 @@ async def test_agent_runs_python_through_the_tool_and_sees_output_and_errors(asy
 
     tool = python_tool(functions={"price": lambda item: {"tea": 2.5}[item]})
     assert tool.description.endswith("It may call price.")
+    assert (await tool.coroutine("6 * 7") if asynchronous else tool.func("6 * 7")) == "42"
     agent = create_agent(scripted("x = price('tea')", "print('x is', x)\nx * 2", "1 / 0"), [tool])
     question = {"messages": [("user", "How much?")]}
     result = await agent.ainvoke(question) if asynchronous else agent.invoke(question)

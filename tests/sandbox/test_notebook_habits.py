@@ -112,6 +112,14 @@ async def test_data_folder_takes_uploads_and_returns_new_files(run):
     assert (await run("open('/mnt/data/c')", files={"c": ""})).stderr.endswith("at /c\n")
 
 
+@pytest.mark.parametrize("before", ["", "os.mkdir('/mnt')", "os.makedirs('/mnt/other')"])
+async def test_program_can_create_the_data_folder_once(node, before):
+    create = "os.makedirs('/mnt/data')"
+    result = await node.run(f"import os\n{before}\n{create}\nprint(os.listdir('/'))\n{create}")
+    assert result.stdout == "['mnt']\n"
+    assert "FileExistsError" in result.stderr
+
+
 @pytest.mark.parametrize("files", [{}, {"mnt/data/a": b"1"}])
 async def test_data_folder_is_saved(node, python, files):
     await python.run("import os; os.chdir('/mnt/data')", files=files)

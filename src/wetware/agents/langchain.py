@@ -3,12 +3,16 @@
 agent = create_agent(model, tools=[python_tool(packages=["jinja2"])])
 """
 
+# ruff: noqa: TC002 - LangChain evaluates the annotations of `_run`
+
 from __future__ import annotations
 
 import base64
 from typing import TYPE_CHECKING, Annotated, Final, Unpack
 
+from langchain_core.callbacks import AsyncCallbackManagerForToolRun, CallbackManagerForToolRun
 from langchain_core.messages import AIMessage, ToolMessage
+from langchain_core.runnables import RunnableConfig
 from langchain_core.tools import BaseTool, InjectedToolArg, StructuredTool, ToolException
 from pydantic import create_model
 
@@ -30,6 +34,36 @@ _TOOL_DESCRIPTION: Final = (
 _Answer = tuple[str, list[dict[str, str]] | None]
 _Runtime = Annotated[object, InjectedToolArg]
 """LangGraph passes its `ToolRuntime` to a parameter named `runtime`. It need not be installed."""
+
+
+class _Text(str):  # noqa: SLOT000 - it has an attribute
+    """What the tool's function returns: callers of `tool.func` expect text, not a pair."""
+
+    artifact: list[dict[str, str]] | None
+
+
+class _PythonTool(StructuredTool):
+    """Splits a `_Text` into the content and the artifact of a message."""
+
+    def _run(
+        self,
+        *args: object,
+        config: RunnableConfig,
+        run_manager: CallbackManagerForToolRun | None = None,
+        **named: object,
+    ) -> _Answer:
+        text = super()._run(*args, config=config, run_manager=run_manager, **named)
+        return str(text), getattr(text, "artifact", None)
+
+    async def _arun(
+        self,
+        *args: object,
+        config: RunnableConfig,
+        run_manager: AsyncCallbackManagerForToolRun | None = None,
+        **named: object,
+    ) -> _Answer:
+        text = await super()._arun(*args, config=config, run_manager=run_manager, **named)
+        return str(text), getattr(text, "artifact", None)
 
 
 def python_tool(
@@ -58,13 +92,13 @@ def python_tool(
     if functions:
         description += f"\nThe code needs no import for its functions. It may call {', '.join(functions)}."
 
-    def run(source: str, runtime: _Runtime = None) -> _Answer:
+    def run(source: str, runtime: _Runtime = None) -> str:
         return _answer(session.run(source, order=_call_order(called, runtime)))
 
-    async def run_async(source: str, runtime: _Runtime = None) -> _Answer:
+    async def run_async(source: str, runtime: _Runtime = None) -> str:
         return _answer(await session.run_async(source, order=_call_order(called, runtime)))
 
-    return StructuredTool.from_function(
+    return _PythonTool.from_function(
         run,
         run_async,
         name=called,
@@ -90,7 +124,7 @@ def _call_order(tool: str, runtime: object) -> list[str]:
     return []
 
 
-def _answer(result: Result) -> _Answer:
+def _answer(result: Result) -> _Text:
     blocks = [
         {
             "type": "image" if each.media_type.startswith("image/") else "file",
@@ -100,4 +134,6 @@ def _answer(result: Result) -> _Answer:
         }
         for each in attachments_of(result)
     ]
-    return format_result(result), blocks or None
+    text = _Text(format_result(result))
+    text.artifact = blocks or None
+    return text

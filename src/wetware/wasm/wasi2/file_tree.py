@@ -464,9 +464,14 @@ class FileTree:
         """Perform `path_create_directory`, `path_remove_directory` or `path_unlink_file`."""
         above, last, node = self._find_entry(directory, path)
         if name == "path_create_directory":
-            if node is not None:
+            # Programs that create `/mnt/data` themselves do not expect it to exist.
+            data = None if self._mnt is None else self._mnt.content.get("data")
+            if node is None:
+                self._storage.create(above, last, abi.FILETYPE_DIRECTORY, self.umask)
+            elif node.is_folder and not node.content and node is data:
+                self._mnt = None
+            elif node not in self._unused_data_folders():
                 raise FileError(abi.EEXIST)
-            self._storage.create(above, last, abi.FILETYPE_DIRECTORY, self.umask)
             return
         if node is None:
             raise FileError(abi.ENOENT)
