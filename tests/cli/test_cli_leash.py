@@ -83,7 +83,10 @@ def test_missing_rules_file_or_log_folder_is_reported(rules, tmp_path):
 )
 def test_unrestricted_requests_are_stated_at_the_start(rules, capsys, text, calls):
     apply_leash_file(Http("example.org"), None, rules(text))
-    assert capsys.readouterr() == ("", f"ww: [http] allows without a limit or approval: {calls}\n")
+    out, err = capsys.readouterr()
+    # Warnings reach standard error only if an earlier test has set up the command's logging.
+    stated = [line for line in err.splitlines() if not line.startswith("ww: in the rules of a leash")]
+    assert (out, stated) == ("", [f"ww: [http] allows without a limit or approval: {calls}"])
 
 
 def test_approvers_and_a_lower_case_http_method_are_stated_at_the_start(rules, capsys, caplog):
