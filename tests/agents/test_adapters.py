@@ -2,6 +2,7 @@
 
 import asyncio
 import threading
+from unittest import mock
 
 import pytest
 from agent_adapters import ADAPTERS, ASYNC_ADAPTERS
@@ -29,13 +30,19 @@ def price(item: str) -> float:
 @every_adapter
 @pytest.mark.parametrize(
     ("limit", "source", "named"),
-    [({"cpu": 0.5}, "while True: pass", "cpu"), ({"deadline": 3}, "import time; time.sleep(20)", "deadline")],
+    [({"cpu": 0.5}, "while True: pass", "cpu"), ({"deadline": 1}, "import time; time.sleep(20)", "deadline")],
 )
 async def test_session_survives_a_step_that_exceeds_its_limit(adapter, limit, source, named):
+    no_deadline = mock.patch(
+        "wetware.sandbox.interpreter.timeout_excluding_approval_waits",
+        side_effect=lambda *_: asyncio.timeout(None),
+    )
     async with adapter(step_limits=limit) as agent:
-        await agent.ask("x = 41000")
+        with no_deadline:  # a busy machine could exceed it in any step
+            await agent.ask("x = 41000")
         assert named in (await agent.ask(source)).text.lower()
-        assert "41001" in (await agent.ask("x + 1")).text
+        with no_deadline:
+            assert "41001" in (await agent.ask("x + 1")).text
 
 
 @pytest.mark.slow
@@ -148,3 +155,18 @@ async def test_notebook_line_installs_only_a_listed_package(adapter, tmp_path, m
     async with adapter(installable=["leaf"]) as agent:
         assert "installable" in (await agent.ask("!pip install other")).text
         assert "41001" in (await agent.ask("%matplotlib inline\n%pip install leaf\nimport leaf\nleaf.N")).text
+
+
+@every_adapter
+async def test_awaited_tool_runs_once(adapter):
+    noted = []
+    source = """for n in range(20): await note(n)
+await note(*[await price(item='tea')])
+import asyncio, threading
+async def inner(): await note('thread')
+(thread := threading.Thread(target=asyncio.run, args=[inner()])).start()
+thread.join()
+await price('rum')"""
+    async with adapter({"note": noted.append, "price": price}) as agent:
+        assert "KeyError: 'rum'" in (await agent.ask(source)).text
+    assert noted == [*range(20), 2.5, "thread"]

@@ -7,6 +7,7 @@ reason it looks up the interpreter's modules only when it needs them.
 from __future__ import annotations
 
 import asyncio
+import opcode
 import sys
 import threading
 from concurrent.futures import Future
@@ -14,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
-    from types import ModuleType
+    from types import FrameType, ModuleType
 
 POLL_INTERVAL_SECONDS: Final = 0.25
 """How often a waiting call checks whether another thread has read its reply."""
@@ -25,17 +26,35 @@ def create_stub(
 ) -> Callable[..., object]:
     """Return the function for a tool. `send` is the granted capability, and `values` is `plain_values`."""
 
+    async def call_async(arguments: list[object]) -> object:
+        try:
+            return values.unpack_images(await send(*arguments))
+        except Exception as error:  # noqa: BLE001 - as below
+            raise error.with_traceback(None) from None
+
     def call(*args: object, **named: object) -> object:
         try:
             arguments = values.to_sendable([name, args, named], values.pack_image)
+            # Otherwise `await tool()` would fail after the tool has run, and a model would repeat its effect.
+            if _awaits_result(sys._getframe().f_back):  # noqa: SLF001 - it is documented
+                return call_async(arguments)
             return values.unpack_images(_call_blocking(send, arguments))
         except Exception as error:  # noqa: BLE001 - the frames in between would only distract a model
             raise error.with_traceback(None) from None
 
     call.__name__ = call.__qualname__ = name
-    call.__code__ = call.__code__.replace(co_name=name)  # for tracebacks
+    for function in (call, call_async):
+        function.__code__ = function.__code__.replace(co_name=name)  # for tracebacks
     call.__module__, call.__doc__ = "__main__", description  # process pools pickle a function by its name
     return call
+
+
+def _awaits_result(caller: FrameType | None) -> bool:
+    """Return whether the caller's next instruction is `await`. A result such as None cannot be awaitable."""
+    if caller is None:
+        return False
+    following = filter(None, memoryview(caller.f_code.co_code)[caller.f_lasti + 2 :: 2])  # 0 is a cache slot
+    return next(following, None) == opcode.opmap["GET_AWAITABLE"]
 
 
 def _call_blocking(send: Callable[..., Coroutine[object, None, object]], arguments: list[object]) -> object:
