@@ -5,7 +5,7 @@ import sys
 
 from guests_fixtures import PYTHON_GUESTS
 
-from wetware.agents.options import limits_of_single_run
+from wetware.agents.options import describe_sandbox, limits_of_single_run
 from wetware.agents.session import Session, format_result
 
 pytestmark = PYTHON_GUESTS
@@ -104,3 +104,15 @@ def test_limits_that_a_session_survives_are_described_accurately():
     with Session() as session:
         assert "value limit of 4 MiB" in format_result(session.run("'a' * 4_200_000"))
         assert format_result(session.run("bytearray(10**9)")).endswith("then raised MemoryError")
+
+
+def test_failed_setup_is_reported_in_the_next_step_only():
+    with Session() as session:
+        session.set_up("rate = 1 / 0")
+        assert "ZeroDivisionError" in session.run("1").stderr
+        assert session.run("1").stderr == ""
+
+
+def test_description_offers_no_package_that_cannot_be_installed():
+    assert "can add only tabulate." in describe_sandbox({"installable": ["PyArrow>=1", "tabulate"]})
+    assert "cannot add packages" in describe_sandbox({"installable": ["torch"]})

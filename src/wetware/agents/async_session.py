@@ -58,7 +58,7 @@ class Step:
     Attributes:
         result: The result of its code.
         ended: Why the interpreter ended during this step, if it did.
-        notice: Tells the model of state that was lost before or during this step; usually empty.
+        notice: Tells the model of a failed setup, or of state lost before or during this step; usually empty.
     """
 
     result: Result
@@ -107,7 +107,7 @@ class AsyncSession:
         self._turn = asyncio.Lock()
         self._start_lock = asyncio.Lock()  # or `close` would miss an interpreter that is starting
         self._tasks: set[asyncio.Task[object]] = set()
-        self._loss = ""
+        self._loss = self._setup_failure = ""
         self._closed = False
 
     async def __aenter__(self) -> Self:
@@ -149,7 +149,7 @@ class AsyncSession:
         await self.set_up(*self._tools.define_variables(variables))
 
     async def set_up(self, source: str, values: Mapping[str, object] | None = None) -> None:
-        """Run a setup snippet now, and again whenever the interpreter is restarted."""
+        """Run a setup snippet now, and after each restart. If it fails, the next step says so."""
 
         async def work() -> None:
             await self._run_setup(await self._interpreter(), source, values)
@@ -196,12 +196,14 @@ class AsyncSession:
         notices = (
             [f"Before this call, the session was restarted {state}: {self._loss}."] if self._loss else []
         )
+        if self._setup_failure:
+            notices.append(f"Tools or variables may be missing, because setup failed: {self._setup_failure}.")
         ended = None if python.alive or self._closed else python.ended
         if ended is not None:
             notices.append(f"The session ended with this call, and is restarted {state}: it {ended}.")
             await uninterrupted(python.close())
             self._python = None
-        self._loss = ""  # only now, because a cancelled call reports nothing
+        self._loss = self._setup_failure = ""  # only now, because a cancelled call reports nothing
         return Step(result, ended, encodable(" ".join(notices)))
 
     async def _interpreter(self) -> Interpreter:
@@ -217,6 +219,7 @@ class AsyncSession:
             self._loss = self.unreported_loss
             await self._python.close()
         self._python = python = await self._create_interpreter().__aenter__()
+        self._setup_failure = ""
         for source, values in self._setup.items():
             await self._run_setup(python, source, values)
         return python
@@ -227,7 +230,8 @@ class AsyncSession:
         with self._tools.step(copy_context()):
             result = await python.run(source, values=values, timeout=seconds)
         if not result.ok:
-            _log.warning("the setup of a session failed: %r", truncate_middle(describe_failure(result), 1000))
+            self._setup_failure = truncate_middle(describe_failure(result), 1000)
+            _log.warning("the setup of a session failed: %r", self._setup_failure)
 
     async def wait_until_idle(self) -> None:
         """Wait until no step is running or waiting."""

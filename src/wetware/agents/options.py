@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, cast
 
 from wetware.agents.answers import MAX_PROMPT_CHARACTERS, encodable
 from wetware.agents.tool_signatures import ToolSignature
+from wetware.base.unavailable_packages import ALTERNATIVES
 from wetware.base.units import format_duration, format_size
 from wetware.capnp.runtime import Server
 from wetware.sandbox.interpreter import InterpreterSpec
@@ -17,6 +18,7 @@ from wetware.sandbox.run import RunSpec, with_default_limits
 from wetware.services.outbound.core.destinations import AllowList
 from wetware.spawn.host_objects import exported, exported_method_names
 from wetware.wasm.limits import Limits
+from wetware.wasm.python.data_package import package_name_of
 from wetware.wasm.wasi.setup import Directory
 
 if TYPE_CHECKING:
@@ -76,7 +78,9 @@ def describe_sandbox(
     given += [f"network connections to {place.partition('=')[0]}" for place in hosts]
     given += () if objects else _capabilities(spec)
     given += [f"the function {signature}" for signature in (*tools, *objects)]
-    installable = ", ".join(spec.get("installable") or ())
+    installable = ", ".join(
+        each for each in spec.get("installable") or () if package_name_of(each) not in ALTERNATIVES
+    )
     lines = [
         "The code runs in Python 3.14 in a sandbox, which has only:",
         *(f"- {each}" for each in ("the standard library", *given)),
