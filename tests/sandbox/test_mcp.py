@@ -162,3 +162,37 @@ async def test_ww_mcp_has_limits_for_each_step_and_for_the_session():
         assert "A whole session has 50.0 s of CPU time." in tool.description
         assert "can add only tabulate" in tool.description
         assert "cpu" in (await called(client, "while True: pass"))["end"].lower()
+
+
+async def test_new_session_replaces_the_first_that_becomes_idle(node, monkeypatch):
+    monkeypatch.setattr(mcp_server, "MAX_SESSIONS", 2)
+    gates = asyncio.Queue()
+
+    async def hold():
+        gates.put_nowait(gate := asyncio.Event())
+        await gate.wait()
+
+    sessions = mcp_server._Sessions(node, {"capabilities": {"hold": hold}}, keep=False)
+    try:
+        first = asyncio.create_task(sessions.run("a", "await hold()"))
+        older = await gates.get()
+        second = asyncio.create_task(sessions.run("b", "await hold()\nx = 2\n1"))
+        newer = await gates.get()
+        later = asyncio.gather(second, sessions.run("c", "3"), sessions.run("b", "x"))
+        newer.set()
+        assert [step.result.value for step in await later] == [1, 3, 2]
+        older.set()
+        assert (await first).result.ok
+    finally:
+        await sessions.close()
+
+
+async def test_binary_files_get_the_space_that_text_leaves(node):
+    source = """from pathlib import Path
+for name, content in dict(a=b'\\xff' * 12_000, b=b'\\xff' * 5000, c=b'x' * 9000, d=bytes(9000)).items():
+    Path(name).write_bytes(content)"""
+    async with Client(mcp_server.server(node)) as client:
+        answer = await called(client, source)
+        assert ([*answer["files"]], [*answer["files_base64"]]) == (["c"], ["b"])
+        (zeros,) = (await client.read_resource(answer["resources"]["d"]["uri"])).contents
+        assert zeros.blob == "A" * 12_000

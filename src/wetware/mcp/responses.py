@@ -40,8 +40,6 @@ _RESOURCE_OVERHEAD_BYTES: Final = 500
 """Charged for each resource, or there could be any number of empty ones."""
 _MAX_INLINE_CHARACTERS: Final = 20_000
 """For all files and SVG pictures of a response together."""
-_MAX_INLINE_BINARY_BYTES: Final = 2048
-"""A model cannot read base64, which takes many tokens."""
 _MAX_PICTURES: Final = 20
 _MAX_LINKS: Final = 20
 _BITMAP_TYPES: Final = ("image/png", "image/jpeg", "image/gif", "image/webp")
@@ -67,7 +65,8 @@ class Resources:
         """Return the content of a resource. Raises `ResourceNotFoundError`."""
         if (found := self._by_uri.get(uri)) is None:
             raise ResourceNotFoundError(f"the resource {uri[:100]!r} has expired: write the file again")
-        return ReadResourceContents(_text_if_possible(found.content), found.media_type)
+        content = found.content if _is_binary_file(found) else _text_if_possible(found.content)
+        return ReadResourceContents(content, found.media_type)
 
 
 def _charged_bytes(attachment: Attachment) -> int:
@@ -81,6 +80,11 @@ def _text_if_possible(content: bytes) -> str | bytes:
         return content
 
 
+def _is_binary_file(attachment: Attachment) -> bool:
+    content = attachment.content
+    return not attachment.is_displayed and (b"\0" in content or isinstance(_text_if_possible(content), bytes))
+
+
 class _Attached:
     """A step's attachments, divided among the parts of a response."""
 
@@ -91,7 +95,7 @@ class _Attached:
         self._room = _MAX_INLINE_CHARACTERS
         self.left_over = [
             each
-            for each in attachments
+            for each in sorted(attachments, key=_is_binary_file)  # text comes first: a model can read it
             if not (self._add_picture if each.is_displayed else self._add_file)(each)
         ]
 
@@ -107,8 +111,6 @@ class _Attached:
             return False
         content, field = _text_if_possible(file.content), self.files
         if isinstance(content, bytes):
-            if len(content) > _MAX_INLINE_BINARY_BYTES:
-                return False
             content, field = base64.b64encode(content).decode(), self.files_base64
         if fits := self._take_room(file.name, content):
             field[file.name] = content

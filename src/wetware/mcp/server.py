@@ -15,7 +15,7 @@ import asyncio
 import base64
 from collections import OrderedDict
 from contextlib import AsyncExitStack, asynccontextmanager
-from typing import TYPE_CHECKING, Annotated, Any, Final, Unpack
+from typing import TYPE_CHECKING, Annotated, Final, Unpack
 
 from mcp.server.mcpserver import MCPServer
 from mcp.server.mcpserver.exceptions import ToolError
@@ -80,17 +80,20 @@ class _Sessions:
         self._open: OrderedDict[str, AsyncSession] = OrderedDict()
         self._close_reasons: OrderedDict[str, str] = OrderedDict()  # why a session closed, until reported
         self._start_lock = asyncio.Lock()  # or two calls with a new name would start two sessions
+        self._queued: list[str] = []  # the session of each call that holds that lock or waits for it
 
     async def run(self, name: str, source: str, **given: Unpack[StepInput]) -> Step:
         """Run a step in the session with this name."""
-        async with self._start_lock:
-            if name not in self._open:
-                if len(self._open) >= MAX_SESSIONS:
-                    oldest = min(self._open, key=lambda each: self._open[each].is_busy)
-                    await self._open[oldest].wait_until_idle()
-                    await uninterrupted(self._evict(oldest))
-                await uninterrupted(self._start(name))
-            self._open.move_to_end(name)
+        if name not in self._open or name in self._queued:  # a call must not overtake one of its session
+            self._queued.append(name)
+            try:
+                async with self._start_lock:
+                    if name not in self._open:
+                        await self._make_room()
+                        await uninterrupted(self._start(name))
+            finally:
+                self._queued.remove(name)
+        self._open.move_to_end(name)
         session = self._open[name]
         step = await session.run(source, **given)
         if step.ended is not None:  # the next call with this name may come from another conversation
@@ -103,8 +106,20 @@ class _Sessions:
         self._open[name] = await session.__aenter__()
         session.report_loss(self._close_reasons.pop(name, ""))
 
-    async def _evict(self, name: str) -> None:
-        session = self._open.pop(name)
+    async def _make_room(self) -> None:
+        while len(self._open) >= MAX_SESSIONS:
+            if idle := [name for name, session in self._open.items() if not session.is_busy]:
+                # Removed before any `await`, or a step could start in it.
+                await uninterrupted(self._evict(idle[0], self._open.pop(idle[0])))
+                continue
+            waits = [asyncio.create_task(session.wait_until_idle()) for session in self._open.values()]
+            try:
+                await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
+            finally:
+                for wait in waits:
+                    wait.cancel()
+
+    async def _evict(self, name: str, session: AsyncSession) -> None:
         loss = session.unreported_loss
         self._close_reasons[name] = loss or f"{MAX_SESSIONS} others were used since"
         if len(self._close_reasons) > _MAX_CLOSED_SESSIONS:
@@ -173,7 +188,7 @@ def server(
         stdin: str = "",
         files: dict[str, str] | None = None,
         files_base64: dict[str, str] | None = None,
-    ) -> Annotated[CallToolResult, dict[str, Any]]:
+    ) -> Annotated[CallToolResult, dict[str, object]]:
         try:
             uploads = _uploads(files or {}, files_base64 or {})
             if session:
