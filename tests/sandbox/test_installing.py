@@ -3,6 +3,8 @@
 import asyncio
 import os
 import runpy
+import socket
+import subprocess
 import sys
 import threading
 from importlib.resources import files
@@ -257,3 +259,27 @@ async def test_refusal_names_an_alternative_and_is_not_recommended_again(node, f
         await python.run("%pip install fpdf2 tqdm")
         assert "pip could not install it" in (await python.run("import fpdf")).stderr
         assert "%pip install tqdm" in (await python.run("import tqdm")).stderr
+
+
+@pytest.mark.slow
+def test_exit_ends_a_download_from_an_index_that_hangs(index, monkeypatch):
+    source = """import asyncio, sys
+from wetware.sandbox.installer import Installer
+async def main():
+    download = asyncio.create_task(Installer(["leaf"]).fetch(["leaf"], []))
+    await asyncio.to_thread(sys.stdin.read)
+asyncio.run(main())"""
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        monkeypatch.setenv("PIP_FIND_LINKS", f"http://127.0.0.1:{silent.getsockname()[1]}/")
+        monkeypatch.setenv("PIP_TIMEOUT", "600")
+        monkeypatch.setenv("no_proxy", "*")
+        silent.settimeout(60)
+        with subprocess.Popen([sys.executable, "-c", source], stdin=subprocess.PIPE) as program:
+            try:
+                with silent.accept()[0] as pip, pip.makefile("rb") as request:
+                    program.stdin.close()
+                    assert program.wait(60) == 0
+                    pip.settimeout(60)
+                    assert request.read().startswith(b"GET")  # this returns when pip has ended
+            finally:
+                program.kill()

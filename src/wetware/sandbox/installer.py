@@ -14,8 +14,9 @@ import asyncio
 import io
 import logging
 import re
+import threading
 import zipfile
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LocalError, WetwareError
@@ -43,8 +44,7 @@ _REQUEST: Final = re.compile(
     rf"(?P<name>[a-z0-9][a-z0-9._-]{{0,99}})(?:\[[a-z0-9._,-]{{1,100}}\])?"
     rf"(?P<versions>(?:{_VERSION}(?:,{_VERSION}){{0,7}})?)"
 )
-# In asyncio's default pool, slow downloads would hold up the node's other work.
-_threads: Final = ThreadPoolExecutor(2, "installer")
+_download_slots: Final = threading.Semaphore(2)
 
 
 class Installer:
@@ -78,9 +78,7 @@ class Installer:
                 raise PermissionError(f"this session has used its {MAX_DOWNLOADS} downloads: start a new one")
             self._downloads += 1
             self._request, self._archive = request, b""
-            self._download = asyncio.get_running_loop().run_in_executor(
-                _threads, _archive_or_refusal, *request
-            )
+            self._download = _start_download(*request)
         outcome = await asyncio.shield(download := self._download)
         if self._download is download:
             self._download = None
@@ -111,6 +109,21 @@ class Installer:
 def _extras(requirement: str) -> set[str]:
     names = requirement.partition("[")[2].partition("]")[0].replace(",", " ").split()
     return set(map(normalize_package_name, names))
+
+
+def _start_download(requirements: list[str], present: Collection[str]) -> asyncio.Future[bytes | str]:
+    outcome: Future[bytes | str] = Future()
+
+    def download() -> None:
+        try:
+            with _download_slots:
+                outcome.set_result(_archive_or_refusal(requirements, present))
+        except BaseException as error:  # noqa: BLE001 - it is for the caller
+            outcome.set_exception(error)
+
+    # A program waits for the threads of a pool when it exits, which takes minutes if the index hangs.
+    threading.Thread(target=download, name="installer", daemon=True).start()
+    return asyncio.wrap_future(outcome)
 
 
 def _archive_or_refusal(requirements: list[str], present: Collection[str]) -> bytes | str:

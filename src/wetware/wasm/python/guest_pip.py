@@ -96,6 +96,8 @@ def _enforce_bounds(allowed: list[str] | None, max_bytes: int, max_memory: int, 
 
     def watch() -> None:
         while time.monotonic() < deadline:
+            if not downloads.is_dir():  # the parent removes it when it exits
+                stop("the directory for the downloads was removed: try again")
             with contextlib.suppress(OSError):  # pip has removed a file meanwhile
                 if sum(path.stat().st_size for path in downloads.rglob("*") if path.is_file()) > max_bytes:
                     stop(f"the packages take more than the {max_bytes} bytes that may be stored: use fewer")
