@@ -458,6 +458,8 @@ def content_of(python):
 
 async def test_files_that_hold_session_memory_are_closed_without_garbage_collection(tmp_path):
     """Sessions hold page files open, so a program that rarely collects would run out of descriptors."""
+    # The nodes of earlier tests can become garbage at any time, for example when a cache drops an entry.
+    earlier = {each for each in gc.get_objects() if type(each) is OwnedFile}
     async with Node(blob_dir=tmp_path) as node:
         async with node.interpreter() as python:
             saved = await python.save()
@@ -471,7 +473,7 @@ async def test_files_that_hold_session_memory_are_closed_without_garbage_collect
                 await node.sessions.remove(before)
             gc.set_debug(gc.DEBUG_SAVEALL)
             gc.collect()
-            assert not [each for each in gc.garbage if isinstance(each, OwnedFile)]
+            assert not {each for each in gc.garbage if type(each) is OwnedFile} - earlier
         finally:
             gc.set_debug(0)
             gc.garbage.clear()
