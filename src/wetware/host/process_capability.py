@@ -114,6 +114,7 @@ class ProcessFacade(Process_Server):
     async def close_stdin(self, *, context: Any) -> Any:
         self._check_access()
         if self.process.stdin is not None:
+            await self.process.stdin.write(b"")  # or EOF would overtake the writes that wait for space
             self.process.stdin.write_eof()
 
     async def read_stdout(self, *, limit: int, context: Any) -> Any:

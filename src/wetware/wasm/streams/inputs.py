@@ -118,7 +118,10 @@ class PipeInput:
     """
 
     filetype = FILETYPE_UNKNOWN
-    __slots__ = ("_buffer", "_full", "_guest_closed", "_has_space", "_lock", "_loop", "_sealed", "_waiting")
+    __slots__ = (
+        *("_buffer", "_full", "_guest_closed", "_has_space", "_lock", "_loop", "_sealed", "_turn"),
+        *("_waiting", "_writers"),
+    )
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -128,11 +131,21 @@ class PipeInput:
         self._full = False  # a writer is waiting for space
         self._waiting: Waker | None = None
         self._has_space = asyncio.Event()
+        self._turn = asyncio.Lock()
+        self._writers = 0  # those that have the turn or wait for it
         self._loop = asyncio.get_running_loop()
 
     async def feed(self, content: bytes) -> None:
         """See `InputWriter.write`."""
-        view = memoryview(content)
+        self._writers += 1
+        try:
+            # Without turns, a new write could take the space that an earlier one was woken for.
+            async with self._turn:
+                await self._feed_in_turn(memoryview(content))
+        finally:
+            self._writers -= 1
+
+    async def _feed_in_turn(self, view: memoryview) -> None:
         while view:
             with self._lock:
                 if self._sealed:
@@ -156,7 +169,7 @@ class PipeInput:
             if (
                 self._sealed
                 or self._guest_closed
-                or self._full
+                or self._writers
                 or len(self._buffer) + len(content) > INPUT_BUFFER_BYTES
             ):
                 return False
@@ -228,7 +241,7 @@ class InputWriter:
         self._pipe = pipe
 
     async def write(self, content: bytes) -> None:
-        """Send bytes to the guest, waiting while its buffer is full.
+        """Send bytes to the guest, waiting while its buffer is full. Writes arrive whole and in call order.
 
         Raises:
             ClosedError: This end is already closed.
