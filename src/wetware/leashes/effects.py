@@ -96,6 +96,8 @@ EFFECTS: Final = {
     "raft:SnapshotSink": "write done",
     "relay:Relay": "wants",
     "relay:Relay_Receiver": "deliver=deliverRow",
+    "sandbox:Command": "write read signal wait",
+    "sandbox:Sandbox": "file start>file",
     "secrets:Secrets": "set list remove",
     "serve:Addresses": "reserve",
     "serve:Site": "url ready drain connect",
