@@ -69,6 +69,11 @@ def test_each_spelling_reaches_pip(guest, pip_calls, command):
     assert pip_calls == [["install", "a>=1"]]
 
 
+def test_python_without_arguments_is_refused(guest):
+    with pytest.raises(OSError, match="cannot run 'python'"):
+        guest.commands.complete_process(subprocess.Popen.__init__, SimpleNamespace(), [""])
+
+
 def test_failed_pip_stops_a_chain(guest, pip_calls):
     assert guest.commands.run("pip install bad && pip install b") == (1, "", "refused\n")
     assert len(pip_calls) == 1

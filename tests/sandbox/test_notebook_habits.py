@@ -157,6 +157,17 @@ async def test_unread_input_is_dropped_and_a_resumed_session_has_its_own(node, i
             assert (await resumed.run("open(0).read()", stdin=text)).value == text
 
 
+async def test_duplicated_file_with_descriptor_0_can_be_closed(node):
+    source = """import os
+open(0).read()
+with open("a", "w") as file:
+    print(file.fileno())
+    os.dup(0)
+os.fstat(0)"""
+    result = await node.run(source)
+    assert (result.stdout, "Bad file descriptor" in result.stderr) == ("0\n", True)
+
+
 async def test_new_session_has_not_touched_its_files(python):
     """Otherwise each snippet would lose the fast reply."""
     assert (await python.run("from wetware.guest import host; host.file_usage_flags()")).value == 0
@@ -170,6 +181,17 @@ async def test_changed_module_and_its_importers_are_imported_again(python):
     assert "imported a, b again" in result.stderr
     result = await python.run("importlib.reload(a).x")
     assert (result.value, result.stderr) == (2, "")
+
+
+async def test_changed_module_is_imported_from_its_own_file_after_a_change_of_directory(python):
+    await python.run("import a, os; os.chdir('/other')", files={"a.py": "x = 1", "other/a.py": "x = 3"})
+    assert (await python.run("a.x", files={"a.py": "x = 2"})).value == 2
+
+
+async def test_interrupted_import_names_the_modules_that_stay_old(python):
+    await python.run("import b", files={"a.py": "", "b.py": "import a"})
+    result = await python.run("1", files={"a.py": "raise KeyboardInterrupt"})
+    assert "not updated: a, b" in result.stderr
 
 
 async def test_broken_new_version_is_reported_and_can_be_repaired(python):

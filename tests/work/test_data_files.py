@@ -76,6 +76,15 @@ async def test_files_from_a_queue_holder_are_never_imported(node, isolation):
     assert (done.stdout, done.value) == ("", [[], 1, 2, 3, "import sys; print('ran')"]), done.stderr
 
 
+@pytest.mark.slow
+async def test_run_magic_does_not_prefer_a_data_file(node):
+    jobs = await node.jobs("q")
+    await jobs.use("%run rules.py\n%run rules", files={"rules.py": "print('own')"})
+    await add_as_guest(node, jobs, dict.fromkeys(("rules.py.py", "rules"), "print('added')"))
+    done = (await results(jobs))["k"]
+    assert done.stdout == "own\nown\n", done.stderr
+
+
 async def test_only_the_account_can_replace_a_file_of_the_queue(node):
     jobs = await node.jobs("q")
     await jobs.use("import rules\nrules.N", files={"rules.py": "N = 1"})

@@ -10,7 +10,6 @@ Invariants:
 from __future__ import annotations
 
 import contextlib
-import importlib
 import linecache
 import os
 import re
@@ -96,7 +95,11 @@ def reload_changed() -> None:
     while stale:
         ready = (each for each in stale if not any(_imports(each, other) for other in stale if other != each))
         stale.remove(name := next(ready, stale[0]))
-        reloaded += [name] if _reload(name) else []
+        try:
+            reloaded += [name] if _reload(name) else []
+        except KeyboardInterrupt:
+            _note(f"importing changed modules was interrupted; not updated: {', '.join([name, *stale])}")
+            raise
     if reloaded:
         _note(
             f"imported {', '.join(reloaded)} again after a file changed; existing objects, and names from an "
@@ -111,11 +114,11 @@ def _reload(name: str) -> bool:
     names = getattr(module, "__dict__", {})
     before, is_loaded = dict(names), False
     try:
-        if type(names.get("__loader__")) is SourceFileLoader:  # pytest must load its tests itself
+        if type(loader := names.get("__loader__")) is SourceFileLoader:  # pytest must load its tests itself
             for key in before:  # or a deleted function or test would still exist
                 if not key.startswith("__") and f"{name}.{key}" not in sys.modules:
                     del names[key]
-            importlib.reload(module)
+            loader.exec_module(module)  # `importlib.reload` would search again, perhaps in another directory
             is_loaded = True
     except (Exception, SystemExit) as error:  # noqa: BLE001 - the snippet may be about to repair the file
         _note(f"importing the changed module {name} raised {error!r}; variables still refer to the old one")

@@ -94,7 +94,8 @@ def complete_process(original: Callable[..., None], process: object, *given: obj
     words = [os.fsdecode(word or "") for word in listed]
     if words[:1] in (["bash"], ["sh"], ["/bin/bash"], ["/bin/sh"]) and words[1:2] in (["-c"], ["-lc"]):
         words = words[2:3]
-    code, output, errors = run(words[0] if len(words) == 1 else words)
+    # An empty word is `sys.executable`. As a shell line, it would succeed without running anything.
+    code, output, errors = run(words[0] if len(words) == 1 and words[0] else words)
     if options.get("stderr") == subprocess.STDOUT:
         output, errors = output + errors, ""
     is_text = any(map(options.get, ("text", "universal_newlines", "encoding", "errors")))

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from wetware.errors import LocalError
 from wetware.guest import display
 from wetware.guest.notebook import changed_modules, commands
+from wetware.guest.runner.data_files import is_data_only
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -256,7 +257,9 @@ def _run_script(rest: str) -> None:
         if "-m" in flags:
             runpy.run_module(words[0], given, "__main__", alter_sys=True)
         else:
-            path = f"{words[0]}.py" if Path(f"{words[0]}.py").exists() else words[0]
+            path = f"{words[0]}.py"
+            if not Path(path).is_file() or is_data_only(path):  # or a job's `a.py.py` would replace `a.py`
+                path = words[0]
             defined = runpy.run_path(path, given, "__main__")
             variables.update({name: value for name, value in defined.items() if not name.startswith("__")})
     except SystemExit as end:  # it ends the script, not the session

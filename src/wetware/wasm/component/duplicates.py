@@ -10,8 +10,8 @@ Invariants:
    code that bypasses the wrapper, such as `fclose`, never frees a record that is in use.
 2. The wrapper restores the original methods when it closes the last of those entries. If such code closes the
    last one, the file stays open until the process ends.
-3. Closing a shared descriptor 0 does nothing. `duplicate(-1)` marks it as shared without adding an entry,
-   which a session uses to keep its input open.
+3. `duplicate(-1)` pins descriptor 0: it becomes shared without a new entry, and closing it does nothing.
+   A session uses that to keep its input open.
 
 Source: wasi-libc, `libc-bottom-half/headers/private/wasi/descriptor_table.h`.
 """
@@ -37,6 +37,7 @@ _LINKED_FUNCTIONS: Final = frozenset({"duplicate", "appends"})
 """The functions in `guest.wit` whose calls are redirected to this module."""
 _METHOD_TABLE_BYTES: Final = 256
 """An upper bound on the size of a table of methods. A copy is followed by the original's address."""
+_PINNED_OFFSET: Final = _METHOD_TABLE_BYTES + 4
 _EBADF, _EMFILE, _ENOMEM = 8, 33, 48
 _GET_FLAGS, _APPEND_FLAG = 3, 1
 
@@ -83,11 +84,12 @@ _MODULE_WAT: Final = f"""(module
       (if (i32.ge_u (local.get $descriptor) (i32.const {MAX_DESCRIPTORS})) (then
         (return (i32.const {-_EMFILE}))))
       (if (i32.eqz (call $is_shared (local.get $entry))) (then
-        (if (i32.eqz (local.tee $methods (call $malloc (i32.const {_METHOD_TABLE_BYTES + 4})))) (then
+        (if (i32.eqz (local.tee $methods (call $malloc (i32.const {_PINNED_OFFSET + 4})))) (then
           (return (i32.const {-_ENOMEM}))))
         (memory.copy (local.get $methods) (i32.load offset=4 (local.get $entry))
           (i32.const {_METHOD_TABLE_BYTES}))
         (i32.store (local.get $methods) (global.get $do_nothing))
+        (i32.store offset={_PINNED_OFFSET} (local.get $methods) (local.get $pins))
         (i32.store offset={_METHOD_TABLE_BYTES} (local.get $methods) (i32.load offset=4 (local.get $entry)))
         (i32.store offset=4 (local.get $entry) (local.get $methods))))
       (if (local.get $pins) (then (return (i32.const 0))))
@@ -103,7 +105,9 @@ _MODULE_WAT: Final = f"""(module
     (func (export "close") (param $descriptor i32) (result i32) (local $entry i32)
       (if (local.tee $entry (call $entry (local.get $descriptor))) (then
         (if (call $is_shared (local.get $entry)) (then
-          (if (i32.eqz (local.get $descriptor)) (then (return (i32.const 0))))
+          (if (i32.eqz (local.get $descriptor)) (then
+            (if (i32.load offset={_PINNED_OFFSET} (i32.load offset=4 (local.get $entry)))
+              (then (return (i32.const 0))))))
           (call $unshare_if_last (local.get $entry))))))
       (call $close (local.get $descriptor)))
 
