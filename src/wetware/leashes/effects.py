@@ -70,6 +70,7 @@ EFFECTS: Final = {
     "core:State": "info keep forget",
     "core:Terminal": "login",
     "core:Volume": "writable directory* readOnly*",
+    "gateway:Gateway": "open report",
     "host_object:HostObject": "call",
     "http:Requester": "request get>request post>request narrowed*",
     "peering:Half,Witness": "ended undo",
