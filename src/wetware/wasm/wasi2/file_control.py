@@ -19,6 +19,7 @@ from __future__ import annotations
 
 import json
 import re
+from contextlib import nullcontext
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 from wetware.wasm.wasi import abi
@@ -61,14 +62,18 @@ def run_command(caller: Caller, at: Descriptor, request: str) -> str:
     before, _, command = request.partition(COMMAND_PREFIX)
     path = before.removesuffix("/") or None
     files, number = at.files, at.number
+    files.user = caller.handles.user
     match command.split(" ", 4):
         case ["chmod", mode]:
             files.set_mode(number, _parse_hex_number(mode, 0o7777), path)
         case ["created", mode]:
             files.set_creation_mode(number, _parse_hex_number(mode, 0o7777), path)
         case ["umask", mask]:
-            for store in filter(None, (caller.handles.tree, caller.handles.files)):
-                store.umask = _parse_hex_number(mask, 0o777)
+            files.user.umask = _parse_hex_number(mask, 0o777)
+        case ["mkfifo", mode]:
+            files.make_named_pipe(number, path or ".", _parse_hex_number(mode, 0o7777))
+        case ["tell"]:
+            return str(at.cursor.offset if at.cursor else 0)
         case ["flock", kind]:
             files.lock_file(number, _parse_hex_number(kind, UNLOCKED))
         case ["lock" | "test" as name, kind, start, length]:
@@ -132,6 +137,7 @@ class _PlaceholderFileStore:
     """
 
     roots = folders = ()
+    lock = nullcontext()
 
     def close(self, _descriptor: int) -> None:
         pass
