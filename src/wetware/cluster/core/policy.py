@@ -99,6 +99,7 @@ class AccountLimits:
         store: bytes written to the key-value store, by key prefix; empty if only the store's capacity
             applies.
         jobs: bytes of the records of jobs, services and functions; None to use the limit of `store`.
+        subprocesses: live subprocesses per sandbox; 0 turns them off; None if only `children` applies.
     """
 
     processes: int | None = 1000
@@ -111,6 +112,7 @@ class AccountLimits:
     blobs: int | None = None
     store: Mapping[str, int] = field(default_factory=dict)
     jobs: int | None = None
+    subprocesses: int | None = None
 
 
 _DURATION_LIMITS: Final = {"deadline", "cpu"}

@@ -79,6 +79,11 @@ class SingleFiberScheduler:
     def charge_memory_growth(self, _fiber: Fiber) -> None:
         """Do nothing, because the node enforces the guest's memory limits."""
 
+    def launcher_for(self, _fiber: Fiber) -> Any:
+        from wetware.errors import LocalError
+
+        raise LocalError('an isolated process cannot have subprocesses; use isolation="shared"')
+
     def call(self, _fiber: Fiber, callback: Callable[[], object]) -> None:
         callback()
 

@@ -33,6 +33,7 @@ from wetware.wasm.component.program import ComponentProgramBase
 from wetware.wasm.image_memory import ESTIMATED_DIRTY_BYTES, MemoryCopy, idle_memory_of
 from wetware.wasm.memory_maps import MAPS_PER_MEMORY
 from wetware.wasm.python.bundle import MAIN_FILE_NAME
+from wetware.wasm.python.command_files import COMMAND_FOLDER
 from wetware.wasm.streams.inputs import CLOSED_INPUT
 from wetware.wasm.traps import UNCAUGHT_EXCEPTION
 from wetware.wasm.unsafe.component import Export
@@ -229,6 +230,7 @@ class PythonProgram(ComponentProgramBase):
             tree.mount(name, own.content[MAIN_FILE_NAME])
         tree.mount("dev", DEVICES)
         tree.mount("usr/share/zoneinfo", time_zones())
+        tree.mount("usr/bin", COMMAND_FOLDER)
         tree.mount("tmp", tree.new_folder(StorageSpace()))
         granted = () if caller.wasi is None else caller.wasi.directories
         # The tree shows through a granted directory, so the folder would appear among the user's files.
