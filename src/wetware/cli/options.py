@@ -326,6 +326,11 @@ _LIMIT_OPTIONS = (
         "--max-descriptors", type=click.IntRange(min=0), help="Maximum open file descriptors; by default 64."
     ),
     click.option(
+        "--max-subprocesses",
+        type=click.IntRange(min=0),
+        help="Maximum live subprocesses of a Python program; 0 turns them off.",
+    ),
+    click.option(
         "--total-processes",
         type=click.IntRange(min=1),
         help=f"Maximum live processes, counting the program and all its descendants{_NO_LIMIT_SUFFIX}",

@@ -41,7 +41,17 @@ from wetware.process.instructions import (
 )
 from wetware.process.reasons import Exited, ExitReason, Limit
 from wetware.process.states import PAUSED, Activity, DisplayState
-from wetware.process.stimuli import Kill, Pause, Released, Resume, ShutdownAll, Spawn, Started, Stimulus, Stopped
+from wetware.process.stimuli import (
+    Kill,
+    Pause,
+    Released,
+    Resume,
+    ShutdownAll,
+    Spawn,
+    Started,
+    Stimulus,
+    Stopped,
+)
 from wetware.process.table import ProcessTable
 from wetware.services.outbound.grants import guest_network_for
 from wetware.spawn.process_info import ProcessInfo

@@ -121,7 +121,9 @@ def _cached_effective_limits(values: tuple[Any, ...], allowed: Limits, *, strict
 @lru_cache(maxsize=64)
 def _default_limits(allowed: Limits) -> Limits:
     """Return the default limits for a process that does not request any."""
-    maximum = {name: getattr(allowed, name) for name in ("deadline", "cpu", "output", "subprocesses", "files")}
+    maximum = {
+        name: getattr(allowed, name) for name in ("deadline", "cpu", "output", "subprocesses", "files")
+    }
     for name in ("memory", "children", "descriptors"):
         maximum[name] = min(getattr(DEFAULT_LIMITS, name), getattr(allowed, name))
     return Limits(**maximum)

@@ -131,7 +131,11 @@ class LoopThread:
 
         `polling` is the number of busy threads to ignore.
         """
-        if fiber.short_slices < SHORT_SLICES_FOR_AFFINITY or fiber.program.debt > 0 or fiber.may_wait_for_disk:
+        if (
+            fiber.short_slices < SHORT_SLICES_FOR_AFFINITY
+            or fiber.program.debt > 0
+            or fiber.may_wait_for_disk
+        ):
             return False
         if fiber.ns_per_response <= self.thresholds.tiny:
             return True

@@ -6,10 +6,10 @@ The holder of a state can resume processes from it. A saved state is given only 
 from __future__ import annotations
 
 import asyncio
-from wetware.host.spawn_limits import limits_as_fields
 from typing import TYPE_CHECKING, Any
 
 from wetware.errors import LimitError
+from wetware.host.spawn_limits import limits_as_fields
 from wetware.schema.core_capnp import State_Server
 from wetware.services.blobs.core.blob_cid import BlobCid
 

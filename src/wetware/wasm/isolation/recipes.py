@@ -119,8 +119,10 @@ class Engines:
             import wetware.wasm.python.loaded_interpreter
             import wetware.wasm.python.program  # noqa: F401 - for workers forked after this
             from wetware.wasm.component.linkage import ComponentLinkage
+            from wetware.wasm.python.command_files import shell_commands
             from wetware.wasm.wasi2.file_nodes import TIME_ZONES
 
+            shell_commands()
             TIME_ZONES.read()  # a confined worker cannot read these files
             engine = Engine(interpreted=self._interpreted, command=command, threads=False)
             self._components[command] = engine, ComponentLinkage(engine)

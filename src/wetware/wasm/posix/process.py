@@ -155,9 +155,9 @@ class Launch:
             process.successor = process.starting = None
             process.leave_vfork()
             if process.is_live:
-                sandbox.hold(process, "launch", 0)
-                sandbox.hold(process, "program", self._kept_bytes)
-                if not self.is_fork:
+                sandbox.keep_for_program(process, self._kept_bytes)
+                if not self.is_fork:  # a fork's program releases the copy of the memory when it takes it
+                    sandbox.hold(process, "launch", 0)
                     process.files.exec()
                     sandbox.perform(sandbox.tree.set_dispositions(process.member, process.ignored, 0))
             if process.member.killed_by or not process.is_live:
@@ -268,7 +268,9 @@ class SandboxProcess:
         """Start a program in a new child.
 
         Args:
-            path, argv, env: As for `execve`.
+            path: The program or script.
+            argv: Its arguments, beginning with its name.
+            env: Its environment, as `NAME=value`.
             files: The child's descriptors, which it takes over also on failure; by default a copy.
             search: Whether to look for `path` in the PATH of `env`.
             group: The child's process group; 0 for a new one.
@@ -433,7 +435,7 @@ class SandboxProcess:
                 self.finish(_wait_status(reason))
 
     def finish(self, status: int | None) -> None:
-        """End a process without a fiber, under the lock. With None, its parent never learns that it existed."""
+        """End a process without a fiber, under the lock. With None, its parent never learns of it."""
         if not self.is_live:
             return
         self.is_live = False

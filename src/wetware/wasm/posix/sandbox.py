@@ -145,7 +145,9 @@ class Sandbox:
             self.perform(self.tree.signal_job(pid, signal))
 
     # --- for its processes, under the lock ---
-    def add_process(self, asker: SandboxProcess, files: ProcessFiles, *, for_host: bool = False) -> SandboxProcess:
+    def add_process(
+        self, asker: SandboxProcess, files: ProcessFiles, *, for_host: bool = False
+    ) -> SandboxProcess:
         """Add a process without a program. Raises `FileError`, and then closes `files`."""
         try:
             self._check_room(asker)
@@ -159,7 +161,9 @@ class Sandbox:
     def _check_room(self, asker: SandboxProcess) -> None:
         allowed, asker.hint = self.root_fiber.limits.subprocesses, ""
         if allowed == 0:
-            asker.hint = "subprocesses are turned off: raise the limit `subprocesses`, in the run or the policy"
+            asker.hint = (
+                "subprocesses are turned off: raise the limit `subprocesses`, in the run or the policy"
+            )
             raise FileError(abi.EPERM)
         if allowed is not None and len(self._processes) > allowed:
             asker.hint = f"the sandbox has reached its limit of {allowed} subprocesses; end some or raise it"
@@ -191,6 +195,12 @@ class Sandbox:
         else:
             self._held.pop(key, None)
         return True
+
+    def keep_for_program(self, process: SandboxProcess, size: int) -> None:
+        """Turn a part of a launch's charge into the charge for its program. No limit can refuse that."""
+        self.hold(process, "program", 0)
+        self._held[process.pid, "launch"] -= size
+        self._held[process.pid, "program"] = size
 
     def perform(self, actions: Iterable[Action]) -> None:
         """Wake and end processes, as the process tree has decided."""

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 __all__ = ["COMMAND_FOLDER", "PYTHON_COMMANDS", "command_in", "shell_commands"]
 
 PYTHON_COMMANDS: Final = ("pip", "pip3", "pytest", "python", "python3", "python3.14")
-_FOLDER_INODE: Final = 1 << 39
+_FOLDER_INODE: Final = 1 << 38
 _PREFIX, _SUFFIX = b"#!/usr/bin/", b"\n# This command is built into the sandbox.\n"
 
 

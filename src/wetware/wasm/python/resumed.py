@@ -94,7 +94,7 @@ def check_no_threads(fiber: Guest) -> None:
     if fiber.posix is not None and (running := fiber.posix.sandbox.running()):
         more = f" and {len(running) - 3} more" if running[3:] else ""
         raise LocalError(
-            f"subprocesses are still running: {', '.join(running[:3])}{more}; wait for them or kill them first"
+            f"subprocesses are still running: {', '.join(running[:3])}{more}; wait for them or kill them"
         )
     threads = fiber.threads
     if threads is not None and threads.count:

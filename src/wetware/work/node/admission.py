@@ -31,7 +31,15 @@ __all__ = ["AdmissionControl", "clamp_limits"]
 SESSION_REUSE_SECONDS: Final = 1.0
 """How long an account's jobs share one session. Creating a session takes as long as a small job."""
 
-_POLICY_LIMIT_NAMES: Final = ("memory", "children", "descriptors", "deadline", "cpu", "output", "subprocesses")
+_POLICY_LIMIT_NAMES: Final = (
+    "memory",
+    "children",
+    "descriptors",
+    "deadline",
+    "cpu",
+    "output",
+    "subprocesses",
+)
 
 
 def clamp_limits(asked: Limits, allowed: Limits) -> Limits:
