@@ -47,7 +47,7 @@ def hint_for(path: str) -> str:
     if name in PYTHON_COMMANDS or name in shell_commands():
         return f"{name} is in /usr/bin; add that folder to PATH"
     if name not in _ADVICE and not shell_commands():
-        return "bash and the Unix tools are not installed on this node: pip install 'wetware[shell]'"
+        return "bash and the Unix tools are missing: install wetware's extra `shell` on the node"
     advice = _ADVICE.get(name, "`ls /usr/bin` lists the commands, and WASI programs also run")
     return f"the sandbox has no command {name[:100]!r}; {advice}"
 

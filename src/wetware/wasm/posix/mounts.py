@@ -22,7 +22,7 @@ from wetware.wasm.wasi2.file_nodes import (
     OpenFile,
 )
 from wetware.wasm.wasi2.file_types import EILSEQ, MAX_PATH_BYTES, FileError
-from wetware.wasm.wasi2.tree_paths import MAX_LINKS
+from wetware.wasm.wasi2.tree_paths import MAX_LINKS, is_command
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -112,6 +112,9 @@ class Mounts:
                 del steps[max(1, len(steps) - (name == "..")) :]
                 continue
             step, kind = self._enter(steps[-1], name, physical=physical)
+            if kind is None and step.path == "/bin" and pending and is_command(top, pending[-1]):
+                pending += ("bin", "usr")
+                continue
             lookups += steps[-1].grant is not None and kind != abi.FILETYPE_UNKNOWN
             if lookups > _MAX_DISK_LOOKUPS or len(step.path) > MAX_PATH_BYTES:
                 raise FileError(abi.ENAMETOOLONG)

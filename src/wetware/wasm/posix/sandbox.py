@@ -38,10 +38,12 @@ if TYPE_CHECKING:
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output
 
-__all__ = ["DEFAULT_ENVIRONMENT", "Sandbox", "process_of", "with_sandbox"]
+__all__ = ["DEFAULT_ENVIRONMENT", "LINUX_ERRNO", "Sandbox", "process_of", "with_sandbox"]
 
 DEFAULT_ENVIRONMENT: Final = {"PATH": DEFAULT_PATH, "HOME": "/tmp", "LANG": "C.UTF-8"}  # noqa: S108 - in memory
-_LINUX_ERRNO: Final[dict[int, int]] = {
+LINUX_ERRNO: Final[dict[int, int]] = {
+    22: errno.EFBIG,
+    25: errno.EILSEQ,
     ENOEXEC: errno.ENOEXEC,
     **{getattr(abi, name): number for number, name in errno.errorcode.items() if hasattr(abi, name)},
 }
@@ -134,7 +136,7 @@ class Sandbox:
                 return self.root.spawn(name, _encoded(argv), strings, files, search=True, for_host=True)
             except FileError as error:
                 files.close_all()
-                number = _LINUX_ERRNO.get(error.number, errno.EIO)
+                number = LINUX_ERRNO.get(error.number, errno.EIO)
                 raise OSError(number, self.root.hint or os.strerror(number), name) from None
             finally:
                 self.root.hint = hint

@@ -23,7 +23,9 @@ __all__ = [
     "DEVICES",
     "PROGRAM_FILES_SPACE",
     "STANDARD_DEVICES",
+    "SYSTEM_FILES_SPACE",
     "TIME_ZONES",
+    "LazyEntries",
     "Node",
     "OpenFile",
     "SavedFile",
@@ -249,19 +251,20 @@ def _build_dev_folder() -> Node:
     )
 
 
-class _TimeZones(dict[str, Node]):
-    """The entries of the host's time zone folder, which is read on first access."""
+class LazyEntries(dict[str, Node]):
+    """The entries of a read-only folder, which `load` reads from the host on first access."""
 
-    __slots__ = ("_is_read",)
+    __slots__ = ("_is_read", "_load")
 
-    def __init__(self) -> None:
+    def __init__(self, load: Callable[[], dict[str, Node]]) -> None:
         super().__init__()
+        self._load = load
         self._is_read = False
 
     def read(self) -> None:
         """Read the folder if it has not been read yet. A worker must call this before dropping privileges."""
         if not self._is_read:  # a race is harmless: both threads get the same result
-            self.update(_load_time_zones().content)
+            self.update(self._load())
             self._is_read = True
 
     def get(self, name: str, default: Any = None) -> Any:
@@ -317,7 +320,7 @@ STANDARD_DEVICES: Final[dict[Node, int]] = {
     DEVICES.content[name]: number for number, name in enumerate(_STANDARD_NAMES)
 }
 """The devices that stand for a descriptor of the process that opens them."""
-TIME_ZONES: Final = _TimeZones()
+TIME_ZONES: Final = LazyEntries(lambda: _load_time_zones().content)
 
 
 def time_zones() -> Node:

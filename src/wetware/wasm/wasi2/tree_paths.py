@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
     from wetware.wasm.wasi2.file_nodes import Node, OpenFile
 
-__all__ = ["MAX_DEPTH", "PathFinder", "check_move", "resolve", "walk"]
+__all__ = ["MAX_DEPTH", "PathFinder", "check_move", "is_command", "resolve", "walk"]
 
 MAX_LINKS: Final = 40
 """The maximum number of symbolic links followed in one lookup."""
