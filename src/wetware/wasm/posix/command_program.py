@@ -93,11 +93,9 @@ class CommandProgram(Program):
             return False
         if call.is_forked:
             copy, call.process.start_state = cast("MemoryCopy", call.process.start_state), None
+            with call.process.sandbox.lock:  # the memory that replaces the copy is charged as it grows
+                call.process.sandbox.hold(call.process, "launch", 0)
             if not copy.move_into(store.instance):
                 raise EndOfProcess(Limit("memory", None, fiber.limits.memory))
         store.begin_call(calls[phase])
         return True
-
-    def release_instance(self, fiber: Guest) -> None:
-        if fiber.keep is not None:  # after `exec`, the flag of this instance no longer exists
-            cast("SandboxProcess", fiber.posix).on_signal = None

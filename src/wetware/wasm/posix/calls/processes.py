@@ -55,7 +55,12 @@ def _poll_launch(call: Invocation) -> int | None:
     """Return the pid that the pending fork or exec has started, or None to be called again."""
     launch, call.launch = call.launch, None  # a failed one must not answer the next call
     assert launch is not None
-    pid = launch.poll(call.fiber)
+    try:
+        pid = launch.poll(call.fiber)
+    except FileError:
+        if not launch.is_fork:  # "Exec format error" would not say what is wrong with a module
+            call.process.report(f"{launch.words[0]}: {launch.error}")
+        raise
     if pid is None:
         call.launch = launch
     return pid
