@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from wetware.wasm.host_memory import HostMemory
 from wetware.wasm.posix.calls.table import WORKING_DIRECTORY
@@ -15,8 +15,6 @@ if TYPE_CHECKING:
     from wetware.wasm.posix.process import Launch, SandboxProcess
 
 __all__ = ["Invocation", "directory", "signed"]
-
-_EILSEQ: Final = 25
 
 
 def directory(fd: int) -> int | None:
@@ -69,16 +67,10 @@ class Invocation:
         self.process, self.files = process, process.files
 
     def path(self, pointer: int, length: int) -> str:
-        """Read a path from the guest's memory. Raises `FileError`."""
+        """Read a path from the guest's memory. Raises `FileError`. `ProcessFiles` checks its characters."""
         if length > MAX_PATH_BYTES:
             raise FileError(abi.ENAMETOOLONG)
-        raw = self.memory.read(pointer, length)
-        if 0 in raw:
-            raise FileError(abi.EINVAL)
-        try:
-            return raw.decode()
-        except UnicodeDecodeError:  # Python guests and saved sessions could not name such a file
-            raise FileError(_EILSEQ) from None
+        return self.memory.read(pointer, length).decode(errors="surrogateescape")
 
     def wait(self) -> int | None:
         """Return the result of a call that cannot finish yet: EINTR if a signal is pending, or else None."""

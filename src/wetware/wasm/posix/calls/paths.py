@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.posix.calls.descriptors import encode_stat
 from wetware.wasm.posix.calls.invocation import directory
+from wetware.wasm.posix.process_files import DIRECTORY
 from wetware.wasm.posix.whole_files import list_folder
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.abi import SUCCESS
@@ -27,12 +28,10 @@ MAX_PREOPENS: Final = 32
 _FIRST_PREOPEN: Final = 3
 _ERANGE: Final = 68
 _FOLLOW: Final = 1
-_PERMISSION_BITS: Final = 0o7777
 
 # The flags of `file_open` are those of Linux on x86-64, whatever the host is.
 _ACCESS, _READ_ONLY, _WRITE_ONLY, _READ_WRITE = 3, 0, 1, 2
 _APPEND, _NONBLOCK, _NOFOLLOW, _CLOEXEC = 0o2000, 0o4000, 0o400000, 0o2000000
-_WASI_DIRECTORY: Final = 2
 _FLAGS_BY_OFLAGS: Final = [
     sum(flag for bit, flag in enumerate((0o100, 0o200000, 0o200, 0o1000)) if oflags >> bit & 1)
     for oflags in range(16)  # create, directory, exclusive, truncate
@@ -57,7 +56,7 @@ def preopen_directories(call: Invocation) -> None:
     for name in dict.fromkeys(names):
         fd = _FIRST_PREOPEN + len(call.preopens)
         with contextlib.suppress(FileError):  # the program reports the paths that it then cannot reach
-            files.put(fd, files.open(name, _WASI_DIRECTORY))
+            files.put(fd, files.open(name, DIRECTORY))
             call.preopens[fd] = name.encode()
 
 
@@ -76,7 +75,7 @@ def file_open(
         append=bool(flags & _APPEND),
         blocking=not flags & _NONBLOCK,
         follow=not flags & _NOFOLLOW,
-        mode=mode & _PERMISSION_BITS,
+        mode=mode,
     )
     if fd is None:
         if (errno := call.wait()) is not None:
@@ -163,15 +162,15 @@ def path_readlink(
 def file_chmod(call: Invocation, at: int, path: int, length: int, mode: int) -> int:
     """Set the permission bits of a path, or of the descriptor itself if the path is empty."""
     if length:
-        call.files.chmod(call.path(path, length), mode & _PERMISSION_BITS, at=directory(at))
+        call.files.chmod(call.path(path, length), mode, at=directory(at))
     else:
-        call.files.get(at).chmod(mode & _PERMISSION_BITS)
+        call.files.get(at).chmod(mode)
     return SUCCESS
 
 
 def file_mkfifo(call: Invocation, at: int, path: int, length: int, mode: int) -> int:
     """Create a named pipe."""
-    call.files.mkfifo(call.path(path, length), mode & _PERMISSION_BITS, at=directory(at))
+    call.files.mkfifo(call.path(path, length), mode, at=directory(at))
     return SUCCESS
 
 
