@@ -29,14 +29,16 @@ class SessionStreams:
         process: The process, whose three streams are pipes.
         token: The marker of its replies.
         max_output: The number of bytes that a snippet may print.
+        max_files: The process's limit `files`.
 
     Attributes:
         output, errors: What the current snippet has written to stdout and stderr.
         exit: The task that returns the process's exit reason.
     """
 
-    def __init__(self, process: Any, token: str, max_output: int) -> None:
-        self._max_output, self._max_buffered = max_output, max_output + 2 * MAX_FILE_BYTES
+    def __init__(self, process: Any, token: str, max_output: int, max_files: int | None = None) -> None:
+        self._max_output = max_output
+        self._max_buffered = max_output + MAX_FILE_BYTES + (max_files or MAX_FILE_BYTES)
         self.output, self.errors = bytearray(), bytearray()
         self.exit = asyncio.create_task(process.monitor())
         self.exit.add_done_callback(self._wake)

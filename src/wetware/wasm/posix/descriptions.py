@@ -135,6 +135,8 @@ class Description:
 
     def read_at(self, limit: int, offset: int) -> bytes:
         self._check_access(allowed=self.reads)
+        if not limit:  # the engine would fail with EINTR
+            return b""
         with self._files.lock:
             return self._files.read(self._number, limit, _checked_offset(offset))
 

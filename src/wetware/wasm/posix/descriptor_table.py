@@ -96,7 +96,7 @@ class DescriptorTable:
         with self.sandbox.lock:
             if len(self._table) + 2 > MAX_DESCRIPTORS:
                 raise FileError(abi.EMFILE)
-            first = tree.open_pipe(watched=False)
+            first = self.sandbox.open_pipe()
             with describe(Descriptor(tree, first, access_flags(read=True, write=False))) as reader:
                 writer = describe(
                     Descriptor(tree, tree.open_pipe(first), access_flags(read=False, write=True))

@@ -10,6 +10,7 @@ Invariants:
 from __future__ import annotations
 
 import posixpath
+import stat
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.wasm.wasi import abi
@@ -31,7 +32,7 @@ if TYPE_CHECKING:
     from wetware.wasm.wasi2.file_store import FileStore
     from wetware.wasm.wasi2.file_tree import FileTree
 
-__all__ = ["Mounts", "Place", "check_path"]
+__all__ = ["Mounts", "Place", "check_path", "check_permission"]
 
 _DESCRIPTOR_FOLDER: Final[Node] = DEVICES.content["fd"]
 _FIRST_PARENT_INODE: Final = 1 << 39
@@ -47,6 +48,7 @@ class Place(NamedTuple):
         directory: An open folder of the store.
         path: The path relative to that folder.
         absolute: The path in the sandbox, without "." and "..".
+        node, folder: The nodes of the entry and of its folder, if they are in memory.
         descriptor: For `/dev/fd/N` and the standard devices, the descriptor that they stand for.
     """
 
@@ -54,6 +56,8 @@ class Place(NamedTuple):
     directory: int
     path: str
     absolute: str
+    node: Node | None = None
+    folder: Node | None = None
     descriptor: int | None = None
 
 
@@ -74,6 +78,12 @@ def check_path(path: str) -> None:
             raise FileError(abi.ENAMETOOLONG)
     except UnicodeError:  # Python, results and saved sessions could not name such a file
         raise FileError(EILSEQ) from None
+
+
+def check_permission(node: Node | None, bits: int) -> None:
+    """Raise `FileError` unless an in-memory file has these permission bits. On disk, the kernel checks."""
+    if node is not None and bits & ~node.mode:
+        raise FileError(abi.EACCES)
 
 
 class Mounts:
@@ -111,6 +121,8 @@ class Mounts:
             if (name := pending.pop()) in (".", ".."):
                 del steps[max(1, len(steps) - (name == "..")) :]
                 continue
+            if steps[-1].grant is None:
+                check_permission(steps[-1].node, stat.S_IXUSR)
             step, kind = self._enter(steps[-1], name, physical=physical)
             if kind is None and step.path == "/bin" and pending and is_command(top, pending[-1]):
                 pending += ("bin", "usr")
@@ -132,8 +144,9 @@ class Mounts:
             else:
                 steps.append(step)
         place = self._place(steps[-1], "/." if name in (".", "..") else slash)
-        number = _descriptor_named(steps)
-        return place if number is None else place._replace(descriptor=number)
+        if steps[-1].grant is not None:
+            return place
+        return Place(*place[:4], steps[-1].node, steps[-2:][0].node, _descriptor_named(steps))
 
     def _enter(self, folder: _Step, name: str, *, physical: bool) -> tuple[_Step, int | None]:
         """Return a folder's entry and its type: None if it is missing, unknown if it was not looked up."""
@@ -180,9 +193,7 @@ class Mounts:
 
 
 def _descriptor_named(steps: list[_Step]) -> int | None:
-    path, node, grant = steps[-1]
-    if grant is not None:
-        return None
+    path, node, _ = steps[-1]
     if node is not None:
         return STANDARD_DEVICES.get(node)
     name = path.rpartition("/")[2]

@@ -2,15 +2,19 @@
 
 A path is absolute, or relative to the descriptor `at`, or without one to the working directory. Both are
 remembered by their paths, so they do not follow a folder that is renamed.
+
+The owner's permission bits apply. They are no boundary, because every process can change them.
 """
 
 from __future__ import annotations
 
+import stat
+from itertools import accumulate
 from typing import TYPE_CHECKING, Final, TypedDict, Unpack
 
 from wetware.wasm.posix.descriptions import Description, PipeEnd, access_flags, describe
 from wetware.wasm.posix.descriptor_table import MAX_DESCRIPTORS, DescriptorTable
-from wetware.wasm.posix.mounts import Place, check_path
+from wetware.wasm.posix.mounts import Place, check_path, check_permission
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.descriptors import Descriptor
 from wetware.wasm.wasi2.file_types import DEFAULT_UMASK, ENXIO, FileError, FileUser, Stat
@@ -81,6 +85,13 @@ class ProcessFiles(DescriptorTable):
         place.files.user = self.user
         return place
 
+    def _prepare_creation(self, place: Place) -> None:
+        check_permission(place.folder, stat.S_IWUSR)
+        if place.folder is None and place.files is self.sandbox.tree:  # it exists only as a grant's parent
+            for parent in accumulate(f"{name}/" for name in place.path.rstrip("/").split("/")[:-1]):
+                if not _exists(place._replace(path=parent)):
+                    place.files.create_or_remove("path_create_directory", place.directory, parent)
+
     def _named_description(self, number: int) -> Description:
         if number not in self._table:
             raise FileError(abi.ENOENT)
@@ -103,13 +114,18 @@ class ProcessFiles(DescriptorTable):
         """Open a file, without waiting for the peer of a named pipe. `/dev/fd/N` is opened like `dup`."""
         if oflags & ~(CREATE | DIRECTORY | EXCLUSIVE | TRUNCATE):
             raise FileError(abi.EINVAL)
-        follow = (follow or path.endswith("/")) and not (oflags & CREATE and oflags & EXCLUSIVE)
+        exclusive = oflags & CREATE and oflags & EXCLUSIVE
+        follow = not oflags & CREATE if path.endswith("/") else follow and not exclusive
         with self.sandbox.lock:
-            files, directory, inside, absolute, named = self._locate(path, at, follow=follow)
+            files, directory, inside, absolute, node, _, named = place = self._locate(path, at, follow=follow)
             if named is not None:
                 if oflags & DIRECTORY and self._named_description(named).filetype != abi.FILETYPE_DIRECTORY:
                     raise FileError(abi.ENOTDIR)
                 return self._named_description(named).retain()
+            if node is None and oflags & CREATE:
+                self._prepare_creation(place)
+            elif not exclusive:
+                check_permission(node, stat.S_IRUSR * read | stat.S_IWUSR * bool(write or oflags & TRUNCATE))
             number = files.open(directory, follow, inside, oflags, read=read, write=write)
             with describe(Descriptor(files, number, access_flags(read=read, write=write)), absolute) as new:
                 if oflags & CREATE and mode != _FILE_MODE:
@@ -200,6 +216,7 @@ class ProcessFiles(DescriptorTable):
         with self.sandbox.lock:
             place = self._locate(path, at)
             try:
+                self._prepare_creation(place)
                 place.files.create_or_remove("path_create_directory", place.directory, place.path)
             except FileError as error:
                 # `mkdir -p` must be able to pass through a read-only grant.
@@ -215,6 +232,7 @@ class ProcessFiles(DescriptorTable):
     def rmdir(self, path: str, *, at: int | None = None) -> None:
         with self.sandbox.lock:
             place = self._locate(path, at)
+            check_permission(place.node and place.folder, stat.S_IWUSR)
             place.files.create_or_remove("path_remove_directory", place.directory, place.path)
 
     def unlink(self, path: str, *, at: int | None = None) -> None:
@@ -222,12 +240,17 @@ class ProcessFiles(DescriptorTable):
             place = self._locate(path, at)
             if path.endswith("/"):  # a store on disk would follow a link
                 raise FileError(abi.EISDIR if _type_of(place) == abi.FILETYPE_DIRECTORY else abi.ENOTDIR)
+            check_permission(place.node and place.folder, stat.S_IWUSR)
             place.files.create_or_remove("path_unlink_file", place.directory, place.path)
 
     def rename(self, old: str, new: str, *, at: int | None = None, new_at: int | None = None) -> None:
         with self.sandbox.lock:
-            source, target = self._locate(old, at), self._locate(new, new_at)
+            # Linux reports a bad folder of the source before one of the target.
+            source, target = self._locate(old, at, physical=".." in new), self._locate(new, new_at)
             _check_same_store(source, target)
+            if source.node is not None:
+                check_permission(source.folder, stat.S_IWUSR)
+                self._prepare_creation(target)
             source.files.rename(source.directory, source.path, target.directory, target.path)
 
     def link(
@@ -251,6 +274,8 @@ class ProcessFiles(DescriptorTable):
         if path.endswith("/"):
             _type_of(place)
             raise FileError(abi.EEXIST)
+        if place.node is None:
+            self._prepare_creation(place)
         return place
 
 

@@ -47,6 +47,11 @@ class SandboxFiles:
         self._waiters = Waiters(root)
         root.handles.shared = ComponentView(tree, self.mounts, self.directories, is_root=True)
 
+    def open_pipe(self) -> int:
+        """Create a pipe, and return the tree's descriptor for its read end. Requires the lock."""
+        self.tree.get_open_file(self.tree.roots[0])  # this fails once the root, which would pay, has ended
+        return self.tree.open_pipe(watched=False)
+
     def stream(
         self, source: Input | None, output: Output | None, *, owned: bool = False, counted: bool = True
     ) -> Description:
@@ -60,6 +65,6 @@ class SandboxFiles:
         """
         flags = access_flags(read=source is not None, write=output is not None)
         with self.lock:
-            descriptor = Descriptor(self.tree, self.tree.open_pipe(watched=False), flags)
+            descriptor = Descriptor(self.tree, self.open_pipe(), flags)
             payer = self.root if counted else None
             return HostStream(descriptor, source, output, waiters=self._waiters, payer=payer, owned=owned)
