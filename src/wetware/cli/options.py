@@ -326,6 +326,9 @@ _LIMIT_OPTIONS = (
         "--max-descriptors", type=click.IntRange(min=0), help="Maximum open file descriptors; by default 64."
     ),
     click.option(
+        "--max-files", type=SIZE_TYPE, help="Maximum size of a sandbox's in-memory files; by default 16MiB."
+    ),
+    click.option(
         "--max-subprocesses",
         type=click.IntRange(min=0),
         help="Maximum live subprocesses of a Python program; 0 turns them off.",

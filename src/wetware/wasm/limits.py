@@ -70,7 +70,7 @@ class Limits:
             used up, the process and all its descendants end.
         subprocesses: The maximum number of live subprocesses; 0 turns them off. They also count as
             `children`, and share the process's `memory`, `cpu` and `output`.
-        files: The maximum bytes in a snippet's in-memory files outside `/tmp`; None for the default.
+        files: The maximum bytes in a snippet's in-memory files outside `/tmp`; None for 16 MiB.
     """
 
     memory: int = 256 * MIB
@@ -142,6 +142,13 @@ class Limits:
         if self.total_processes is None and self.total_memory is None and self.total_cpu is None:
             return None
         return Budget(self.total_processes, self.total_memory, self.total_cpu)
+
+    @property
+    def file_bytes(self) -> int:
+        """The maximum size of a snippet's in-memory files outside `/tmp`."""
+        from wetware.base.snippet_request import MAX_FILE_BYTES  # not needed to run a core module
+
+        return MAX_FILE_BYTES if self.files is None else min(self.files, self.memory)
 
     @property
     def own(self) -> Limits:

@@ -27,7 +27,6 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Final, cast
 
-from wetware.base.snippet_request import MAX_FILE_BYTES
 from wetware.process.reasons import Exited, ExitReason, Limit, Trapped
 from wetware.wasm.component.program import ComponentProgramBase
 from wetware.wasm.image_memory import ESTIMATED_DIRTY_BYTES, MemoryCopy, idle_memory_of
@@ -222,7 +221,8 @@ class PythonProgram(ComponentProgramBase):
         own, name = self._own_files, self.traceback_name(caller)
         sends_files = _is_snippet_runner(own.content[MAIN_FILE_NAME].decoded_content())
         tree = FileTree(
-            StorageSpace(MAX_FILE_BYTES) if sends_files else PROGRAM_FILES_SPACE, caller.charge_memory
+            StorageSpace(caller.limits.file_bytes) if sends_files else PROGRAM_FILES_SPACE,
+            caller.charge_memory,
         )
         if len(own.content) > 1:
             tree.mount(name, own)
