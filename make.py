@@ -46,7 +46,9 @@ BUILDER = "componentize-py"
 DEMO_NEEDS = (BUILDER, "ziglang")
 LEVELS = ("bare", "demo", "dev", "agents")  # each level includes the previous one
 # These modules import the agent frameworks that the level "agents" installs.
-AGENT_ADAPTERS = ("src/wetware/agents/langchain.py", "src/wetware/agents/smolagents.py")
+AGENT_ADAPTERS = tuple(
+    f"src/wetware/agents/{name}.py" for name in ("deepagents", "inspect_ai", "langchain", "smolagents")
+)
 
 MERMAID = "11.16.0"  # the version that draws the diagrams of the documentation site
 

@@ -29,6 +29,7 @@ from wetware.schema.capstore_capnp import VersionedStore
 from wetware.schema.cluster_capnp import View, View_Handler_Server
 from wetware.schema.core_capnp import Executor, Session
 from wetware.schema.questions_capnp import Questions
+from wetware.schema.sandbox_capnp import Sandbox
 from wetware.schema.secrets_capnp import Secrets
 from wetware.schema.store_capnp import Store
 from wetware.services.blobs.local_files import scan
@@ -55,7 +56,7 @@ def capabilities_in(struct, depth=4):
 
 
 def reachable_methods():
-    pending, seen = [*FIELDS.values(), *EXTRAS.values()], set()
+    pending, seen = [*FIELDS.values(), *EXTRAS.values(), Sandbox], set()  # `spawn` returns it without a type
     while pending:
         kind = pending.pop()
         if kind not in seen:
@@ -148,6 +149,16 @@ def probes(bob, ada):
     )
     add("Process.link_local", REFUSED, lambda: run.find(pid=bob.pid).process.link_local(other=ada.pid))
     add_unobtainable("State", lambda: run.saved(cid=ada.saved).state, "info keep forget")
+    for sandbox in (
+        lambda: run.find(pid=ada.pid).process._as(Sandbox),
+        lambda: run.spawn(request={"state": run.saved(cid=ada.saved).state, "sandbox": True}).sandbox._as(
+            Sandbox
+        ),
+    ):
+        add_unobtainable("Sandbox", sandbox, "file start")
+        add_unobtainable(
+            "Command", lambda s=sandbox: s().start(argv=[b"python"]).command, "write read signal wait"
+        )
     add_unobtainable("Volume", lambda: blobs.directory(cid=cid).volume, "directory read_only writable")
 
     add("View.lookup", BLIND, bob.view.lookup)

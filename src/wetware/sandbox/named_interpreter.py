@@ -106,12 +106,15 @@ class NamedInterpreter(Interpreter):
         async with self._lock:
             # while waiting for the lock
             is_used = time.monotonic() < self._last_used + self._idle / 2
-            if is_used or self._suspended or not self.alive:
+            if is_used or self._uses or self._suspended or not self.alive:
                 return
+            was_ready = self._ready.is_set()
             try:
                 await self._save_under_name()
             except WetwareError as error:
                 _log.warning("cannot save session %s, so it keeps running: %s", self._name, error)
+                if was_ready:
+                    self._ready.set()
                 self._start_idle_timer()
                 return
             self._suspended = True
@@ -119,6 +122,7 @@ class NamedInterpreter(Interpreter):
 
     async def _save_under_name(self) -> None:
         """Save the session. The caller must hold the lock."""
+        self._ready.clear()  # or a file that is written after the snapshot would be lost
         sessions = self._session_store
         taken = await sessions.snapshot_from_capture(await self._capture_process(), self._limits)
         await sessions.keep(taken, self._name, expires=expiry_time(self._expires))
@@ -129,6 +133,8 @@ class NamedInterpreter(Interpreter):
             async with self._lock:
                 if not self._suspended:
                     try:
+                        if self._uses:  # a running command would prevent saving
+                            await asyncio.gather(*(each.kill() for each in self.commands.running))
                         if super().alive:
                             await self._save_under_name()
                     finally:

@@ -19,6 +19,8 @@ __all__ = [
     "FileRequest",
     "SandboxAccess",
     "StartedCommand",
+    "bytes_of",
+    "text_of",
 ]
 
 CHUNK_BYTES: Final = 256 << 10
@@ -27,6 +29,16 @@ PAGE_ENTRIES: Final = 500
 """The maximum number of directory entries in one message."""
 
 FileOperation: TypeAlias = Literal["read", "create", "write", "stat", "list", "mkdir", "remove", "rename"]
+
+
+def text_of(name: bytes | memoryview) -> str:
+    """Decode a path or an argument, as `os.fsdecode` does in a UTF-8 locale."""
+    return str(name, "utf-8", "surrogateescape")
+
+
+def bytes_of(name: str) -> bytes:
+    """Undo `text_of`."""
+    return name.encode(errors="surrogateescape")
 
 
 class FileInfo(NamedTuple):
@@ -56,7 +68,8 @@ class FileRequest(NamedTuple):
     - "read" returns `CHUNK_BYTES` from `offset`, or fewer at the end of the file.
     - "create" creates or truncates the file, and writes `content`; "write" writes it at `offset`.
     - "stat" returns one entry, and follows links.
-    - "list" returns, in order, `PAGE_ENTRIES` entries whose names come after `target`, or fewer at the end.
+    - "list" returns at most `PAGE_ENTRIES` entries from `offset` on. If more may follow, the content is the
+      next offset, in 8 little-endian bytes.
     - "mkdir" creates one directory; "remove" removes a file, a link or an empty directory.
     - "rename" moves `path` to `target`.
     """
@@ -77,7 +90,7 @@ class FileReply(NamedTuple):
 
 
 class CommandRequest(NamedTuple):
-    """A command to start. `env` is added to the sandbox's, and an empty `cwd` is its first directory."""
+    """A command to start. `env` is added to the sandbox's, and an empty `cwd` means "/"."""
 
     argv: tuple[str, ...]
     env: dict[str, str]

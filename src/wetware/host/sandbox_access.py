@@ -1,0 +1,46 @@
+"""Connects the host to the sandbox of a Python process."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from wetware.errors import LocalError
+from wetware.host.subprocesses import sandbox_of, start_command
+from wetware.wasm.posix.file_requests import perform
+
+if TYPE_CHECKING:
+    from wetware.host.process import Process
+    from wetware.wasm.sandbox_access import (
+        CommandRequest,
+        FileReply,
+        FileRequest,
+        SandboxAccess,
+        StartedCommand,
+    )
+    from wetware.wasm.streams.inputs import Input
+    from wetware.wasm.streams.outputs import Output
+
+__all__ = ["access_to"]
+
+
+class _SharedAccess:
+    def __init__(self, process: Process) -> None:
+        self._process = process
+
+    async def file(self, request: FileRequest) -> FileReply:
+        return perform((await sandbox_of(self._process)).files, request)
+
+    async def start(
+        self, request: CommandRequest, stdin: Input, stdout: Output, stderr: Output
+    ) -> StartedCommand:
+        argv, env, cwd = request
+        return await start_command(
+            self._process, argv, env=env, cwd=cwd or None, stdin=stdin, stdout=stdout, stderr=stderr
+        )
+
+
+def access_to(process: Process) -> SandboxAccess:
+    """Return the files and commands of a process."""
+    if process.isolated:
+        raise LocalError("commands and file access are not available with isolation='process'")
+    return _SharedAccess(process)
