@@ -11,7 +11,6 @@ import pytest
 from shared_files import sandbox_process
 
 from wetware.wasm.posix.process_files import CREATE, DIRECTORY, EXCLUSIVE, TRUNCATE
-from wetware.wasm.posix.whole_files import list_folder
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.setup import Directory
 from wetware.wasm.wasi2.file_types import FileError
@@ -79,7 +78,7 @@ def path_operations(chance, files, top, *, absolute_links):
         "chmod": (lambda: os.chmod(first, mode), lambda: files.chmod(one, mode)),
         "stat": (lambda: summary(os.stat(first)), lambda: summary(files.stat(one))),
         "lstat": (lambda: summary(os.lstat(first)), lambda: summary(files.stat(one, follow=False))),
-        "list": (lambda: sorted(os.listdir(first)), lambda: sorted(dict(list_folder(files, one)))),
+        "list": (lambda: sorted(os.listdir(first)), lambda: sorted(dict(files.list_folder(one)))),
     }
 
 

@@ -7,7 +7,6 @@ from shared_files import FakeProcess, sandbox_process
 
 from wetware.wasm.posix.component_files import description_of, descriptor_of, share_files
 from wetware.wasm.posix.process_files import CREATE
-from wetware.wasm.posix.whole_files import list_folder, read_file, write_file
 from wetware.wasm.streams.inputs import PipeInput
 from wetware.wasm.streams.outputs import NULL_OUTPUT
 from wetware.wasm.traps import EndOfProcess
@@ -32,6 +31,18 @@ def fails(*numbers):
     with pytest.raises(FileError) as caught:
         yield
     assert caught.value.number in numbers
+
+
+def read_file(files, path, limit):
+    with files.open(path) as file:
+        return file.read_at(limit, 0)
+
+
+def write_file(files, path, content):
+    with contextlib.suppress(FileError):
+        files.mkdir(path.rpartition("/")[0])
+    with files.open(path, CREATE, write=True) as file:
+        file.write_at(content, 0)
 
 
 def python_child(files):
@@ -86,7 +97,7 @@ def test_tree_shows_through_a_granted_root(tmp_path):
     with sandbox_process(Directory(tmp_path, "/", writable=True)) as files:
         for path in ("/dev/null", "/tmp/kept", "/new/file"):
             write_file(files, path, b"x")
-        assert list(dict(list_folder(files, "/tmp"))) == ["kept"]
+        assert list(dict(files.list_folder("/tmp"))) == ["kept"]
     assert [each.name for each in tmp_path.iterdir()] == ["new"]
 
 

@@ -8,6 +8,7 @@ The owner's permission bits apply. They are no boundary, because every process c
 
 from __future__ import annotations
 
+import contextlib
 import stat
 from itertools import accumulate
 from typing import TYPE_CHECKING, Final, TypedDict, Unpack
@@ -16,10 +17,13 @@ from wetware.wasm.posix.descriptions import Description, PipeEnd, access_flags, 
 from wetware.wasm.posix.descriptor_table import MAX_DESCRIPTORS, DescriptorTable
 from wetware.wasm.posix.mounts import Place, check_path, check_permission
 from wetware.wasm.wasi import abi
+from wetware.wasm.wasi.listing import entries
 from wetware.wasm.wasi2.descriptors import Descriptor
 from wetware.wasm.wasi2.file_types import DEFAULT_UMASK, ENXIO, FileError, FileUser, Stat
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from wetware.wasm.posix.sandbox_files import SandboxFiles
     from wetware.wasm.streams.waker import Waker
 
@@ -212,6 +216,18 @@ class ProcessFiles(DescriptorTable):
             self.cwd = self.realpath(path, at=at)
 
     # --- names
+    def list_folder(self, path: str) -> Iterator[tuple[str, Stat]]:
+        """Yield the name and metadata of each entry of a folder. Links among them are not followed."""
+        with self.open(path, DIRECTORY) as folder:
+            cookie, complete = 0, False
+            while not complete:
+                raw, complete = folder.entries(cookie)
+                for following, _, begin, end in entries(raw):
+                    cookie, name = following, raw[begin:end].decode(errors="replace")
+                    if name not in (".", ".."):
+                        with contextlib.suppress(FileError):  # a process has just removed it
+                            yield name, self.stat(f"{folder.path}/{name}", follow=False)
+
     def mkdir(self, path: str, mode: int = _FOLDER_MODE, *, at: int | None = None) -> None:
         with self.sandbox.lock:
             place = self._locate(path, at)

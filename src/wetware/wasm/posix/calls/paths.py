@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Final
 from wetware.wasm.posix.calls.descriptors import encode_stat
 from wetware.wasm.posix.calls.invocation import directory
 from wetware.wasm.posix.process_files import DIRECTORY
-from wetware.wasm.posix.whole_files import list_folder
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.abi import SUCCESS
 from wetware.wasm.wasi2.file_types import FileError
@@ -50,7 +49,7 @@ def preopen_directories(call: Invocation) -> None:
         names = [".", "/dev"]
         with contextlib.suppress(FileError):
             folders = (
-                name for name, found in list_folder(files, "/") if found.filetype == abi.FILETYPE_DIRECTORY
+                name for name, found in files.list_folder("/") if found.filetype == abi.FILETYPE_DIRECTORY
             )
             names += [f"/{name}" for name in islice(folders, MAX_PREOPENS)]
     for name in dict.fromkeys(names):
