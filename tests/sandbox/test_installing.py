@@ -242,6 +242,14 @@ async def test_usual_spellings_install_the_package(node, fetched, line):
 
 
 @pytest.mark.slow
+async def test_subprocess_has_the_installed_package(node, fetched):
+    async with node.interpreter(installable=["tree"]) as python:
+        await python.run("%pip install tree")
+        result = await python.run("!python -c 'import tree; print(tree.N)'")
+        assert result.stdout == "7\n", result.stderr
+
+
+@pytest.mark.slow
 async def test_installed_package_is_patched_like_a_granted_one(node, index, fetched):
     modules = {"plotly/__init__.py": "", "plotly/io/__init__.py": "", "plotly/io/_renderers.py": "show = id"}
     make_wheel(index, "plotly", files=modules)

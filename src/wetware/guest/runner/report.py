@@ -25,6 +25,10 @@ _IMPORTLIB_PREFIX = "<frozen importlib"
 _HIDDEN_FILES = (
     *("guest/interruption.py", "guest/snapshot_resources.py", "wetware/guest/loop.py"),
     *("guest/runner/file_control.py", "guest/runner/os_functions.py"),
+    *(
+        f"guest/processes/{name}.py"
+        for name in ("descriptors", "python_command", "signals", "spawning", "waiting")
+    ),
     *(f"guest/notebook/{name}.py" for name in ("commands", "hooks", "ipython_display", "magics")),
 )
 """Modules of wetware that raise errors on behalf of a snippet."""

@@ -7,8 +7,7 @@ child, and back when it is the child.
 from __future__ import annotations
 
 import errno
-import os
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.wasm.posix.component_view import ComponentView
 from wetware.wasm.posix.descriptions import describe
@@ -16,10 +15,12 @@ from wetware.wasm.posix.host_streams import HostStream
 from wetware.wasm.streams.inputs import BytesInput
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.descriptors import Descriptor
-from wetware.wasm.wasi2.file_types import FileError
+from wetware.wasm.wasi2.file_types import EINTR, FileError
 from wetware.wasm.wasi2.io import InputStream, OutputStream
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from wetware.wasm.caller import Caller
     from wetware.wasm.posix.descriptions import Description
     from wetware.wasm.posix.process_files import ProcessFiles
@@ -47,37 +48,14 @@ def share_files(caller: Caller, files: ProcessFiles) -> None:
     handles.shared = ComponentView(sandbox.tree, sandbox.mounts, sandbox.directories, is_root=False)
 
 
-def description_of(
-    sandbox: SandboxFiles,
-    descriptor: Descriptor,
-    offset: int | None = None,
-    *,
-    append: bool = False,
-    caller: Caller | None = None,
-) -> Description:
-    """Return a description that shares a component's open file. Raises `FileError`.
-
-    Args:
-        sandbox: The component's sandbox.
-        descriptor: The open file.
-        offset: libc's position in the file, which the host does not know.
-        append: Whether libc appends to the file.
-        caller: The component's process, for `/dev/stdout` and the like; by default the root.
-    """
+def description_of(sandbox: SandboxFiles, descriptor: Descriptor) -> Description:
+    """Return a description that shares a component's open file and its cursor. Raises `FileError`."""
     with sandbox.lock:
         if descriptor.files not in (sandbox.tree, sandbox.store):  # a placeholder
             raise FileError(abi.EBADF)
-        if (number := descriptor.standard_number) is not None:
-            return standard_description(sandbox, caller or sandbox.root, number)
         if isinstance(descriptor, _InheritedDescriptor):
-            description = descriptor.description.retain()
-        else:
-            description = describe(descriptor.add_reference())
-        with description:
-            description.append |= append
-            if offset is not None and description.filetype == abi.FILETYPE_REGULAR:
-                description.seek(offset, os.SEEK_SET)
-            return description.retain()
+            return descriptor.description.retain()
+        return describe(descriptor.add_reference())
 
 
 def standard_description(sandbox: SandboxFiles, caller: Caller, number: int) -> Description:
@@ -98,35 +76,92 @@ def descriptor_of(caller: Caller, description: Description, number: int | None =
     handles = caller.handles
     with handles.lock:
         handles.tree.pipes.unwatched.discard(description.node)
-        descriptor = _InheritedDescriptor(description.retain(), handles.shared, number)
+        descriptor = _InheritedDescriptor(description.retain(), caller, number)
         if number is not None:
             handles.shared.inherited[number] = descriptor
+        if number == 0:  # for `/dev/stdin`
+            caller.inputs[0].close()
+            caller.inputs[0] = DescriptionInput(description)
+        elif number in (1, 2):
+            caller.outputs[number].close()
+            caller.outputs[number] = DescriptionOutput(description)
         return descriptor
 
 
 class _InheritedDescriptor(Descriptor):
-    __slots__ = ("_name", "_view", "description")
+    __slots__ = ("_caller", "_name", "_view", "description")
 
-    def __init__(self, description: Description, view: ComponentView, name: int | None) -> None:
+    def __init__(self, description: Description, caller: Caller, name: int | None) -> None:
         original = description.descriptor
         super().__init__(original.files, original.number, original.flags)
         self.cursor, self.blocking = original.cursor, description.blocking
-        self.description, self._view, self._name = description, view, name
+        self.description, self._view, self._name = description, caller.handles.shared, name
+        self._caller = caller
 
     def input_stream(self, offset: int) -> InputStream:
         if isinstance(self.description, HostStream):
-            return InputStream(DescriptionInput(self.description), owned=True)
+            return _HostInput(self)
         return super().input_stream(offset)
 
     def output_stream(self, offset: int | None) -> OutputStream:
         if isinstance(self.description, HostStream):
-            return OutputStream(DescriptionOutput(self.description), owned=True)
+            return _HostOutput(DescriptionOutput(self.description), owned=True)
         return super().output_stream(None if self.description.append else offset)
 
     def _close(self) -> None:
         if self._name is not None and self._view.inherited.get(self._name) is self:
             del self._view.inherited[self._name]
+            stream = self._caller.inputs.get(self._name) or self._caller.outputs.get(self._name)
+            if isinstance(stream, _DescriptionStream):  # or a pipe would stay open
+                stream.close()
         self.description.release()
+
+
+class _EventLoopWaker(NamedTuple):
+    """Wakes a process, and tells its event loop to poll its pipes."""
+
+    caller: Caller
+
+    def wake(self) -> None:
+        self.caller.handles.user.pipe_changes = -1
+        self.caller.wake()
+
+    def call_on_loop(self, callback: Callable[[], object]) -> None:
+        self.caller.call_on_loop(callback)
+
+
+class _HostInput(InputStream):
+    """Reads a stream of the host like a pipe (`wasi2/pipes.py`): a signal or an error does not close it."""
+
+    __slots__ = ("_descriptor", "_is_interrupted")
+
+    def __init__(self, descriptor: _InheritedDescriptor) -> None:
+        super().__init__(DescriptionInput(descriptor.description), owned=True)
+        self._descriptor, self._is_interrupted = descriptor, False
+
+    def on_interrupted(self) -> None:
+        self._is_interrupted = True
+
+    def ready(self, caller: Caller) -> bool:
+        return self._descriptor.description.available(_EventLoopWaker(caller)) is not None
+
+    def read(self, caller: Caller, limit: int) -> bytes | None:
+        content, is_interrupted, self._is_interrupted = (
+            super().read(caller, limit),
+            self._is_interrupted,
+            False,
+        )
+        if content is None and (is_interrupted or not self._descriptor.blocking):
+            self._descriptor.failed = error = FileError(EINTR if is_interrupted else abi.EAGAIN)
+            raise error.copy()
+        return content
+
+
+class _HostOutput(OutputStream):
+    __slots__ = ()
+
+    def on_interrupted(self) -> None:
+        """Stay open after a signal."""
 
 
 class _DescriptionStream:

@@ -199,6 +199,7 @@ class SandboxProcess:
         child_events: A count that grows whenever a child ends.
         on_signal: Called before each time slice while a signal is pending.
         deliver: Interrupts a Python process, which then takes its pending signals.
+        python: The state of a Python process's host calls (`python/state.py`), or None.
         on_exit: Called with the wait status.
         limit: The limit that ended it, or None.
     """
@@ -210,6 +211,7 @@ class SandboxProcess:
         self.env: list[bytes] = []
         self.fiber: Fiber | None = None
         self.start_state: object = None
+        self.python: object = None
         self.launch: Launch | None = None
         self.starting: Launch | None = None
         self.successor: Launch | None = None
@@ -412,7 +414,7 @@ class SandboxProcess:
         sandbox.usage.remove(fiber)
         with sandbox.lock:
             self._cpu_ns += fiber.cpu_ns
-            self.on_signal = self.deliver = self.launch = self.start_state = None
+            self.on_signal = self.deliver = self.python = self.launch = self.start_state = None
             if self.vfork_child is not None:
                 self.vfork_child.finish(SIGKILL)
             if isinstance(reason, Limit) and reason.which == "output":

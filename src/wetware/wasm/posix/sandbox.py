@@ -99,6 +99,10 @@ class Sandbox:
         self._processes = {ROOT_PID: self.root}
         self._held: dict[tuple[int, str], int] = {}
 
+    def find(self, pid: int) -> SandboxProcess | None:
+        """Return a process that has not ended."""
+        return self._processes.get(pid)
+
     def running(self) -> list[str]:
         """Describe the subprocesses that have neither ended nor been killed."""
         with self.lock:
@@ -234,7 +238,7 @@ class Sandbox:
             for process in others:
                 process.limit = reason if isinstance(reason, Limit) else None
             self.perform(self.tree.signal([each.member for each in others], SIGKILL))
-            self.root.deliver = self.root.on_signal = self.root.launch = None
+            self.root.deliver = self.root.python = self.root.on_signal = self.root.launch = None
             self.root.finish(SIGKILL)
             self.launcher.close()
 

@@ -311,7 +311,7 @@ class PythonProgram(ComponentProgramBase):
             self.begin_load(fiber, store)
         elif phase == 0 or _LOAD.was_called_last(store):
             if phase:
-                self._snapshot_after_load(fiber)
+                self._snapshot_after_load(fiber, self.traceback_name(fiber))
             self._begin_run(fiber, store)
         elif _read_exit_status(store) is None:
             self.wait_for_request(fiber, store)
@@ -335,13 +335,12 @@ class PythonProgram(ComponentProgramBase):
         _RESUME.begin(store)
         return 0
 
-    def _snapshot_after_load(self, fiber: Guest) -> None:
+    def _snapshot_after_load(self, fiber: Guest, name: str) -> None:
         """Snapshot the memory after the program is loaded, so that later processes can skip loading.
 
         The snapshot is taken once `LOADS_BEFORE_SNAPSHOT` processes with the same name have loaded the
         program.
         """
-        name = self.traceback_name(fiber)
         if self._loaded is not None and self._loaded.name == name:
             return
         loads = self._loads[name] = self._loads.get(name, 0) + 1

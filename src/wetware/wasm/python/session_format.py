@@ -53,7 +53,7 @@ __all__ = [
 ]
 
 VERSION: Final = 1
-PROTOCOL_VERSION: Final = 3
+PROTOCOL_VERSION: Final = 4
 DESCRIPTION_PATH: Final = "session.json"
 PROGRAM_PATH: Final = "program"
 COMPONENT_PATH: Final = "interpreter.wasm"

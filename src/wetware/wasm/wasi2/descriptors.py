@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.process_calls import is_shared_offset
 from wetware.wasm.component.bytes_as_text import decoded_byte_count
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import entries
@@ -129,7 +130,8 @@ class Descriptor:
 
     def _cursor_at(self, offset: int) -> Cursor:
         cursor = self.cursor or Cursor()
-        cursor.offset = offset
+        if not is_shared_offset(offset):
+            cursor.offset = offset
         return cursor
 
     def duplicate(self) -> Descriptor:

@@ -77,7 +77,10 @@ class FileTree(TreeLocks):
         changed: The root mount's files that the process has written.
     """
 
-    __slots__ = ("_mnt", "_next", "_storage", "_top", "changed", "lock", "pipes", "places", "roots", "user")
+    __slots__ = (
+        *("_mnt", "_next", "_storage", "_top", "changed", "has_data_files", "lock", "pipes", "places"),
+        *("roots", "user"),
+    )
 
     def __init__(self, space: StorageSpace, reserve: Callable[[int], bool]) -> None:
         super().__init__(reserve)
@@ -88,6 +91,7 @@ class FileTree(TreeLocks):
         self._storage = TreeStorage(space, reserve)
         self._top, self.changed = self._storage.top, self._storage.changed
         self._next = _ROOT_FD + 1
+        self.has_data_files = False
         self._mnt: Node | None = None
         self._open[_ROOT_FD] = OpenFile(self._top, [])
 
@@ -150,7 +154,7 @@ class FileTree(TreeLocks):
         for node in (*above, above[-1].content[name]):
             # Also new folders: even an empty one can be imported, as a namespace package.
             if node.space.writable and node.inode > existing:
-                node.data_only = True
+                node.data_only = self.has_data_files = True
 
     def is_data_only(self, descriptor: int) -> bool:
         """Return whether `add_data_file` created an open file, or an open folder and everything in it."""

@@ -93,7 +93,7 @@ ATTEMPTS_PREFIX: Final = "attempts/"
 REGISTERED_FUNCTION_PREFIX: Final = "registered/"
 BUILT_IN_NAMES: Final = ("approve", "ask", "expect", "sleep")
 """The helper functions that a durable function can call without importing them."""
-RUNTIME_VERSION: Final = 3
+RUNTIME_VERSION: Final = 4
 """The version of the guest runtime that this node starts functions with."""
 MAX_FUNCTIONS: Final = 10_000
 RESULT_RETENTION_SECONDS: Final = 30 * 86400.0
@@ -225,8 +225,10 @@ class Function(Task):
 
     def with_current_runtime(self) -> Function:
         """Return the record with the current `RUNTIME_VERSION`, or as it is if it has a saved state."""
-        if self.turn or self.runtime:
+        if self.turn or self.runtime == RUNTIME_VERSION:
             return self
+        if self.runtime:
+            return replace(self, runtime=RUNTIME_VERSION)
         # If an older node has attempted the first step, repeated calls must keep the keys that it gave them.
         return replace(self, runtime=RUNTIME_VERSION, unique=not self.begun)
 

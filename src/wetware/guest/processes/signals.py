@@ -1,0 +1,93 @@
+"""Connects Python's signal handlers to the signals that the processes of a sandbox send each other.
+
+Invariants:
+
+1. The host is told of handlers only after `connect`, so a process without subprocesses pays nothing.
+2. The host triggers a handler as it does for an interrupt (`guest/interruption.py`), and ends any wait.
+"""
+
+from __future__ import annotations
+
+import operator
+import os
+import signal
+import sys
+import time
+from typing import Final
+
+from wetware.base.process_calls import Operation
+from wetware.guest import host
+
+__all__ = ["CONNECTED", "alarm", "connect", "install", "kill", "killpg", "pause", "raise_signal"]
+
+CONNECTED: Final[list[None]] = []
+"""Has an entry once this process has dealt with other processes."""
+
+_DEFAULT, _IGNORE, _CATCH = range(3)
+_NANOSECONDS: Final = 1_000_000_000
+_native: Final = sys.modules["_signal"]
+_set_handler, _sleep, _monotonic = _native.signal, time.sleep, time.monotonic
+
+
+def _tell_host(number: int) -> None:
+    handler = _native.getsignal(number)
+    disposition = _CATCH if callable(handler) else _IGNORE if handler == _native.SIG_IGN else _DEFAULT
+    host.control_process(Operation.SET_DISPOSITION, number, disposition)
+
+
+def _signal(number: int, handler: object, /) -> object:
+    before: object = _set_handler(number, handler)
+    if CONNECTED:
+        _tell_host(number)
+    return before
+
+
+def _sleep_through_signals(seconds: float, /) -> None:
+    """Like `time.sleep`. libc reports an interrupted sleep as complete."""
+    began = _monotonic()
+    _sleep(seconds)
+    while (left := began + float(seconds) - _monotonic()) > 0:
+        _sleep(left)
+
+
+def connect() -> None:
+    """Receive signals from now on."""
+    if CONNECTED:
+        return
+    for number in range(1, signal.NSIG):
+        if _native.getsignal(number):
+            _tell_host(number)
+    CONNECTED.append(None)
+    if time.sleep is _sleep:  # a plain function would become a method where it is a class attribute
+        vars(time)["sleep"] = staticmethod(_sleep_through_signals)
+
+
+def kill(pid: int, number: int, /) -> None:
+    """Send a signal to a process of this sandbox."""
+    connect()
+    host.control_process(Operation.KILL, pid, number)
+
+
+def killpg(pgid: int, number: int, /) -> None:
+    """Send a signal to a process group of this sandbox."""
+    kill(-pgid, number)
+
+
+def raise_signal(number: int, /) -> None:
+    """Send a signal to this process."""
+    kill(os.getpid(), number)
+
+
+def alarm(seconds: int, /) -> int:
+    """Send this process SIGALRM after some seconds, and return the seconds left of the previous alarm."""
+    return -(-host.control_process(Operation.ALARM, operator.index(seconds) * _NANOSECONDS) // _NANOSECONDS)
+
+
+def pause() -> None:
+    """Wait for a signal."""
+    host.wait(0, None)
+
+
+def install() -> None:
+    """Make `signal.signal` inform the host."""
+    vars(_native)["signal"] = _signal
