@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from wetware.accounts.extension import AccountsExtension
 from wetware.host.guest_sessions import Guests
+from wetware.kept.extension import KeptExtension
 from wetware.kv.extension import KvExtension
 from wetware.leashes.extension import LeashExtension
 from wetware.sandbox.extension import SandboxExtension
@@ -35,6 +36,7 @@ class Features:
         self.serving = ServingExtension(guests)
         self.kv = KvExtension(guests, data, etcd, lambda: self.sandbox.replicas)
         self.work = WorkExtension(guests, self.kv, self.sandbox, _open_work_session)
+        self.kept = KeptExtension(guests, self.kv, self.sandbox, self.work, _open_work_session)
         self.leashes = LeashExtension(self.work.approval_requests)
         self.accounts = AccountsExtension(guests, self.kv, self.work)
         self.ordered: list[Extension] = [
@@ -42,6 +44,7 @@ class Features:
             self.serving,
             self.kv,
             self.work,
+            self.kept,
             self.leashes,
             self.accounts,
         ]

@@ -15,6 +15,7 @@ from wetware.base import plain_data
 from wetware.cluster.core.policy import TENANT_PREFIX_ROOT, AccountLimits, tenant_prefix
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError, RemoteError
+from wetware.kept.node.ledger import KEY_PREFIXES
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
 from wetware.sandbox.snapshots.session_index import SessionIndex
@@ -145,7 +146,7 @@ class AccountsServer(Accounts_Server):
         account, guests = PeerId.parse(id), self._guests
         if self._store.exists:  # first, or nodes would restart the services that are ended below
             service = self._store.service
-            for records in (WORK_PREFIX, secret_store.RECORD_PREFIX, _USAGE_RECORD_PREFIX):
+            for records in (*KEY_PREFIXES, WORK_PREFIX, secret_store.RECORD_PREFIX, _USAGE_RECORD_PREFIX):
                 await _delete_all_keys(Store(service.internal_handle(f"{records}{account}/")))
             await _delete_all_keys(Store(service.handle().narrowed(tenant_prefix(account))))
         guests.end_processes(account, "the account was purged")
