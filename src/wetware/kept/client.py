@@ -80,7 +80,7 @@ class KeptSandboxes:
         key: str = "",
         env: Mapping[str, str] | None = None,
         metadata: Mapping[str, str] | None = None,
-        timeout: float | str | None = None,  # noqa: ASYNC109 - the sandbox's lifetime
+        timeout: float | str | None = None,
         on_timeout: Literal["kill", "pause"] = "kill",
         idle: float | str | None = None,
     ) -> SandboxInfo:
@@ -160,7 +160,7 @@ class KeptSandbox:
         """
         return (await self._call(self._client.pause())).changed
 
-    async def resume(self, timeout: float | str | None = None) -> SandboxInfo:  # noqa: ASYNC109 - its lifetime
+    async def resume(self, timeout: float | str | None = None) -> SandboxInfo:
         """End a pause, as any use does, and set a new timeout if one is given."""
         if timeout is not None:
             await self.set_timeout(timeout)
@@ -187,7 +187,7 @@ class KeptSandbox:
         stdin: str | bytes = b"",
         values: Mapping[str, object] | None = None,
         files: Mapping[str, bytes | str] | None = None,
-        timeout: float | str | None = None,  # noqa: ASYNC109 - it interrupts the snippet; the state stays
+        timeout: float | str | None = None,
         on_output: OnOutput | None = None,
     ) -> Result:
         """Run a snippet, like `Interpreter.run`. `timeout` cannot exceed a deadline that the template sets.

@@ -51,7 +51,7 @@ class KeptExtension(Extension):
     """Gives the capability `sandboxes` to the accounts that may run processes and jobs.
 
     Attributes:
-        templates: Returns a template's stored arguments, given an account and a name. It raises if the account
+        templates: Returns a template's stored arguments, by account and name. It raises if the account
             may not use the template.
     """
 
@@ -81,7 +81,7 @@ class KeptExtension(Extension):
         )
 
     def for_token(self, account: PeerId, only: str = "") -> Server:
-        """Return an account's sandboxes without its named sessions; with `only`, just the use of that sandbox."""
+        """Return an account's sandboxes without its named sessions; with `only`, just the use of one."""
         return self._server(account, None, only)
 
     def peer_capability(self, method: str, account: PeerId) -> Server | None:
@@ -164,4 +164,18 @@ class KeptExtension(Extension):
                 return
 
     async def metrics(self) -> Sequence[Metric]:
-        return ()
+        from wetware.base.metrics import Metric
+
+        keeper = self._keeper
+        return [
+            Metric(
+                "awake_sandboxes",
+                "Kept sandboxes that have a process on this node.",
+                len(keeper.awake) if keeper else 0,
+            ),
+            Metric(
+                "cluster_sandboxes",
+                "Kept sandboxes, awake or asleep.",
+                keeper.index.counts.total() if keeper else 0,
+            ),
+        ]

@@ -113,7 +113,7 @@ class AwakeSandbox:
             self._snippets -= 1
 
     async def check(self) -> Record:
-        """Return its record. If the claim has ended, end the process, and raise the errors of `Ledger.check`."""
+        """Return its record. If the claim has ended, end the process, and raise like `Ledger.check`."""
         try:
             return (await self._ledger.check(self.claim)).record
         except (FencedError, NoSandboxError):

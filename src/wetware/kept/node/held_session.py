@@ -63,7 +63,7 @@ class _HeldSession(wire.HeldSession_Server):
 
     async def save(
         self, *, state: State, timeout: float, context: object
-    ) -> wire.HeldSession_SaveResults_Fields:  # noqa: ASYNC109 - the schema's name
+    ) -> wire.HeldSession_SaveResults_Fields:
         ledger, seconds = self._access.keeper().ledger, timeout_from_wire(timeout)
         if (wait_for_snapshot := getattr(local(state), "wait_for_snapshot", None)) is None:
             raise LocalError("cannot keep the session: its `State` must come from this node, without a leash")

@@ -41,6 +41,7 @@ class _Spawner(AccountSpawner):
     """Spawns through the account's executor. Unless that is leashed, the process is then used without RPC."""
 
     process: Process
+    env: Mapping[str, str]  # given to `Interpreter`, it would undo changes of `os.environ` at each wake-up
 
     def __init__(
         self, session: AccountSession, store: SessionStore, account: str, executor: Executor, *, leashed: bool
@@ -50,7 +51,9 @@ class _Spawner(AccountSpawner):
 
     async def spawn(self, program: object, **spec: object) -> object:
         spawn = getattr(self._session, "spawn_sandbox" if self._leashed else "spawn")
-        self._handle = handle = await spawn(program, **spec)  # releasing it could kill the process
+        self._handle = handle = await spawn(
+            program, env=self.env, **spec
+        )  # releasing it could kill the process
         if (process := self._executor.find(handle.pid)) is None:
             raise BrokenError(f"the sandbox could not start: it {await handle.monitor()}")
         self.process, handle.fiber = process, process.fiber
@@ -88,7 +91,7 @@ class KeptInterpreter(Interpreter):
             if not (result := await self.run("None", timeout=max(self._step_seconds, 30))).ok:
                 raise BrokenError(
                     f"the sandbox could not start: it {result.reason} {result.stderr[-300:]}".strip()
-                )  # noqa: TRY301
+                )
         except BaseException:
             await self.close()
             raise
@@ -182,17 +185,14 @@ class Launcher:
         session = self._admission.create_session(account)
         spec = await resolve_spec(session, stored, JobSpec) | own
         spec["step_limits"] = Limits.of(spec.get("step_limits"))  # None would not bound threads between steps
-        spec["env"] = {**record.env, **spec.get("env", {})}
         spec["values"] = {**spec.get("values", {}), "__inline_figures__": True}
-        if start is not None:  # `env` stays, because commands get theirs from the process
-            spec = {
-                name: each
-                for name, each in spec.items()
-                if name == "env" or name not in NEW_SESSION_ARGUMENTS
-            }
         leashed = "exec" in self.accounts.grant_of(account).leashes
+        spawner = _Spawner(session, self._sessions, account, self._executor, leashed=leashed)
+        spawner.env = {**record.env, **spec.pop("env", {})}
+        if start is not None:
+            spec = {name: each for name, each in spec.items() if name not in NEW_SESSION_ARGUMENTS}
         python = KeptInterpreter(
-            _Spawner(session, self._sessions, account, self._executor, leashed=leashed),
+            spawner,
             cast("InterpreterSpec", spec),
             start,
             idle if record.idle is None else min(idle, record.idle),

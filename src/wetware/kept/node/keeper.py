@@ -122,7 +122,7 @@ class Keeper:
 
     # --- starting
     async def create(self, address: Address, record: Record, start: Start | None = None) -> Entry:
-        """Start a sandbox, empty or as a copy of `start`, unless one with this id exists. Return its entry."""
+        """Start a sandbox, empty or as a copy of `start`, unless one with this id exists."""
         async with self.lock_of(address):
             deadline = time.monotonic() + HOLDER_WAIT_SECONDS
             while (entry := await self.ledger.find_or_clear(address)) is None:
@@ -171,7 +171,7 @@ class Keeper:
     async def _launch(
         self, account: str, record: Record, start: Start | None, *, renewed: bool
     ) -> KeptInterpreter:
-        """Start a process. If there is no room for it, put the account's least recently used ones to sleep."""
+        """Start a process. If there is no room, put the account's least recently used ones to sleep."""
         launch = partial(self._launcher.launch, account, record, start, renewed=renewed)
         tried: list[AwakeSandbox] = []
         while True:

@@ -89,7 +89,7 @@ class Claim(NamedTuple):
 
 @dataclass(frozen=True, kw_only=True)
 class Record(SandboxOptions):
-    """The stored description of a sandbox. See `SandboxInfo`; `snippets` counts those before its last save."""
+    """The stored description of a sandbox. See `SandboxInfo`; `snippets` counts those that were saved."""
 
     created: float
     name: str = ""
@@ -234,7 +234,7 @@ class Ledger:
                 return
 
     async def claim(self, entry: Entry, lease: HeldLease) -> Entry | None:
-        """Become a sandbox's holder, and create its record if it is new. Return None if `entry` is not current."""
+        """Become a sandbox's holder, and create its record if it is new. None if `entry` is outdated."""
         address = entry.address
         # Two transactions, because a lease is attached to all keys of one.
         held = await self.store.commit(
@@ -270,7 +270,7 @@ class Ledger:
         *,
         release: bool = False,
     ) -> str:
-        """Replace a sandbox's saved state, and return the new CID. Raises the errors of `check` and of blobs."""
+        """Replace a sandbox's saved state, and return the new CID. Raises `WetwareError`."""
         account, previous = claim.address.account, (await self.check(claim)).cid
         cid = str(await self.sessions.store_provisionally(snapshot, account, previous))
         try:

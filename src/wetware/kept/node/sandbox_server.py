@@ -67,7 +67,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
     async def info(self, *, context: object) -> wire.KeptSandbox_InfoResults_Fields:
         return {"info": (await self._access.keeper().ledger.get(self._address)).info().encode()}
 
-    async def set_timeout(self, *, timeout: float, context: object) -> None:  # noqa: ASYNC109 - the schema's name
+    async def set_timeout(self, *, timeout: float, context: object) -> None:
         seconds = timeout_from_wire(timeout)
         await self._access.keeper(manage=True).ledger.update(
             self._address, lambda each: each.with_timeout(seconds)
@@ -135,7 +135,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
         stdin: memoryview,
         values: memoryview,
         files: Iterable[wire.File],
-        timeout: float,  # noqa: ASYNC109 - the schema's name
+        timeout: float,
         output: wire.OutputSink,
         context: object,
     ) -> wire.KeptSandbox_RunResults_Fields:
@@ -271,7 +271,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
 
 
 class _OutputRelay(wire.OutputSink_Server):
-    """Sends a snippet's output to its client, one call at a time. A slow client does not delay the snippet."""
+    """Sends a snippet's output to its client, one call at a time. A slow client does not delay the code."""
 
     def __init__(self, sink: wire.OutputSink) -> None:
         self._sink = sink

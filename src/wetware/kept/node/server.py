@@ -14,7 +14,7 @@ __all__ = ["SandboxesServer"]
 
 
 class SandboxesServer(wire.Sandboxes_Server):
-    """The kept sandboxes of an account. Each key in the store contains the account, so it reaches no others."""
+    """The kept sandboxes of an account. Their keys contain the account, so it reaches no others."""
 
     def __init__(self, access: Access) -> None:
         self._access = access
