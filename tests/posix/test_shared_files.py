@@ -227,8 +227,9 @@ async def test_input_from_the_host_wakes_every_reader(files):
     source, waiters = PipeInput(), [FakeProcess(), FakeProcess()]
     stream = files.sandbox.stream(source, None)
     assert [stream.read(each, 1) for each in waiters] == [None, None]
+    assert source.read(root := files.sandbox.root, 1) is None
     source.feed_eof()
-    assert [each.woken for each in waiters] == [1, 1]
+    assert [each.woken for each in (*waiters, root)] == [1, 1, 1]
 
 
 def test_calls_fail_cleanly_after_the_root_has_ended(files):

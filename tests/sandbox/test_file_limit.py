@@ -1,22 +1,27 @@
 """The limit `files` sets the size of a sandbox's in-memory files."""
 
 import pytest
+from guests_fixtures import PYTHON_GUESTS
+from memory_cluster import Cluster
 
 from wetware.errors import LimitError
 
+pytestmark = PYTHON_GUESTS
 LARGE = 40 << 20
 
 
 async def test_lowered_limit_refuses_writes_and_inputs(node):
     result = await node.run("open('a', 'wb', 0).write(bytes(1001))", limits={"files": 1000})
-    assert "No space left" in str(result.exception)
+    assert "No space left" in result.stderr
     with pytest.raises(LimitError, match="maximum 1000"):
         await node.run("1", files={"a": bytes(1001)}, limits={"files": 1000})
 
 
 @pytest.mark.slow
-async def test_run_returns_files_up_to_a_raised_limit(node):
-    result = await node.run(f"open('a', 'wb').truncate({LARGE})", limits={"files": "48MiB"})
+async def test_remote_run_returns_files_up_to_a_raised_limit():
+    async with Cluster() as cluster:
+        node = (await cluster.client()).node
+        result = await node.run(f"open('a', 'wb').truncate({LARGE})", limits={"files": "48MiB"})
     assert len(result.files["a"]) == LARGE
 
 

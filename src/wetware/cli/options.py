@@ -331,7 +331,7 @@ _LIMIT_OPTIONS = (
     click.option(
         "--max-subprocesses",
         type=click.IntRange(min=0),
-        help="Maximum live subprocesses of a Python program; 0 turns them off.",
+        help="Maximum live subprocesses among the children (0 turns them off); by default no limit.",
     ),
     click.option(
         "--total-processes",

@@ -6,6 +6,7 @@ import contextlib
 from typing import TYPE_CHECKING
 
 from wetware.wasm.posix.descriptions import Description
+from wetware.wasm.streams.waker import GroupWaker
 from wetware.wasm.wasi.functions import errno_of, write_within_output_limit
 from wetware.wasm.wasi2.file_types import FileError
 
@@ -21,7 +22,7 @@ if TYPE_CHECKING:
 __all__ = ["HostStream", "Waiters"]
 
 
-class Waiters:
+class Waiters(GroupWaker):
     """A waker for all processes that wait for a sandbox's streams, most of which remember only one.
 
     It takes no lock, because streams may wake it while they hold theirs.
