@@ -26,6 +26,7 @@ from wetware.wasm.python.command_files import shell_commands
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
+    from pathlib import Path
 
     from wetware.host.process import Process
     from wetware.process.reasons import ExitReason, Limit
@@ -53,6 +54,10 @@ def _resolve(future: asyncio.Future[T], value: T) -> None:
     _call_soon(future.get_loop(), lambda: None if future.done() else future.set_result(value))
 
 
+def _packaged_file(executable: Executable) -> Path:
+    return shell_commands()[posixpath.basename(executable.path)]
+
+
 class NodeLauncher:
     """The `Launcher` of a sandbox whose root runs in the node's own operating-system process."""
 
@@ -60,7 +65,7 @@ class NodeLauncher:
         self, root: Process, scheduler: Scheduler, loader: Loader, loop: asyncio.AbstractEventLoop
     ) -> None:
         self._root, self._scheduler, self._loader, self._loop = root, scheduler, loader, loop
-        self._programs: dict[str, Program] = {}
+        self._python: Program | None = None
         self._loads: set[asyncio.Task[None]] = set()
         self._one_file_at_a_time = asyncio.Lock()
         self._timers: dict[int, asyncio.TimerHandle] = {}
@@ -71,7 +76,10 @@ class NodeLauncher:
             self._loads.add(task := self._loop.create_task(self._load(executable, done)))
             task.add_done_callback(self._loads.discard)
 
-        if executable.kind != "file" and (program := self._programs.get(executable.path)) is not None:
+        program = self._python if executable.kind == "python" else None
+        if executable.kind == "packaged":
+            program = self._loader.loaded_command(_packaged_file(executable))
+        if program is not None:
             done(program)
         else:
             _call_soon(self._loop, begin)
@@ -84,10 +92,9 @@ class NodeLauncher:
                 from wetware.wasm.posix.python_child import python_program  # shell commands do not need it
 
                 assert isinstance(root.fiber, Fiber)
-                program = self._programs[path] = python_program(root.fiber)
+                program = self._python = python_program(root.fiber)
             elif executable.kind == "packaged":
-                file = shell_commands()[posixpath.basename(path)]
-                program = self._programs[path] = await self._loader.commands.load(file)
+                program = await self._loader.commands.load(_packaged_file(executable))
             else:
                 account = "" if root.entry.owner is None else root.entry.owner.name
                 async with self._one_file_at_a_time:

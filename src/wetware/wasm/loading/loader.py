@@ -409,6 +409,10 @@ class Loader:
             self._commands = CommandLoader(self._engine, self.compiler)
         return self._commands
 
+    def loaded_command(self, path: Path) -> Program | None:
+        """Return a program of the shell package if it is loaded. Unlike `commands`, this is thread-safe."""
+        return None if self._commands is None else self._commands.loaded(path)
+
     def _evict_programs_of_interpreter(self, runner: Runner) -> None:
         """Evict the programs that use a replaced interpreter, so that they are reloaded from their bytes."""
         for cid, program in list(self._programs.items()):
