@@ -44,7 +44,16 @@ _USAGE_RECORD_PREFIX: Final = "held/"
 class AccountsServer(Accounts_Server):
     """Serves account information and administration, limited to the rights of the calling account."""
 
-    __slots__ = ("_account", "_guests", "_monitor", "_policy", "_refusal", "_secrets", "_store")
+    __slots__ = (
+        "_account",
+        "_guests",
+        "_monitor",
+        "_policy",
+        "_refusal",
+        "_revoke_tokens",
+        "_secrets",
+        "_store",
+    )
 
     def __init__(
         self,
@@ -55,7 +64,9 @@ class AccountsServer(Accounts_Server):
         account: PeerId,
         monitor: Callable[[], Server],
         refusal: Callable[[str, Mapping[str, Any]], Awaitable[str]],
+        revoke_tokens: Callable[[PeerId], Awaitable[None]],
     ) -> None:
+        self._revoke_tokens = revoke_tokens
         self._refusal = refusal
         self._monitor = monitor
         self._guests = guests
@@ -145,6 +156,7 @@ class AccountsServer(Accounts_Server):
         self._require_operator()
         account, guests = PeerId.parse(id), self._guests
         if self._store.exists:  # first, or nodes would restart the services that are ended below
+            await self._revoke_tokens(account)
             service = self._store.service
             for records in (*KEY_PREFIXES, WORK_PREFIX, secret_store.RECORD_PREFIX, _USAGE_RECORD_PREFIX):
                 await _delete_all_keys(Store(service.internal_handle(f"{records}{account}/")))
