@@ -3,7 +3,7 @@
 A path is absolute, or relative to the descriptor `at`, or without one to the working directory. Both are
 remembered by their paths, so they do not follow a folder that is renamed.
 
-The owner's permission bits apply. They are no boundary, because every process can change them.
+The owner's permission bits apply. They are not a boundary, because every process can change them.
 """
 
 from __future__ import annotations
