@@ -12,14 +12,17 @@ import sys
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from isolated_node import BOTH_WAYS, NODES
-from memory_cluster import Cluster
+from memory_cluster import Cluster, until
+from tiny_wheels import make_wheel
 
 from wetware import Node
+from wetware.agents.async_session import AsyncSession
 from wetware.capnp.rpc.vat import local
 from wetware.errors import BrokenError, ClosedError, LimitError, LocalError, RemoteError, WetwareError
 from wetware.process.reasons import Killed
 from wetware.schema.sandbox_capnp import Sandbox
 from wetware.wasm.python.command_files import shell_commands
+from wetware.wasm.python.wheels import read_wheel
 from wetware.wasm.sandbox_access import CHUNK_BYTES, PAGE_ENTRIES
 from wetware.wasm.wasi.setup import Directory
 
@@ -121,7 +124,8 @@ async def test_files_and_commands_do_not_wait_for_a_snippet(session):
 
 
 @needs_bash
-async def test_command_gets_its_input_directory_and_environment(session):
+async def test_command_gets_its_input_directory_and_environment(session, monkeypatch):
+    monkeypatch.setattr("wetware.host.sandbox_capability.LATE_OUTPUT_SECONDS", 1000)  # none may wait for it
     run, seen = session.commands.run, []
     await session.files.mkdir("sub")
     result = await run(
@@ -231,13 +235,14 @@ async def test_node_bounds_requests_and_commands(node, monkeypatch):
         ):
             with pytest.raises(WetwareError, match=problem):
                 await session.commands.start(argv)
-        first, _second = [await session.commands.start(["python", "-c", "input()"]) for _ in range(2)]
+        first, second = [await session.commands.start(["python", "-c", "input()"]) for _ in range(2)]
         assert session._process.buffers.charged
         with pytest.raises(LimitError, match="2 commands"):
             await session.commands.start(["python"])
         async with first:
             pass
         assert (await session.commands.run(["python", "-c", "pass"])).ok
+        await second.kill()
 
 
 async def test_only_the_spawning_account_gets_a_sandbox():
@@ -284,7 +289,12 @@ async def test_single_run_executes_a_shell_command(anywhere):
 @pytest.mark.parametrize("isolation", ["shared", "process"])
 def test_ww_run_shell_passes_on_input_output_and_exit_code(tmp_path, isolation):
     words = [sys.executable, "-m", "wetware", "run", *["--isolated"] * (isolation == "process"), "--stdin"]
-    words += ["--dir", f"{tmp_path}:/d:rw", "--shell", "tee /d/copy > /tmp/a; rev /tmp/a > b; cat b; exit 3"]
+    words += [
+        "--dir",
+        f"{tmp_path}:/d:rw",
+        "--shell",
+        "tee /d/copy > /tmp/a; rev /tmp/a; touch lost || exit 3",
+    ]
     done = subprocess.run(words, input="abc\n", capture_output=True, text=True, check=False)
     assert (done.stdout, done.returncode, (tmp_path / "copy").read_text()) == ("cba\n", 3, "abc\n"), (
         done.stderr
@@ -308,3 +318,29 @@ async def test_mcp_shell_tool_shares_its_files_with_the_python_tool(node):
             "nowhere"
             in (await client.call_tool("run_shell", {"command": "ls", "cwd": "nowhere"})).content[0].text
         )
+
+
+@needs_bash
+async def test_command_that_is_cancelled_while_it_starts_is_killed(node):
+    async with node.interpreter() as session:
+        await session.commands.run(["sleep", "0"])
+        for turns in range(1, 10):
+            running = asyncio.create_task(session.commands.run(["sleep", "1000"]))
+            for _ in range(turns):
+                await asyncio.sleep(0)
+            running.cancel()
+            await asyncio.wait([running])
+        await session.commands.run(["sleep", "0"])
+        await until(lambda: len(node.ps()) == 1 and not local(session._connection.sandbox)._commands)
+        assert not session._uses
+
+
+@needs_bash
+@pytest.mark.slow
+async def test_agents_command_installs_only_a_listed_package(node, tmp_path, monkeypatch):
+    wheel = make_wheel(tmp_path, "leaf", files={"leaf.py": "N = 41001"})
+    monkeypatch.setattr("wetware.sandbox.installer.fetch_index_wheels", lambda *_, **__: [read_wheel(wheel)])
+    async with AsyncSession(node, installable=["leaf"]) as session:
+        assert "installable" in (await session.run_command("pip install other")).result.stderr
+        step = await session.run_command("pip install leaf && python -c 'import leaf; print(leaf.N)'")
+        assert "41001" in step.result.stdout, step.result.stderr

@@ -111,6 +111,8 @@ class SandboxFacade(Sandbox_Server):
             if not isinstance(error, OSError):
                 raise
             problem = (error.strerror or str(error)).encode(errors="backslashreplace").decode()
+            if error.filename:
+                problem = f"{error.filename!r:.200}: {problem}"
             return {"errno": error.errno or errno.EIO, "problem": problem}
         return {"command": _CommandFacade(self, started, streams), "pid": started.pid}
 
@@ -161,13 +163,9 @@ def _arguments(given: Iterable[memoryview]) -> tuple[str, ...]:
 
 
 class _CommandOutput(PipeOutput):
-    """A pipe that ends once all its holders have closed it, or on `end`. It discards later writes."""
+    """A pipe that discards what is written after it was closed."""
 
-    __slots__ = ("_holders",)
-
-    def __init__(self, holders: int) -> None:
-        super().__init__(CHUNK_BYTES)
-        self._holders = holders
+    __slots__ = ()
 
     @property
     def ended(self) -> bool:
@@ -176,23 +174,14 @@ class _CommandOutput(PipeOutput):
     def write(self, waker: Waker, content: bytes) -> int | None:
         return len(content) if self._ended else super().write(waker, content)
 
-    def close(self) -> None:
-        with self._lock:
-            self._holders -= 1
-        if self._holders <= 0:
-            self.end()
-
-    def end(self) -> None:
-        super().close()
-
 
 class _Streams:
     """The standard streams of a command."""
 
     def __init__(self, *, merge_stderr: bool) -> None:
         self.stdin = PipeInput()
-        self.stdout = _CommandOutput(2 if merge_stderr else 1)
-        self.stderr = self.stdout if merge_stderr else _CommandOutput(1)
+        self.stdout = _CommandOutput(CHUNK_BYTES)
+        self.stderr = self.stdout if merge_stderr else _CommandOutput(CHUNK_BYTES)
 
     @property
     def ended(self) -> bool:
@@ -204,8 +193,8 @@ class _Streams:
     def end(self) -> None:
         self.stdin.feed_eof()
         self.stdin.close()
-        self.stdout.end()
-        self.stderr.end()
+        self.stdout.close()
+        self.stderr.close()
 
 
 class _CommandFacade(Command_Server):
