@@ -3,6 +3,7 @@
 import asyncio
 
 import pytest
+from guests_fixtures import PYTHON_GUESTS
 from kept_cluster import kept_cluster, new_sandbox, sandboxes_of, until
 from tenant_cluster import TENANT
 
@@ -10,6 +11,8 @@ from wetware.errors import LimitError, LocalError, RemoteError
 from wetware.kept.client import KeptSandboxes
 from wetware.kept.records import NoSandboxError, SandboxOptions
 from wetware.process.reasons import Limit
+
+pytestmark = PYTHON_GUESTS
 
 
 @pytest.mark.slow
@@ -129,7 +132,7 @@ async def test_sandboxes_take_turns_within_the_accounts_processes_and_are_purged
 
 
 async def test_kept_sandbox_is_bound_by_its_template_and_its_accounts_policy(tmp_path):
-    async with kept_cluster(tmp_path, ada=f"{TENANT}\nlimits = {{ jobs = 1000 }}") as cluster:
+    async with kept_cluster(tmp_path, ada=f"{TENANT}\nlimits = {{ jobs = 1000, sandboxes = 2 }}") as cluster:
         cluster.templates |= {"short": {"step_limits": {"deadline": 0.05}}, "online": {"network": True}}
         boxes = await sandboxes_of(cluster)
         with pytest.raises(RemoteError, match="network access"):
@@ -138,6 +141,8 @@ async def test_kept_sandbox_is_bound_by_its_template_and_its_accounts_policy(tmp
             await boxes.create(metadata={"a": "x" * 1000})
         assert await boxes.list() == []
         box, unused = [await new_sandbox(boxes, template="short") for _ in range(2)]
+        with pytest.raises(LimitError, match="2 sandboxes"):
+            await boxes.create()
         result = await box.run("import time; time.sleep(600)", timeout=600)
         assert result.reason == Limit("deadline", 0.05, 0.05)
         await unused.pause()

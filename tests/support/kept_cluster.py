@@ -6,7 +6,6 @@ import contextlib
 from tenant_cluster import TENANT, tenant_cluster
 
 from wetware.errors import LocalError
-from wetware.kept.client import KeptSandboxes
 
 
 @contextlib.asynccontextmanager
@@ -26,7 +25,7 @@ async def kept_cluster(path, count=1, **entries):
 
 
 async def sandboxes_of(cluster, name="ada", number=0):
-    return KeptSandboxes((await cluster.login(name, number)).node.capability("sandboxes"))
+    return (await cluster.login(name, number)).node.sandboxes
 
 
 async def new_sandbox(sandboxes, source="", **options):

@@ -22,7 +22,6 @@ from wetware.agents.tools import Tools
 from wetware.base.keyword_arguments import check_names
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import ClosedError, LocalError
-from wetware.node import Node
 from wetware.sandbox.run import DEFAULT_DEADLINE_SECONDS
 from wetware.wasm.limits import Limits
 
@@ -30,6 +29,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
 
     from wetware.client.remote import RemoteNode
+    from wetware.node import Node
     from wetware.process.reasons import ExitReason
     from wetware.sandbox.commands import CommandInput
     from wetware.sandbox.files import Files
@@ -101,8 +101,6 @@ class AsyncSession:
         self._tools = Tools(reported_errors=spec.pop("reported_errors", ()))
         create: Callable[..., Interpreter] = node.interpreter
         if keep is not None:
-            if not isinstance(node, Node):
-                raise LocalError(f"cannot keep the session {keep!r} on a remote node: use a local `Node`")
             create = partial(create, keep=keep)
         spec["step_limits"] = Limits.of(spec.get("step_limits"))  # None would not bound threads between steps
         spec["capabilities"] = {**(spec.get("capabilities") or {}), **self._tools.capabilities}
@@ -247,6 +245,8 @@ class AsyncSession:
             self._loss = self.unreported_loss
             await self._python.close()
         self._python = python = await self._create_interpreter().__aenter__()
+        if python.notice:
+            self._loss = self._loss or "its node or its previous client was lost"
         self._setup_failure = ""
         for source, values in self._setup.items():
             await self._run_setup(python, source, values)

@@ -60,6 +60,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
 
     from wetware.client.remote_sessions import RemoteSession, RemoteSessions
+    from wetware.kept.client import KeptSandboxes
     from wetware.kv.client import Store as KeyValueStore
     from wetware.pool.pool import Pool
     from wetware.sandbox.interpreter import Interpreter, InterpreterSpec
@@ -392,12 +393,34 @@ class RemoteNode(RemoteWorkMethods):
         return result
 
     def interpreter(
-        self, *, idle: float | str = 600.0, start: Start | None = None, **spec: Unpack[InterpreterSpec]
+        self,
+        *,
+        idle: float | str = 600.0,
+        start: Start | None = None,
+        keep: str | None = None,
+        expires: float | str | None = None,
+        **spec: Unpack[InterpreterSpec],
     ) -> Interpreter:
         """Return a stateful Python interpreter on the node, like `Node.interpreter`."""
-        from wetware.sandbox.interpreter import Interpreter
+        if keep is None or start is not None:
+            from wetware.sandbox.named_interpreter import interpreter
 
-        return Interpreter(self, idle, spec, start)
+            return interpreter(self, idle, spec, start, keep, expires)
+        from wetware.client.named_interpreter import RemoteNamedInterpreter
+
+        return RemoteNamedInterpreter(self, idle, spec, keep, expires)
+
+    @property
+    def sandboxes(self) -> KeptSandboxes:
+        """The account's kept sandboxes. Raises `LocalError` if the node offers none."""
+        from wetware.kept.client import KeptSandboxes
+
+        if all(extra.name != "sandboxes" for extra in self.session.extra):
+            raise LocalError(
+                f"{self.name} keeps no sandboxes or named sessions for this account: that needs a current "
+                "node, and the grant 'tenant', or both 'exec' and 'jobs'"
+            )
+        return KeptSandboxes(self.capability("sandboxes"), self.await_slow_request)
 
     @property
     def sessions(self) -> RemoteSessions:

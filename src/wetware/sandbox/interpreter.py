@@ -123,7 +123,12 @@ class Interpreter:
             interpreter's whole lifetime, except `output`, which applies to each snippet.
         start: The saved session to resume from.
         renewed: Whether to reseed the random number generators when resuming.
+
+    Attributes:
+        notice: With `keep` on a remote node, says if the name's previous interpreter was lost.
     """
+
+    notice = ""
 
     def __init__(
         self,

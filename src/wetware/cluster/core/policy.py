@@ -99,6 +99,7 @@ class AccountLimits:
         store: bytes written to the key-value store, by key prefix; empty if only the store's capacity
             applies.
         jobs: bytes of the records of jobs, services and functions; None to use the limit of `store`.
+        sandboxes: the maximum number of kept sandboxes and named sessions in the cluster.
         subprocesses: live subprocesses per sandbox; 0 turns them off; None if only `children` applies.
     """
 
@@ -112,6 +113,7 @@ class AccountLimits:
     blobs: int | None = None
     store: Mapping[str, int] = field(default_factory=dict)
     jobs: int | None = None
+    sandboxes: int = 10_000
     subprocesses: int | None = None
 
 

@@ -34,7 +34,7 @@ CHECKPOINT_SECONDS: Final = 60.0
 """How long changes stay unsaved in a sandbox that is used too often to sleep."""
 BUSY_WAIT_SECONDS: Final = 2.0
 """How long a requested save waits for the requests in progress."""
-MAX_RETRY_SECONDS: Final = 300.0
+MAX_RETRY_SECONDS: Final = 60.0
 MAX_WAITING_SNIPPETS: Final = 32
 
 _log = logging.getLogger("wetware.kept")
@@ -138,13 +138,16 @@ class AwakeSandbox:
     # --- saving; the callers of these methods hold `lock`
     async def snapshot(self) -> SavedSession:
         """Capture its state, once no request is in progress. Raises `LocalError` if it stays busy."""
+        await self._wait_until_unused()
+        return await self.python.snapshot()
+
+    async def _wait_until_unused(self) -> None:
         try:
             async with asyncio.timeout(BUSY_WAIT_SECONDS):
                 await self._unused.wait()
         except TimeoutError:
             what = f"the command with pid {min(self.commands)}" if self.commands else "code"
             raise LocalError(f"cannot save the sandbox while {what} runs: wait for it, or stop it") from None
-        return await self.python.snapshot()
 
     async def save(self, *, sleep: bool = False, pause: bool = False) -> None:
         """Save it. With `sleep`, also end its process and its claim; with `pause`, also stop its timeout."""
@@ -155,7 +158,9 @@ class AwakeSandbox:
 
         try:
             if self._changed_at is not None:
-                await self._ledger.save(self.claim, await self.snapshot(), change, release=sleep)
+                await self._wait_until_unused()
+                async with self._ledger.save_slots(self.claim.address.account):
+                    await self._ledger.save(self.claim, await self.snapshot(), change, release=sleep)
             else:
                 await self._ledger.update_claimed(self.claim, change, release=sleep)
         except (FencedError, NoSandboxError):
@@ -197,7 +202,11 @@ class AwakeSandbox:
                 return
             try:
                 if (now := time.monotonic()) >= self._next_save():
-                    await self.save(sleep=now >= self.last_used + self.python.sleeps_after)
+                    is_idle = now >= self.last_used + self.python.sleeps_after
+                    if (sleep := is_idle and not self.python.has_connections) or self._changed_at is not None:
+                        await self.save(sleep=sleep)
+                    if is_idle:  # look at its connections again later
+                        self._retry_at = now + min(max(self.python.sleeps_after, 1.0), CHECKPOINT_SECONDS)
             except WetwareError as error:
                 if not self._retry_seconds and not isinstance(error, NoSandboxError):
                     _log.warning(

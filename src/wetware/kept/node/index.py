@@ -115,11 +115,11 @@ class SandboxIndex:
                 "sandboxes",
                 "sandboxes",
                 self.counts[account] + len(added),
-                getattr(limits, "sandboxes", 10_000),
+                limits.sandboxes,
             ),
             ("jobs", "bytes of sandbox records", self._bytes[account] + sum(added), max_bytes),
         ):
-            if allowed is not None and used > allowed:
+            if used > allowed:
                 raise LimitError(
                     f"this account may keep {allowed} {what}: kill a sandbox, or raise "
                     f"`limits = {{ {name} = … }}` in the node's policy",

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.result import Result
     from wetware.sandbox.snapshots.saved import SavedSession, Start
     from wetware.sandbox.snapshots.session_store import SessionStore
+    from wetware.services.tcp.guest_network import GuestNetwork
     from wetware.work.node.admission import AdmissionControl
     from wetware.work.node.names import Accounts, AccountSession
 
@@ -33,7 +34,7 @@ if TYPE_CHECKING:
 __all__ = ["KeptInterpreter", "Launcher"]
 
 DEFAULT_IDLE_SECONDS: Final = 30.0
-_OPERATOR_ARGUMENTS: Final = ("step_limits", "installable", "http", "tcp")
+_OPERATOR_ARGUMENTS: Final = ("step_limits", "installable")
 """What a template may have beyond the arguments of a job, because only an operator can write it."""
 
 
@@ -106,6 +107,12 @@ class KeptInterpreter(Interpreter):
     def memory_limit(self) -> int:
         """The limit in bytes that the template and the policy have given."""
         return self._spawner.process.fiber.limits.memory
+
+    @property
+    def has_connections(self) -> bool:
+        """Whether it has an open socket, which sleeping would break."""
+        network = cast("GuestNetwork | None", self._spawner.process.fiber.network)
+        return network is not None and network.open > 0
 
     def on_exit(self, callback: Callable[[], object]) -> None:
         """Call a function once the process has ended."""

@@ -15,10 +15,12 @@ Tests: `tests/kept/test_fencing.py`.
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import time
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final, NamedTuple, Self
+from weakref import WeakValueDictionary
 
 from wetware.errors import BrokenError, WetwareError
 from wetware.kept.records import NoSandboxError, SandboxInfo, SandboxOptions
@@ -53,6 +55,7 @@ KEY_PREFIXES: Final = (RECORD_PREFIX, _HOLDER_PREFIX, _STATE_PREFIX)
 LEASE_SECONDS: Final = 6.0
 """How long a sandbox stays with a node that is unreachable."""
 _PAGE_ITEMS: Final = 100
+_CONCURRENT_SAVES: Final = 4
 
 _log = logging.getLogger("wetware.kept")
 
@@ -130,7 +133,7 @@ class Record(SandboxOptions):
 
     def without_holder(self) -> Self:
         """Return the record as it is once the sandbox has no holder."""
-        lost = "its node, client or process was lost" if self.name else "its node was lost"
+        lost = "its node or its client was lost" if self.name else "its node was lost"
         return self.after_loss(lost) if self.running else self
 
 
@@ -162,6 +165,11 @@ class Ledger:
 
     def __init__(self, store: InternalRecords, sessions: SessionStore, me: str) -> None:
         self.store, self.sessions, self.me = store, sessions, me
+        self._slots: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
+
+    def save_slots(self, account: str) -> asyncio.Semaphore:
+        """Bound an account's snapshots in memory, because many sandboxes can become idle together."""
+        return self._slots.setdefault(account, asyncio.Semaphore(_CONCURRENT_SAVES))
 
     async def find(self, address: Address) -> Entry | None:
         """Return a sandbox's entry, even if it has expired."""
