@@ -1,13 +1,14 @@
 """Only the holder of a sandbox's lease answers for it or saves it."""
 
 import asyncio
+import contextlib
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from kept_cluster import kept_cluster, new_sandbox, sandboxes_of, until
 
 from wetware.agents.async_session import AsyncSession
-from wetware.errors import BrokenError, RemoteError
+from wetware.errors import BrokenError, ClosedError, RemoteError
 from wetware.kept.client import KeptSandboxes
 from wetware.kept.node.keeper import Keeper
 from wetware.kept.node.ledger import FencedError
@@ -81,7 +82,8 @@ async def test_node_that_has_lost_its_lease_gives_no_answer(tmp_path):
         with pytest.raises(BrokenError, match="changes were lost"):
             await new.save()
         await new.run("x = 'new'")
-        await stale.python.files.write("go", "")
+        with contextlib.suppress(ClosedError):  # the node may end the process before this call returns
+            await stale.python.files.write("go", "")
         with pytest.raises(BrokenError, match="lease"):
             await running
         assert (await old.run("x")).value == "new"

@@ -155,15 +155,17 @@ async def test_kept_sandbox_is_bound_by_its_template_and_its_accounts_policy(tmp
             await box.info()
 
 
-async def test_access_to_one_sandbox_reaches_no_other_and_manages_none(tmp_path):
-    async with kept_cluster(tmp_path) as cluster:
+async def test_sandbox_id_gives_no_access(tmp_path):
+    """Neither to another account, nor to the holder of the access to another sandbox."""
+    async with kept_cluster(tmp_path, ada=TENANT, bob=TENANT) as cluster:
         boxes = await sandboxes_of(cluster)
         own, other = await boxes.create(), await boxes.create()
         narrow = KeptSandboxes(cluster.kept[0].for_token(cluster.keys["ada"].peer, only=own.id))
         box = narrow[own.id]
         assert (await box.run("1")).value == 1
-        with pytest.raises(NoSandboxError):
-            await narrow[other.id].info()
+        for stranger in narrow, await sandboxes_of(cluster, "bob"):
+            with pytest.raises(NoSandboxError):
+                await stranger[other.id].run("1")
         for call in narrow.create, narrow.list, box.kill, box.fork, box.pause, lambda: box.set_timeout(None):
             with pytest.raises(RemoteError, match="one sandbox"):
                 await call()

@@ -208,7 +208,11 @@ class KeptSandbox:
             timeout=wire_timeout(timeout),
             output=sink,
         )
-        outcome = (await self._call(call)).outcome
+        try:
+            outcome = (await self._call(call)).outcome
+        finally:
+            if sink is not None:  # or the traceback of an interrupted snippet would arrive after this call
+                sink.is_open = False
         self.notice = outcome.notice
         changed = {str(each.name, errors="surrogatepass"): bytes(each.content) for each in outcome.files}
         result = Result(
@@ -252,11 +256,14 @@ class KeptSandbox:
 
 class _OutputSink(wire.OutputSink_Server):
     def __init__(self, on_output: OnOutput) -> None:
+        self.is_open = True
         self._on_output = on_output
         self._passed = {"stdout": 0, "stderr": 0}
         self._failure: Exception | None = None
 
     async def write(self, *, stdout: memoryview, stderr: memoryview, context: object) -> None:
+        if not self.is_open:
+            return
         try:
             await self._pass_on("stdout", bytes(stdout))
             await self._pass_on("stderr", bytes(stderr))

@@ -8,7 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 from weakref import WeakValueDictionary
 
-from wetware.errors import BrokenError, LocalError, RemoteError
+from wetware.errors import BrokenError, RemoteError
 from wetware.host.extension import Extension
 
 if TYPE_CHECKING:
@@ -36,12 +36,6 @@ __all__ = ["KeptExtension"]
 STORE_POLL_INTERVAL_SECONDS: Final = 2.0
 
 
-async def _only_the_default_template(_account: str, name: str) -> Mapping[str, object]:
-    if name:
-        raise LocalError(f"there is no template {name!r}: use the default template")
-    return {"isolation": "process"}
-
-
 def _may_keep(grant: Grant) -> bool:
     """A sandbox is a process and a durable record, so it needs the grants for both."""
     return grant.tenant or ("exec" in grant and "jobs" in grant)
@@ -55,6 +49,7 @@ class KeptExtension(Extension):
             may not use the template.
     """
 
+    templates: Templates
     _cluster: ClusterContext
 
     def __init__(
@@ -65,7 +60,6 @@ class KeptExtension(Extension):
         work: WorkExtension,
         open_session: Callable[[Accounts, str], AccountSession],
     ) -> None:
-        self.templates: Templates = _only_the_default_template
         self._guests, self._kv, self._sandbox, self._work = guests, kv, sandbox, work
         self._open_session = open_session
         self._states: WeakValueDictionary[PeerId, AccountState] = WeakValueDictionary()
