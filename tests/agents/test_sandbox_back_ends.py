@@ -54,6 +54,7 @@ def test_back_end_passes_the_suite_of_its_framework(suite, may_fail, min_passed,
         "-rfEp",
         "--tb=short",
         "-Wignore",
+        "-omarkers=benchmark\nvcr\nslow",  # of LangChain's plugins, which are disabled
         "-pno:cacheprovider",
     ]
     report = subprocess.run(
