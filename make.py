@@ -565,14 +565,16 @@ def data(groups: list[str], extra: list[str]) -> int:
         [str(PYTHON), str(ROOT / "native" / "data_package.py"), *groups, *extra],
         "see the output above; the same command resumes the build",
     )
-    patterns = ["*"] if "all" in groups else ["data", *groups]
+    only_shell = set(groups) == {"shell"}  # the one group that does not need `data`
+    patterns = ["*"] if "all" in groups else groups if only_shell else ["data", *groups]
     found = {path for name in patterns for path in (ROOT / "dist").glob(f"wetware_{name}[-_]*.whl")}
     run(
         "installing them",
         [*pip, "install", "--quiet", "--no-deps", "--force-reinstall", *sorted(map(str, found))],
         "see the output above",
     )
-    say("ready: wetware.run('import pandas', packages=['pandas'])")
+    example = "'echo hi', shell=True" if only_shell else "'import pandas', packages=['pandas']"
+    say(f"ready: wetware.run({example})")
     return 0
 
 

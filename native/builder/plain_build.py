@@ -31,7 +31,7 @@ rule link
   command = $toolchain/cc -shared $in -o $out
   description = $out
 rule program
-  command = $toolchain/program-ld --strip-all --fatal-warnings $flags $in -o $out
+  command = $toolchain/program-ld --strip-all --fatal-warnings --wrap=strtod --wrap=qsort $flags $in -o $out
   description = $out
 """
 PROGRAM_MEMORY = f"--stack-first -z stack-size={1 << 20} --initial-memory={2 << 20}"
@@ -99,7 +99,7 @@ def _selected(tree: Tree, table: dict[str, str], base: str = ".") -> dict[str, P
 
 
 def build_sources(tree: Tree) -> None:
-    """Compile the recipe's libraries into the prefix, and its modules and programs into the tree's `install`."""
+    """Compile the recipe's libraries into the prefix, and everything else into the tree's `install`."""
     recipe, workspace = tree.recipe, tree.workspace
     lines = [f"toolchain = {shlex.quote(str(workspace.toolchain)).replace('$', '$$')}", RULES]
     for library in recipe.library:

@@ -6,7 +6,6 @@
 
 __asm__(".globaltype __stack_pointer, i32");
 
-struct ww_fork ww_fork;
 static char *parent_stack; // everything above it is copied
 static char *frame_end;    // of the function that is being called again
 
@@ -37,6 +36,7 @@ int ww_resume(void) {
 }
 
 __attribute__((noinline)) static void run_child(void) {
+    ww_fork.inherited_stack = parent_stack;
     ww_signals.pending = 0;
     ww_children_cpu_ns = 0;
     host_proc_start(&ww_signal_flag, &ww_process);

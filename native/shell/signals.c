@@ -8,9 +8,6 @@ struct signal_state ww_signals;
 volatile int ww_signal_flag;
 int ww_actions_changed;
 
-// The exception that longjmp throws, which libc uses but does not define.
-__asm__(".tagtype __c_longjmp i32\n.globl __c_longjmp\n__c_longjmp:");
-
 static bool is_signal(int number) { return number > 0 && number < NSIG; }
 
 void ww_start_signals(void) {
@@ -162,18 +159,3 @@ int sigdelset(sigset_t *set, int number) {
 }
 
 int sigismember(const sigset_t *set, int number) { return is_signal(number) && *set & BIT(number); }
-
-struct __jmp_buf_tag *ww_save_signal_mask(sigjmp_buf buffer, int save) {
-    buffer->__fl = save;
-    memcpy(buffer->__ss, &ww_signals.blocked, sizeof(sigset_t));
-    return buffer;
-}
-
-void siglongjmp(sigjmp_buf buffer, int value) {
-    if (buffer->__fl) {
-        memcpy(&ww_signals.blocked, buffer->__ss, sizeof(sigset_t));
-        if (ww_signals.pending)
-            ww_signal_flag = 1;
-    }
-    longjmp(buffer, value);
-}

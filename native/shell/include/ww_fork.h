@@ -12,7 +12,7 @@
 //         WW_FORK_POINT(run);
 //         pid = fork();
 //
-// The child cannot return or longjmp to the function's callers, and pointers to the function's variables
+// The child cannot return to the function's callers, and pointers to the function's variables
 // that were taken before the fork point to stale copies.
 #pragma once
 
@@ -37,6 +37,9 @@ extern struct ww_fork {
     int resuming; // true in a child, until it has reached fork()
     int (*again)(void);
     char *frame;
+    char *inherited_stack; // in a child, the frames from here up are those of the parent's calls
+    jmp_buf lost_jump;     // siglongjmp goes here instead of to such a frame
+    void *lost_target;     // the buffer that it was given
 } ww_fork;
 
 void ww_restore_frame(char *frame);
@@ -44,5 +47,5 @@ void ww_restore_frame(char *frame);
 // Continues at the fork point, and returns the result of the function that forked.
 int ww_resume(void);
 
-// A program that forks defines this. It calls ww_resume(), and returns the child's exit code.
+// A program that forks defines this. It sets `lost_jump`, calls ww_resume(), and returns the child's exit code.
 int ww_child_main(void);

@@ -19,11 +19,9 @@ int main(int argc, char **argv) { return shell_main(argc, argv, environ); }
 
 // The callers of the function that forked do not exist in a child, so jumps to them arrive here.
 int ww_child_main(void) {
-    if (setjmp_nosigs(subshell_top_level)) // to run a script that has no `#!` line
+    if (setjmp(ww_fork.lost_jump) == 0)
+        return ww_resume();
+    if (ww_fork.lost_target == subshell_top_level) // to run a script that has no `#!` line
         return shell_main(subshell_argc, subshell_argv, subshell_envp);
-    if (setjmp_nosigs(top_level))
-        return run_exit_trap();
-    if (setjmp_nosigs(return_catch))
-        return return_catch_value;
-    return ww_resume();
+    return ww_fork.lost_target == return_catch ? return_catch_value : run_exit_trap();
 }

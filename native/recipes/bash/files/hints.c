@@ -17,6 +17,8 @@ static const struct {
     {" fd locate ", "use find"},
     {" ps top pgrep pkill killall ", "use `jobs -l` and kill"},
     {" file ", "use stat, or `xxd FILE | head`"},
+    {" column join numfmt iconv ", "use awk or python"},
+    {" df free ", "the sandbox's limits decide how much space there is; `du` shows what files use"},
     {" zip ", "use `python -m zipfile -c ARCHIVE FILES`"},
     {" pytest ", "use `python -m pytest`, if the sandbox has that package"},
 };

@@ -21,12 +21,7 @@ void error(int status, int number, const char *format, ...) {
         exit(status);
 }
 
-void *rawmemchr(const void *start, int byte) {
-    const char *each = start;
-    while (*each != (char)byte)
-        each++;
-    return (void *)each;
-}
+void *rawmemchr(const void *start, int byte) { return memchr(start, byte, PTRDIFF_MAX); }
 
 wchar_t *wmempcpy(wchar_t *to, const wchar_t *from, size_t count) { return wmemcpy(to, from, count) + count; }
 

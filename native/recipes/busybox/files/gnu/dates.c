@@ -73,6 +73,11 @@ static bool skip_relative(const char **text, struct tm *time) {
 bool parse_gnu_date(const char *text, struct tm *result) {
     const char *whole = text;
     struct tm date = *gmtime(&(time_t){time(NULL)});
+    char dashed[sizeof "2024-01-31"];
+    if (strlen(text) == 8 && strspn(text, "0123456789") == 8 && strcmp(text, "13") > 0) { // not MMDDhhmm
+        sprintf(dashed, "%.4s-%.2s-%.2s", text, text + 4, text + 6);
+        text = dashed;
+    }
     skip_format(&text, "%a,\0", &date);
     if (skip_format(&text, "%Y-%m-%d\0%m/%d/%Y\0%Y/%m/%d\0%b %d, %Y\0%b %d %Y\0%d %b %Y\0", &date)) {
         int day = date.tm_mday;

@@ -10,7 +10,7 @@ static char *resolve(const char *path) {
         return bb_simplify_path(path);
     char *copy = xstrdup(path);
     char *found = option_mask32 & MUST_EXIST ? xmalloc_realpath(path) : xmalloc_realpath_coreutils(copy);
-    if (found || !(option_mask32 & MAY_BE_MISSING) || !strchr(path, '/'))
+    if (found || !(option_mask32 & MAY_BE_MISSING) || strcmp(path, ".") == 0)
         return found;
     char *parent = resolve(dirname(xstrdup(path)));
     return parent ? bb_simplify_path(concat_path_file(parent, bb_get_last_path_component_strip(copy))) : NULL;
