@@ -250,6 +250,13 @@ class Executor:
             channel.notify_on_first_write(partial(connect, process))
         return process
 
+    def add_worker_subprocess(self, root: Process, fiber: IsolatedGuest, words: Sequence[str]) -> None:
+        """Enter a subprocess that runs in the worker of `root`. Raises the errors documented on `Spawn`."""
+        plan: SpawnPlan = {"program": fiber.program, "name": words[0], "args": words[1:]}
+        fiber.owner = process = Process(self, plan, fiber.inputs[0], fiber.outputs[1], fiber.outputs[2], None)
+        process.fiber, process.root = fiber, root
+        self.apply(Spawn(root.pid, time.time(), process, root.entry, parent=root.entry))
+
     def run_now(self, wake: Callable[[], object] | None = None) -> None:
         """Call the function `wake`, then run the ready processes on this thread. See `Scheduler.run_now`."""
         check_recursion_headroom()
@@ -289,6 +296,7 @@ class Executor:
             from wetware.wasm.isolation.guest import IsolatedGuest  # most nodes never need it
 
             fiber = IsolatedGuest(program, isolated, limits, *streams, wasi, process, self.memory)
+            fiber.open_sandbox = partial(_open_isolated_sandbox, process)
         process.fiber = fiber
         if requests := plan.get("requests"):
             fiber.attach_request_stream(requests, plan.get("application", ""))
@@ -559,6 +567,12 @@ class Executor:
             if self._workers is not None:
                 await self._workers.close()
         self._scheduler.close()
+
+
+def _open_isolated_sandbox(process: Process) -> None:
+    from wetware.host.isolated_subprocesses import sandbox_server_of  # most runs start no subprocess
+
+    sandbox_server_of(process)
 
 
 def _grants_any_capability(plan: SpawnPlan) -> bool:

@@ -329,7 +329,7 @@ class Process:
         fiber = self.fiber
         memory = fiber.memory_bytes or fiber.size
         if not isinstance(fiber, Fiber):
-            return fiber.cpu_ns / 1e9, memory
+            return fiber.listed_usage or (fiber.cpu_ns / 1e9, memory)
         cpu_ns = fiber.cpu_now_ns()
         if (posix := fiber.posix) is not None and subprocesses and self.root is None:
             return (cpu_ns + fiber.subprocess_ns) / 1e9, memory + posix.sandbox.usage.subprocess_bytes

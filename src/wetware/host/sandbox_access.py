@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from wetware.errors import LocalError
 from wetware.host.subprocesses import sandbox_of, start_command
 from wetware.wasm.posix.file_requests import perform
 
@@ -42,5 +41,7 @@ class _SharedAccess:
 def access_to(process: Process) -> SandboxAccess:
     """Return the files and commands of a process."""
     if process.isolated:
-        raise LocalError("commands and file access are not available with isolation='process'")
+        from wetware.host.isolated_subprocesses import sandbox_server_of  # most nodes never need it
+
+        return sandbox_server_of(process)
     return _SharedAccess(process)

@@ -6,13 +6,14 @@ import asyncio
 import copy
 import logging
 import os
+import pickle
 from collections import OrderedDict
 from dataclasses import replace
 from typing import IO, TYPE_CHECKING, Any, Final, cast
 
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import LocalError, WetwareError
-from wetware.wasm.engine import Module
+from wetware.wasm.engine import Engine, Module
 from wetware.wasm.isolation.recipes import (
     ComponentRecipe,
     CoreModuleRecipe,
@@ -33,6 +34,8 @@ if TYPE_CHECKING:
     from wetware.wasm.loading.bytecode import BytecodeCache
     from wetware.wasm.loading.cid import Cid
     from wetware.wasm.loading.compiler import Compiler
+    from wetware.wasm.posix.command_loader import CommandLoader
+    from wetware.wasm.posix.command_program import CommandRecipe
     from wetware.wasm.program import Program
     from wetware.wasm.python.module_code import ModuleBytecodeCache
     from wetware.wasm.python.resumed import ProcessSnapshot
@@ -107,9 +110,14 @@ class WorkerCodeCache:
     Args:
         compiler: The node's compiler.
         bytecode: The cache that holds the sources of the node's programs.
+        commands: Returns the loader of the shell package's programs.
     """
 
-    def __init__(self, compiler: Compiler, bytecode: BytecodeCache) -> None:
+    def __init__(
+        self, compiler: Compiler, bytecode: BytecodeCache, commands: Callable[[], CommandLoader]
+    ) -> None:
+        self._commands = commands
+        self._interpreted: tuple[Engine, CommandLoader] | None = None
         self._compiler = compiler
         self._bytecode = bytecode
         self._code_by_cid: OrderedDict[tuple[Cid, Cid | None], WorkerCode] = OrderedDict()
@@ -142,6 +150,30 @@ class WorkerCodeCache:
         if modules is not None and (modules.isolated is None or modules.isolated.files is not made.files):
             modules.isolated = _code_for_module_compiler(made)
         return made
+
+    async def compile_to_bytecode(self, source: bytes) -> tuple[CommandRecipe, bytes]:
+        """Compile a sandbox's WASI program for a confined worker. See `CommandLoader.load`."""
+        from wetware.wasm.posix.command_loader import CommandLoader
+
+        if self._interpreted is None:
+            engine = Engine(interpreted=True)
+            self._interpreted = engine, CommandLoader(engine, self._compiler)
+        program = await self._interpreted[1].load(source)
+        return program.recipe, await asyncio.to_thread(program.module.serialize)
+
+    async def _shell_programs(self) -> dict[bytes, IO[bytes]]:
+        """Return the recipes and code of the shell package, which a confined worker could not load."""
+        from wetware.wasm.python.command_files import shell_commands
+
+        found = {}
+        for path in sorted(set(shell_commands().values())):
+            try:
+                recipe, file = await self._commands().for_worker(path)
+            except WetwareError as error:  # Python programs still run
+                _log.warning("isolated processes cannot run %s: %s", path.name, error)
+            else:
+                found[pickle.dumps((path.name, recipe))] = file
+        return found
 
     async def _compile_and_cache(self, program: Program) -> WorkerCode:
         made = await (
@@ -185,11 +217,12 @@ class WorkerCodeCache:
                     for cid, code in codes.items()
                 ]
                 self._compile_in_background(runner)
-            file, *modules = files
+            shell = await self._shell_programs()
+            file, *modules = *files, *shell.values()
             image = runner.parts.image
             parts = runner.cid.binary, runner.parts.memories, runner.parts.tables, runner.parts.landmarks
             interpreter = InterpreterRecipe(
-                *parts, worker, tuple(runner.modules), command, runner.parts.instance_bytes
+                *parts, worker, tuple(runner.modules), command, runner.parts.instance_bytes, tuple(shell)
             )
             python = PythonRecipe(interpreter, program.encoded)
             made = WorkerCode(file, lambda _memory: python, image, modules)
@@ -250,6 +283,9 @@ class WorkerCodeCache:
         for future in making:
             future.cancel()
         await asyncio.gather(*making, return_exceptions=True)
+        if self._interpreted is not None:
+            await self._interpreted[1].close()
+            self._interpreted[0].close()
         self._code_by_cid.clear()
 
 

@@ -433,7 +433,7 @@ class Loader:
         if self._worker_codes is None:
             from wetware.wasm.isolation.code import WorkerCodeCache
 
-            self._worker_codes = WorkerCodeCache(self.compiler, self._bytecode)
+            self._worker_codes = WorkerCodeCache(self.compiler, self._bytecode, lambda: self.commands)
         return self._worker_codes
 
     def _evict_idle_programs(self) -> None:
