@@ -3,13 +3,14 @@
 import asyncio
 
 import pytest
+from isolated_node import BOTH_WAYS
 
 from wetware import Limits, Node, Usage
 from wetware.errors import LocalError
 from wetware.wasm.python.command_files import shell_commands
 
 needs_shell = pytest.mark.skipif(not shell_commands(), reason="the shell package is not installed")
-pytestmark = [pytest.mark.slow, pytest.mark.parametrize("isolation", ["shared", "process"])]
+pytestmark = [pytest.mark.slow, pytest.mark.parametrize("isolation", BOTH_WAYS)]
 
 PRELUDE = """
 import os, subprocess, sys
@@ -146,14 +147,14 @@ os.chmod("bin/tool", 0o755)
 @pytest.mark.parametrize(
     ("command", "message"),
     [
-        ("f() { f | f & }; f; while :; do :; done", "cpu limit"),
+        ("f() { f | f; }; f", "fork: Cannot allocate memory"),
         ("yes > file", "No space left"),
         ("yes > /tmp/file", "No space left"),
         ("cat /dev/zero | sort", "memory limit"),
     ],
 )
 async def test_runaway_command_ends_at_a_limit_while_others_go_on(node, isolation, command, message):
-    limits = Limits(memory="56MiB", cpu=1 if "cpu" in message else 20)
+    limits = Limits(memory="56MiB", cpu=1 if "fork" in message else 20, deadline=200)
     async with node.interpreter() as other:
         source = f"import os; os.system({command!r})"
         runaway = asyncio.ensure_future(node.run(source, limits=limits, isolation=isolation))
@@ -166,9 +167,9 @@ async def test_runaway_command_ends_at_a_limit_while_others_go_on(node, isolatio
 @needs_shell
 async def test_100_mb_pass_through_bash_tools_and_python(node, isolation):
     source = """
-import random, zlib
+import zlib
 copy = "import shutil, sys; shutil.copyfileobj(sys.stdin.buffer, sys.stdout.buffer)"
-check = "import sys, zlib\\nc = 0\\nwhile b := sys.stdin.buffer.read(1 << 20): c = zlib.crc32(b, c)\\nprint(c)"
+check = "import sys, zlib\\nc = 0\\nwhile b := sys.stdin.buffer.read(65536): c = zlib.crc32(b,c)\\nprint(c)"
 line = 'cat | python -c "$1" | (tee /dev/null) | python -c "$2"'
 shell = subprocess.Popen(["bash", "-c", line, "bash", copy, check], stdin=-1, stdout=-1)
 sent = 0

@@ -31,7 +31,9 @@ async def node():
 @pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])
 async def test_subprocess_counts_for_the_account_and_ends_with_its_sandbox(node, isolation):
     async with node.interpreter(isolation=isolation) as session:
-        await session.run("import os; os.chmod('spin', 0o755)", files={"spin": parse_text_format(SPIN.encode())})
+        await session.run(
+            "import os; os.chmod('spin', 0o755)", files={"spin": parse_text_format(SPIN.encode())}
+        )
         root = node.find(node.ps()[0].pid).entry
         root.owner = Owner("ada", max_processes=2)
         root.owner.entries[root] = None
@@ -95,6 +97,8 @@ async def test_invalid_message_about_a_sandbox_ends_its_worker(case):
             return_exceptions=True,
         )
         await asyncio.sleep(0)
-        await asyncio.get_running_loop().sock_sendall(worker, encode_message(kind, U64.pack(number) + content))
+        await asyncio.get_running_loop().sock_sendall(
+            worker, encode_message(kind, U64.pack(number) + content)
+        )
         assert [type(each) for each in await requests] == [ClosedError, ClosedError]
     assert "violated the protocol" in str(root.ending)

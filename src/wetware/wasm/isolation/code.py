@@ -62,6 +62,7 @@ class WorkerCode:
             rebuild the program.
         image: The program's initial memory image; None for zeroed memory.
         modules: The code files of the core modules that the program imports.
+        borrowed: Further descriptors, which many programs share, and which this object does not close.
 
     Attributes:
         files: The descriptors of the code, image and modules, open for this object's lifetime.
@@ -69,7 +70,7 @@ class WorkerCode:
         standard_interpreter: The recipe for `files` if they are the node's standard interpreter, else None.
     """
 
-    __slots__ = ("_owner", "files", "recipe", "source_bytes", "standard_interpreter")
+    __slots__ = ("_borrowed", "_owner", "files", "recipe", "source_bytes", "standard_interpreter")
 
     def __init__(
         self,
@@ -77,7 +78,9 @@ class WorkerCode:
         recipe: Callable[[int], Recipe],
         image: MemoryImage | None = None,
         modules: Sequence[IO[bytes]] = (),
+        borrowed: Sequence[int] = (),
     ) -> None:
+        self._borrowed = borrowed
         self._owner: WorkerCode | None = None
         with file:
             self.files = [os.dup(file.fileno())]
@@ -86,6 +89,7 @@ class WorkerCode:
         for module in modules:
             with module:
                 self.files.append(os.dup(module.fileno()))
+        self.files += borrowed
         self.recipe = recipe
         self.source_bytes = 0
         self.standard_interpreter: InterpreterRecipe | None = None
@@ -101,7 +105,8 @@ class WorkerCode:
 
     def __del__(self, close: Callable[[int], None] = os.close) -> None:
         for descriptor in self.files if self._owner is None else ():
-            close(descriptor)
+            if descriptor not in self._borrowed:
+                close(descriptor)
 
 
 class WorkerCodeCache:
@@ -117,6 +122,7 @@ class WorkerCodeCache:
         self, compiler: Compiler, bytecode: BytecodeCache, commands: Callable[[], CommandLoader]
     ) -> None:
         self._commands = commands
+        self._shell: asyncio.Task[dict[bytes, IO[bytes]]] | None = None
         self._interpreted: tuple[Engine, CommandLoader] | None = None
         self._compiler = compiler
         self._bytecode = bytecode
@@ -169,7 +175,7 @@ class WorkerCodeCache:
         for path in sorted(set(shell_commands().values())):
             try:
                 recipe, file = await self._commands().for_worker(path)
-            except WetwareError as error:  # Python programs still run
+            except (WetwareError, OSError) as error:  # Python programs still run
                 _log.warning("isolated processes cannot run %s: %s", path.name, error)
             else:
                 found[pickle.dumps((path.name, recipe))] = file
@@ -217,15 +223,18 @@ class WorkerCodeCache:
                     for cid, code in codes.items()
                 ]
                 self._compile_in_background(runner)
-            shell = await self._shell_programs()
-            file, *modules = *files, *shell.values()
+            self._shell = self._shell or asyncio.create_task(self._shell_programs())
+            shell = await self._shell
+            file, *modules = files
             image = runner.parts.image
             parts = runner.cid.binary, runner.parts.memories, runner.parts.tables, runner.parts.landmarks
             interpreter = InterpreterRecipe(
                 *parts, worker, tuple(runner.modules), command, runner.parts.instance_bytes, tuple(shell)
             )
             python = PythonRecipe(interpreter, program.encoded)
-            made = WorkerCode(file, lambda _memory: python, image, modules)
+            made = WorkerCode(
+                file, lambda _memory: python, image, modules, [each.fileno() for each in shell.values()]
+            )
             made.source_bytes = sum(len(name) + len(content) for name, content in program.encoded)
             if runner.cid == self._standard_cid:  # a hash, which an interpreter from a user cannot match
                 made.standard_interpreter = interpreter
@@ -283,6 +292,8 @@ class WorkerCodeCache:
         for future in making:
             future.cancel()
         await asyncio.gather(*making, return_exceptions=True)
+        for file in (await self._shell).values() if self._shell and not self._shell.cancelled() else ():
+            file.close()
         if self._interpreted is not None:
             await self._interpreted[1].close()
             self._interpreted[0].close()

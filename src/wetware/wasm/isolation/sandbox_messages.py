@@ -34,7 +34,7 @@ class ToNode(IntEnum):
     PROGRAM_PART = auto()  # bytes of a program to compile; none after the last part
     FILE_REPLY = auto()
     STARTED = auto()  # a command's pid, as a u32
-    REFUSED = auto()  # why a command has not started: an errno, as a u32, and a text
+    REFUSED = auto()  # why a command has not started: an errno, as a u32, a text, NUL and a path
     EXITED = auto()  # a command's exit code, as one byte
     READ = auto()
     WRITE = auto()  # bytes

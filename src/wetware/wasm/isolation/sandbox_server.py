@@ -220,7 +220,7 @@ class SandboxServer:
                 U32.unpack_from(content)[0],
                 content[U32.size : _MAX_TEXT_BYTES].decode(errors="replace"),
             )
-            raise OSError(errno, text) if errno else LocalError(text)
+            raise OSError(errno, *text.split("\0", 1)) if errno else LocalError(text)
         return command
 
     async def _ask(self, kind: ToWorker, number: int, value: object) -> tuple[ToNode, bytes]:

@@ -49,6 +49,7 @@ if TYPE_CHECKING:
 
 __all__ = ["WorkerSandbox"]
 
+_MAX_TEXT_LENGTH: Final = 1000
 _USAGE_INTERVAL_NS: Final = 100_000_000
 
 
@@ -183,7 +184,10 @@ class WorkerSandbox:
 
     def _give_up_place(self, pid: int, reason: ExitReason) -> None:
         fields = (Exited(shell_code(SIGKILL)) if isinstance(reason, Killed) else reason).to_dict()
-        short = {name: value[:500] if isinstance(value, str) else value for name, value in fields.items()}
+        short = {
+            name: value[:_MAX_TEXT_LENGTH] if isinstance(value, str) else value
+            for name, value in fields.items()
+        }
         self._send(ToNode.ENDED, pid, json.dumps({**short, "output": 0, "memory": 0, "cpu_ns": 0}).encode())
 
     # --- the socket ---
@@ -280,7 +284,7 @@ class WorkerSandbox:
         try:
             launch = self._sandbox.start_command(*request, (streams[0], streams[1], streams[-1]))
         except OSError as error:
-            refuse(error.errno or errno.EIO, error.strerror or "")
+            refuse(error.errno or errno.EIO, f"{error.strerror}\0{error.filename}"[:_MAX_TEXT_LENGTH])
             return
         if launch.error is not None:
             on_done()
