@@ -93,7 +93,7 @@ async def test_forked_child_gets_the_range_as_it_was_during_the_call():
 
 
 async def test_fork_beyond_the_memory_limit_is_refused_before_it_copies(monkeypatch):
-    monkeypatch.setattr(processes, "MemoryCopy", None)
+    monkeypatch.setattr(processes, "ForkedMemory", None)
     steps = expect(call("proc_fork", 0, 150 << 20, 0), abi.ENOMEM)
     await check(module(steps, child="", pages=150 * 16), limits={"memory": "256MiB"})
 
@@ -154,6 +154,24 @@ async def test_plain_wasi_program_finds_its_working_directory_preopened():
         )
     )
     assert result.stdout == "asm"
+
+
+async def test_plain_wasi_program_finds_tmp_and_grants_preopened(tmp_path):
+    show = ok("fd_write", 1, 40, 1, 0)
+    names = [
+        ok("fd_prestat_get", fd, 40) + store(40, 200) + ok("fd_prestat_dir_name", fd, 200, 99) + show
+        for fd in range(3, 7)
+    ]
+    assert (await check(module(*names), dirs={"/data": tmp_path})).stdout == "./dev/tmp/data"
+
+
+async def test_reading_a_line_leaves_the_rest_in_the_pipe():
+    fill = ok("fd_pipe", 0, 32) + store(40, 100) + store(44, 10) + ok("fd_write", word(36), 40, 1, 0)
+    sizes = (99, 3), (2, 2), (99, 3), (99, 2), (99, 0)
+    reads = [
+        ok("fd_read_line", word(32), 200, room, ord(";"), 0) + expect(word(0), got) for room, got in sizes
+    ]
+    await check(module(fill, ok("fd_close", word(36)), *reads, text="ab;cdef;gh"))
 
 
 async def test_subprocess_has_a_deep_stack():

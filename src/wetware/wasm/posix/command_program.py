@@ -24,7 +24,7 @@ from wetware.wasm.unsafe.store import LinkedModule, Linker
 if TYPE_CHECKING:
     from wetware.wasm.caller import Guest
     from wetware.wasm.engine import Engine, Module
-    from wetware.wasm.posix.memory_copy import MemoryCopy
+    from wetware.wasm.posix.forked_memory import ForkedMemory
     from wetware.wasm.posix.process import SandboxProcess
     from wetware.wasm.unsafe.store import Store
 
@@ -92,7 +92,7 @@ class CommandProgram(Program):
         if phase == len(calls):
             return False
         if call.is_forked:
-            copy, call.process.start_state = cast("MemoryCopy", call.process.start_state), None
+            copy, call.process.start_state = cast("ForkedMemory", call.process.start_state), None
             with call.process.sandbox.lock:  # the memory that replaces the copy is charged as it grows
                 call.process.sandbox.hold(call.process, "launch", 0)
             if not copy.move_into(store.instance):

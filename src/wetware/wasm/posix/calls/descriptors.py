@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.posix.calls.invocation import signed
 from wetware.wasm.posix.core.signals import SIGPIPE
+from wetware.wasm.posix.descriptions import PipeEnd
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.abi import MAX_TRANSFER_BYTES, SUCCESS
 from wetware.wasm.wasi.listing import Listing
@@ -92,6 +93,20 @@ def fd_read(call: Invocation, fd: int, vectors: int, count: int, done: int) -> i
     buffers, size = _buffers(call, vectors, count, done)
     content = description.read(call.fiber, size) if size else b""
     return call.wait() if content is None else _scatter(call, content, buffers, done)
+
+
+def fd_read_line(
+    call: Invocation, fd: int, pointer: int, length: int, delimiter: int, done: int
+) -> int | None:
+    """Read some bytes, but none beyond the first delimiter. A shell would otherwise need a call per byte."""
+    description, size = call.files.get(fd), 1
+    call.memory.check(pointer, length)
+    call.memory.check(done, 4)
+    with call.files.sandbox.lock:  # or another reader could take the line in between
+        if isinstance(description, PipeEnd):
+            size = description.opened.node.content.find(delimiter & 0xFF) + 1 or MAX_TRANSFER_BYTES
+        content = description.read(call.fiber, min(size, length))
+    return call.wait() if content is None else _scatter(call, content, [(pointer, length)], done)
 
 
 def fd_pread(call: Invocation, fd: int, vectors: int, count: int, offset: int, done: int) -> int:
@@ -291,7 +306,14 @@ def _always(errno: int) -> Attempt:
 
 _NAMED: Final[tuple[Attempt, ...]] = (
     *(fd_read, fd_pread, fd_write, fd_pwrite, fd_seek, fd_tell, fd_readdir, poll_oneoff, fd_fdstat_get),
-    *(fd_fdstat_set_flags, fd_filestat_get, fd_filestat_set_size, fd_filestat_set_times, fd_sync),
+    *(
+        fd_fdstat_set_flags,
+        fd_filestat_get,
+        fd_filestat_set_size,
+        fd_filestat_set_times,
+        fd_sync,
+        fd_read_line,
+    ),
     *(fd_prestat_get, fd_prestat_dir_name, fd_close, fd_renumber, fd_pipe, fd_dup, fd_cloexec),
 )
 HANDLERS: Final[dict[str, Attempt]] = {

@@ -46,7 +46,8 @@ def preopen_directories(call: Invocation) -> None:
     """
     files, names = call.files, ["/"]
     if files.cwd != "/":
-        names = [".", "/dev"]
+        # A listing of the root leaves out its mounts.
+        names = [".", "/dev", "/tmp", *(path for path in files.sandbox.grants if path != "/")]  # noqa: S108
         with contextlib.suppress(FileError):
             folders = (
                 name for name, found in files.list_folder("/") if found.filetype == abi.FILETYPE_DIRECTORY

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.process.reasons import Exited
 from wetware.wasm.posix.calls.invocation import signed
 from wetware.wasm.posix.calls.table import MAX_STRINGS, MAX_STRINGS_BYTES
-from wetware.wasm.posix.memory_copy import MemoryCopy
+from wetware.wasm.posix.forked_memory import ForkedMemory
 from wetware.wasm.traps import EndOfProcess
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.abi import SUCCESS
@@ -76,7 +76,7 @@ def proc_fork(call: Invocation, start: int, end: int, result: int) -> int | None
         call.memory.check(result, 4)
         if not call.fiber.charge_memory(size):
             return abi.ENOMEM
-        copy = MemoryCopy(call.memory, start, end)
+        copy = ForkedMemory(call.memory, start, end)
         call.fiber.charge_memory(-size)  # from here on, the child pays for it
         call.launch = call.process.fork(copy, size)
     if (pid := _poll_launch(call)) is None:

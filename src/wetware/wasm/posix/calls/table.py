@@ -39,6 +39,7 @@ _TABLE: Final = {
     "fd_cloexec": "fd number pointer",
     "fd_dup": "fd fd number pointer",
     "fd_pipe": "number pointer",
+    "fd_read_line": "fd pointer length number pointer",
     "file_chmod": "fd path length mode",
     "file_mkfifo": "fd path length mode",
     "file_open": "fd path length open_flags mode pointer",

@@ -55,6 +55,8 @@ def _words(content: bytes) -> list[bytes]:
 
 def _first_executable(files: ProcessFiles, paths: list[bytes]) -> str:
     """Return the first path that can be executed, or else the one whose error says most."""
+    if len(paths) == 1:  # the launch checks it anyway
+        return _text(paths[0])
     refused = []
     for path in map(_text, islice(paths, _MAX_PATHS)):
         try:

@@ -8,14 +8,14 @@ if TYPE_CHECKING:
     from wetware.wasm.unsafe.memory import Region
     from wetware.wasm.unsafe.store import Instance
 
-__all__ = ["MemoryCopy"]
+__all__ = ["ForkedMemory"]
 
 _WASM_PAGE_BYTES: Final = 64 << 10
 _CHUNK_BYTES: Final = 64 << 10
 """Other threads can run between two chunks, and the allocator reuses blocks of this size without faults."""
 
 
-class MemoryCopy:
+class ForkedMemory:
     """The size of a memory, and its bytes from `start` to `end`. The caller charges them first."""
 
     __slots__ = ("_chunks", "_memory_bytes")
