@@ -39,7 +39,7 @@ FAIL_WITH_NATIVE_BASH = {
 NEED_USER_ACCOUNTS = {"test_read_file_as_user", "test_write_file_as_user", "test_exec_as_user"}
 
 
-@pytest.mark.parametrize("isolation", ["shared", "process"])
+@pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.nightly)])
 @pytest.mark.parametrize(
     ("suite", "may_fail", "min_passed"),
     [("langchain", FAIL_WITH_NATIVE_BASH, 79), ("inspect", NEED_USER_ACCOUNTS, 47)],
