@@ -9,6 +9,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import venv
 from pathlib import Path
 
 from package import PACKAGE
@@ -25,14 +26,13 @@ BODY = json.dumps(
     }
 )
 WW = "from wetware.cli.main import main; main()"
-# The Python outside the virtual environment starts faster, because it reads fewer `.pth` files.
 UNCONFINED = """
-import asyncio, sys
+import asyncio
 from subprocess import PIPE
 from wetware.tokens.session import TokenSession
 
 async def run(self, source, *, stdin, **_):
-    command = sys._base_executable, "-I", "-c", source
+    command = PYTHON, "-I", "-c", source
     child = await asyncio.create_subprocess_exec(*command, stdin=PIPE, stdout=PIPE, stderr=PIPE)
     out, errors = await child.communicate(stdin.encode())
     rest = dict(reason="", limit="", seconds=0, cpu=0, files={})
@@ -111,8 +111,10 @@ def measure(server, template, count):
 def main():
     chosen, report = options(__doc__, ["shared", "isolated"]), Report("/run_code")
     count = sized(200 if chosen.quick else 1500, 2)
-    with gateway(UNCONFINED) as server:
-        baseline, cpu = measure(server, "default", count)
+    with tempfile.TemporaryDirectory() as empty:
+        venv.create(empty, symlinks=True)  # the `.pth` files of installed packages would slow down each start
+        with gateway(f"PYTHON = {empty + '/bin/python'!r}{UNCONFINED}") as server:
+            baseline, cpu = measure(server, "default", count)
     report.add("python -I", baseline, "requests/s", note=f"{cpu:.1f} ms of CPU each")
     with gateway() as server:
         for part, template, factor, target in ("shared", "shared", 5, 4), ("isolated", "default", 1, 0.8):

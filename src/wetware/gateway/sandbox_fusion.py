@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import base64
 import posixpath
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, Final, cast
 
 from fastapi import APIRouter, Request
-from pydantic import Field
+from fastapi.exceptions import RequestValidationError
+from pydantic import Field, TypeAdapter, ValidationError
 from pydantic.dataclasses import dataclass
 from starlette.responses import JSONResponse
 
@@ -34,10 +35,15 @@ class RunCodeRequest:
     fetch_files: list[str] = Field(default_factory=list, max_length=1000)
 
 
-@router.post("/run_code")
-@router.post("/templates/{template}/run_code")  # the clients append `/run_code` to any URL
-async def run_code(request: Request, given: RunCodeRequest) -> JSONResponse:
+_REQUEST: Final = TypeAdapter(RunCodeRequest)
+
+
+async def run_code(request: Request) -> JSONResponse:
     """Run Python source, and return its output and the requested files."""
+    try:
+        given = _REQUEST.validate_json(await request.body())
+    except ValidationError as error:
+        raise RequestValidationError(error.errors()) from None
     if given.language != "python":
         raise HttpError(501, f"the language {given.language!r:.40} is not supported: use 'python'")
     fetched = {name: posixpath.normpath(name) for name in given.fetch_files}
@@ -80,6 +86,11 @@ async def run_code(request: Request, given: RunCodeRequest) -> JSONResponse:
             },
         }
     )
+
+
+# Plain routes, because FastAPI's handling of parameters is a noticeable part of a short run.
+router.add_route("/run_code", run_code, ["POST"])
+router.add_route("/templates/{template}/run_code", run_code, ["POST"])  # clients append `/run_code` to a URL
 
 
 def _decode(name: str, text: str) -> bytes:

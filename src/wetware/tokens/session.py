@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, cast
 from wetware.errors import LocalError
 from wetware.process.reasons import Limit
 from wetware.sandbox.source_text import mark_as_source
+from wetware.tokens.pacing import Pacer
 from wetware.work.job_types import JobSpec
 from wetware.work.node.names import resolve_spec
 
@@ -46,6 +47,7 @@ class TokenSession:
         self.account = account
         self.node = node
         self._registry = registry
+        self._pacer = Pacer()
 
     def methods(self) -> Methods:
         """Return the methods that a gateway can call."""
@@ -75,9 +77,10 @@ class TokenSession:
         seconds: float | None = None,
     ) -> dict[str, object]:
         """Run Python source in a fresh process. Return a `RunOutcome` with the files that `fetch` names."""
-        node = self.node()
-        spec = await resolve_spec(node, await self.spec(template, seconds), JobSpec)
-        result = await node.run(mark_as_source(source), stdin=stdin, files=files, **spec)
+        async with self._pacer.turn():
+            node = self.node()
+            spec = await resolve_spec(node, await self.spec(template, seconds), JobSpec)
+            result = await node.run(mark_as_source(source), stdin=stdin, files=files, **spec)
         return {
             "stdout": result.stdout,
             "stderr": result.stderr,
