@@ -1,13 +1,14 @@
 """A kept sandbox sleeps, wakes, expires, and stays within the rights of its account."""
 
 import asyncio
+import socket
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from kept_cluster import kept_cluster, new_sandbox, sandboxes_of, until
 from tenant_cluster import TENANT
 
-from wetware.errors import LimitError, LocalError, RemoteError
+from wetware.errors import BrokenError, LimitError, LocalError, RemoteError
 from wetware.kept.client import KeptSandboxes
 from wetware.kept.records import NoSandboxError, SandboxOptions
 from wetware.process.reasons import Limit
@@ -76,14 +77,20 @@ async def test_timeout_kills_or_pauses_a_sandbox(tmp_path):
         boxes = await sandboxes_of(cluster)
         killed, paused = await new_sandbox(boxes), await new_sandbox(boxes, "x = 1", on_timeout="pause")
         running = asyncio.create_task(killed.run("import time; time.sleep(600)"))
+        seen = []
+        source = "import time; x = 2; print(); time.sleep(600)"
+        interrupted = asyncio.create_task(paused.run(source, on_output=lambda *each: seen.append(each)))
+        await until(lambda: seen)
         await killed.set_timeout(0.05)
         await paused.set_timeout(0.05)
         with pytest.raises(NoSandboxError):
             await running
+        with pytest.raises(BrokenError, match="its timeout ended"):
+            await interrupted
         await until(lambda: not cluster.nodes[0].ps())
         assert [(each.id, each.paused, each.expires) for each in await boxes.list()] == [(paused.id, True, 0)]
         assert (await paused.resume(600)).expires
-        assert (await paused.run("x")).value == 1
+        assert (await paused.run("x")).value == 2
 
 
 @pytest.mark.slow
@@ -114,6 +121,22 @@ async def test_thread_keeps_a_sandbox_awake(tmp_path):
             await box.pause()
         assert (await box.run("e.set(); w.join()")).ok
         assert await box.pause()
+
+
+@pytest.mark.slow
+async def test_sandbox_with_a_connection_is_saved_but_stays_awake(tmp_path, monkeypatch):
+    monkeypatch.setattr("wetware.kept.node.interpreter._OPERATOR_ARGUMENTS", ("tcp",))
+    async with kept_cluster(tmp_path) as cluster:
+        with socket.create_server(("127.0.0.1", 0)) as server:
+            host, port = server.getsockname()
+            cluster.templates[""] = {"tcp": [f"{host}:{port}"]}
+            source = f"import socket; s = socket.create_connection(({host!r}, {port}))"
+            box = await new_sandbox(await sandboxes_of(cluster), source, idle=0.05)
+            while not (info := await box.info()).saved:  # noqa: ASYNC110 - there is no event for it
+                await asyncio.sleep(0.01)
+            assert info.awake
+            assert (await box.run("s.sendall(b'x'); s.close()")).ok
+        await until(lambda: not cluster.nodes[0].ps())
 
 
 @pytest.mark.slow

@@ -144,16 +144,23 @@ class KeptExtension(Extension):
             yield
         finally:
             starting.cancel()
-            keeper, self._keeper, self._is_member = self._keeper, None, False
-            if keeper is not None:
-                await keeper.close()
+            await self.drain()
             await asyncio.wait([starting])
+
+    async def finish_work(self, grace: float) -> None:
+        await self.drain()  # while other nodes can still connect, to fetch the saves
+
+    async def drain(self) -> None:
+        """Save the sandboxes, before the node ends their processes."""
+        keeper, self._keeper, self._is_member = self._keeper, None, False
+        if keeper is not None:
+            await keeper.close()
 
     async def _start_with_the_store(self) -> None:
         """Start the keeper without a request too, or no node might end the sandboxes that time out."""
         while True:  # there is no event for it, and a read would create a store
             await asyncio.sleep(STORE_POLL_INTERVAL_SECONDS)
-            if self._kv.store.exists:
+            if self._is_member and self._kv.store.exists:
                 self.keeper()
                 return
 

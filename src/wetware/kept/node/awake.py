@@ -74,6 +74,8 @@ class AwakeSandbox:
         self._retry_seconds = self._retry_at = 0.0
         self._unused, self._turn = asyncio.Event(), asyncio.Lock()
         self._unused.set()
+        self._stopping = ""
+        self._interruption: asyncio.Timeout | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._set_timer()
         python.on_exit(lambda: self.has_ended or background(self.report_exit()))
@@ -105,10 +107,20 @@ class AwakeSandbox:
         self._snippets += 1
         try:
             async with self._turn:
-                if self.has_ended or not self.python.alive:
+                if self.has_ended or self._stopping or not self.python.alive:
                     await self._ledger.get(self.claim.address)
                     raise BrokenError("the sandbox was restarted before this snippet ran: send it again")
-                yield
+                try:
+                    async with asyncio.timeout(None) as self._interruption:
+                        yield
+                except TimeoutError:
+                    if not self._stopping:
+                        raise
+                    raise BrokenError(
+                        f"the sandbox's code was interrupted, because {self._stopping}"
+                    ) from None
+                finally:
+                    self._interruption = None
         finally:
             self._snippets -= 1
 
@@ -173,7 +185,10 @@ class AwakeSandbox:
             await self.end()
 
     async def force_sleep(self, why: str, *, pause: bool = False) -> None:
-        """Kill its commands, and end its process even if it cannot be saved."""
+        """Interrupt its code, kill its commands, and end its process even if it cannot be saved."""
+        self._stopping = why
+        if self._interruption is not None and not self._interruption.expired():
+            self._interruption.reschedule(0)
         try:
             for command in list(self.commands.values()):
                 await command.kill()

@@ -189,25 +189,25 @@ class RelayedCommand(Command_Server):
     """A command on another node. Passing on that node's capability would escape `check`."""
 
     def __init__(self, client: wire.Command, check: Callable[[], object]) -> None:
-        self._client, self._check = client, check
+        self._remote, self._check = client, check
 
     async def write(
         self, *, content: memoryview, last: bool, context: object
     ) -> wire.Command_WriteResults_Fields:
         self._check()
-        return {"refused": (await self._client.write(content=content, last=last)).refused}
+        return {"refused": (await self._remote.write(content=content, last=last)).refused}
 
     async def read(self, *, context: object) -> wire.Command_ReadResults_Fields:
-        reply = await self._client.read()
+        reply = await self._remote.read()
         self._check()
         return {"stdout": reply.stdout, "stderr": reply.stderr, "ended": reply.ended}
 
     async def signal(self, *, number: int, context: object) -> None:
         self._check()
-        await self._client.signal(number=number)
+        await self._remote.signal(number=number)
 
     async def wait(self, *, context: object) -> wire.Command_WaitResults_Fields:
-        reply = await self._client.wait()
+        reply = await self._remote.wait()
         self._check()
         return {"exit_code": reply.exit_code}
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final, cast
 
 from wetware.errors import BrokenError
@@ -86,17 +87,12 @@ class KeptInterpreter(Interpreter):
     async def start(self, snippets: int) -> None:
         """Start the process, and number its snippets from `snippets` on, for tracebacks."""
         await self._start_process()
-        try:
-            self._is_starting = False
-            # This also discards the output of the start, which would shift the streamed output.
-            if not (result := await self.run("None", timeout=max(self._step_seconds, 30))).ok:
-                raise BrokenError(
-                    f"the sandbox could not start: it {result.reason} {result.stderr[-300:]}".strip()
-                )
-        except BaseException:
-            await self.close()
-            raise
         self._count = snippets
+
+    async def _start_up(self, seconds: float) -> Result:
+        """Omit the output of a successful start, which would shift the streamed output."""
+        result = await super()._start_up(seconds)
+        return replace(result, stdout_bytes=b"", stderr_bytes=b"") if result.ok else result
 
     @property
     def snippets(self) -> int:
@@ -143,6 +139,8 @@ class KeptInterpreter(Interpreter):
         streams, token, passed = self._streams, self._token.encode(), [0, 0]
 
         def pass_on() -> None:
+            if self._startup is None:
+                return
             parts = []
             for number, stream in enumerate((streams.output, streams.errors)):
                 end = _end_of_output(stream, token, passed[number])
@@ -188,9 +186,9 @@ class Launcher:
         idle = duration_to_seconds(cast("float", stored.pop("idle", DEFAULT_IDLE_SECONDS)))
         own = {name: stored.pop(name) for name in _OPERATOR_ARGUMENTS if name in stored}
         self._admission.check_grants(account, stored)
-        # Not a shared session: the sandbox would keep alive whatever others have left in it.
-        session = self._admission.create_session(account)
-        spec = await resolve_spec(session, stored, JobSpec) | own
+        session = self._admission.recent_session(account)
+        spec = await resolve_spec(session, stored, JobSpec)
+        spec.update(own)
         spec["step_limits"] = Limits.of(spec.get("step_limits"))  # None would not bound threads between steps
         spec["values"] = {**spec.get("values", {}), "__inline_figures__": True}
         leashed = "exec" in self.accounts.grant_of(account).leashes
