@@ -10,6 +10,7 @@ from wetware.wasm.loading.compiler import Compiler
 from wetware.wasm.loading.turns import from_elsewhere
 from wetware.wasm.posix.calls import functions, processes, table
 from wetware.wasm.wasi import abi
+from wetware.wasm.wasi2.file_store import FileStore
 
 PARAMETERS = abi.PARAMETERS | table.PARAMETERS
 PARENT = """
@@ -212,3 +213,14 @@ async def test_module_with_an_import_of_another_type_is_refused_by_name():
 @pytest.mark.parametrize("child", [None, "(param i32)"])
 async def test_fork_needs_the_export_for_children(child):
     await check(module(expect(call("proc_fork", 0, 0, 0), abi.ENOSYS), child=child))
+
+
+async def test_granted_file_is_read_without_the_engine_once_both_have_the_same_file(tmp_path, monkeypatch):
+    (tmp_path / "f").write_text("abcd")
+    names, through_engine = [], FileStore._call
+    monkeypatch.setattr(FileStore, "_call", lambda *given: names.append(given[1]) or through_engine(*given))
+    copy = ok("fd_read", word(8), 40, 1, 0) + ok("fd_write", 1, 40, 1, 0)
+    opened = ok("file_open", HERE, 100, 7, 0, 0, 8) + store(40, 200) + store(44, 2)
+    content = module(opened, copy, ok("fd_filestat_get", word(8), 300), copy, text="/data/f")
+    assert (await check(content, dirs={"/data": tmp_path})).stdout == "abcd"
+    assert names.count("fd_pread") == 1

@@ -79,7 +79,9 @@ class CommandLoader:
         try:
             source = await asyncio.to_thread(path.read_bytes)
         except OSError as error:
-            raise LocalError(f"{path} cannot be read: {error.strerror}; reinstall wetware[shell]") from None
+            raise LocalError(
+                f"{path} cannot be read: {error.strerror}; install the shell package again"
+            ) from None
         cid = await asyncio.to_thread(Cid.of, source)
         packaged = path.parent.with_name(NATIVE_CODE_FOLDER) / f"{cid}.cwasm"
         program = self._installed[path] = await self._compile(cid, source, packaged)

@@ -287,13 +287,10 @@ class FileStore:
 
     def read(self, descriptor: int, length: int, offset: int) -> bytes:
         """Read at most `length` bytes at an offset. Return b"" at EOF."""
-        self._call(
-            "fd_pread",
-            descriptor,
-            *self._write_io_vector(min(length, MAX_TRANSFER_BYTES)),
-            offset,
-            RESULT_ADDRESS,
-        )
+        length = min(length, MAX_TRANSFER_BYTES)
+        if (content := self._host.read(descriptor, length, offset)) is not None:
+            return content
+        self._call("fd_pread", descriptor, *self._write_io_vector(length), offset, RESULT_ADDRESS)
         return self._memory.read(DATA_ADDRESS, self._read_integer_result())
 
     def write(self, descriptor: int, content: bytes, offset: int) -> int:

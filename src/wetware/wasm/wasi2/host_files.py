@@ -159,6 +159,16 @@ class HostFiles:
         for descriptor in list(self._files):
             self.close(descriptor)
 
+    def read(self, descriptor: int, length: int, offset: int) -> bytes | None:
+        """Read a file that is open only for reading, or return None to leave the call to the engine.
+
+        The engine hands each read to another thread, which takes several times as long.
+        """
+        if descriptor in self._verified and not (file := self._files[descriptor]).writes:
+            with contextlib.suppress(OSError, OverflowError):
+                return os.pread(file.descriptor, length, offset)
+        return None
+
     def verify_same_file(self, descriptor: int, number: int) -> int | None:
         """Check that the host and the engine have opened the same file, and return its permission bits.
 

@@ -96,7 +96,8 @@ class Pipes:
             node.trim()
             node.space.used -= len(content)
             self._reserve(-len(content))
-            self.notify(node)
+            if len(node.content) <= CAPACITY_BYTES - ATOMIC_WRITE_BYTES:  # or a writer would wake in vain
+                self.notify(node)
         return content
 
     def put(self, node: Node, content: bytes) -> bool:
