@@ -39,6 +39,7 @@ CONFIGURATIONS = {
     "isolated interpreted": ({"interpreted": True}, "process"),
     # Here every guest is a subprocess of a real interpreter, which an empty cache would have to build.
     "subprocess": ({"cache_dir": None}, "shared"),
+    "isolated subprocess": ({"cache_dir": None}, "process"),
 }
 """The options of the node, and the isolation of its guests."""
 GUESTS = ("module", "component", "interpreter")
