@@ -62,7 +62,7 @@ def listing(name, modified=0.0):
 LISTING, COMMAND = 4, 8
 INVALID = {
     "unknown kind": (200, 0, b""),
-    "words that are no text": (ToNode.ADMIT, 43, b"[1]"),
+    "number as a word": (ToNode.ADMIT, 43, b"[1]"),
     "terminal escape": (ToNode.ADMIT, 43, b'["\\u001b"]'),
     "deep nesting": (ToNode.ADMIT, 43, b"[" * 9000),
     "unknown process": (ToNode.ENDED, 43, b"{}"),
@@ -74,7 +74,7 @@ INVALID = {
     "reply of another kind": (ToNode.STARTED, LISTING, U32.pack(43)),
     "short reply": (ToNode.FILE_REPLY, LISTING, listing("a")[:-1]),
     "path as a name": (ToNode.FILE_REPLY, LISTING, listing("../a")),
-    "time that is no number": (ToNode.FILE_REPLY, LISTING, listing("a", float("nan"))),
+    "NaN as a time": (ToNode.FILE_REPLY, LISTING, listing("a", float("nan"))),
     "endless listing": (ToNode.FILE_REPLY, LISTING, encode_file_reply(FileReply(content=bytes(8)))),
 }
 

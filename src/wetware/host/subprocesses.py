@@ -194,8 +194,9 @@ async def sandbox_of(process: Process) -> Sandbox:
     if process.reason is None:
         with_sandbox(fiber, lambda result: _resolve(found, result))
         ended = asyncio.ensure_future(process.monitor())
+        either: list[asyncio.Future[Sandbox | WetwareError] | asyncio.Task[ExitReason]] = [found, ended]
         try:
-            await asyncio.wait([found, ended], return_when=asyncio.FIRST_COMPLETED)
+            await asyncio.wait(either, return_when=asyncio.FIRST_COMPLETED)
         finally:
             ended.cancel()
     if not found.done():

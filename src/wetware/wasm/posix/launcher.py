@@ -1,4 +1,4 @@
-"""What a sandbox needs from whoever runs its fibers: a node, or an isolated worker."""
+"""What a sandbox needs from the node or the isolated worker that runs its fibers."""
 
 from __future__ import annotations
 
