@@ -106,6 +106,15 @@ print(start("os.kill(os.getppid(), signal.SIGUSR2)").wait())
 """,
         "-15 -2 5 5 caught 0",
     ),
+    "other threads run during a wait": (
+        """
+import threading
+child = start("sys.stdin.read()", stdin=PIPE)
+threading.Timer(0.05, child.stdin.close).start()
+print(child.wait())
+""",
+        "0",
+    ),
     "closed output": (
         """
 child = start("os.close(1); input()", stdin=PIPE, stdout=PIPE)

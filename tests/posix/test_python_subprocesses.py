@@ -100,7 +100,7 @@ def increase():
 increase()
 """
     assert await value_of(session, source) == 1
-    async with await session.fork() as other:
+    async with (await session.fork())[0] as other:
         assert await value_of(other, "[ended.wait(), increase()]") == [3, 2]
 
 

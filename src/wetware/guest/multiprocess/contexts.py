@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from multiprocessing.process import BaseProcess
     from types import ModuleType
 
-__all__ = ["OfferedDescriptor", "patch_contexts"]
+__all__ = ["OfferedDescriptor", "patch_contexts", "patch_locks"]
 
 
 class OfferedDescriptor:
@@ -34,6 +34,11 @@ def _launch(method: str, process: BaseProcess) -> object:
     from wetware.guest.multiprocess.launching import Launch
 
     return Launch(process, method)
+
+
+def patch_locks(module: ModuleType) -> None:
+    """Let `multiprocessing.synchronize` pickle the locks of the start method "fork" too."""
+    module.SemLock._is_fork_ctx = property(lambda _self: False, lambda _self, _value: None)  # noqa: SLF001 - there is no public way
 
 
 def patch_contexts(package: ModuleType) -> None:

@@ -41,6 +41,8 @@ def _start_process(process: subprocess.Popen[bytes], *given: object, **named: ob
         if commands.complete_process(process, options, needs_process=is_awaited):
             return
     _popen_init(process, *given, **named)
+    # `wait` would poll after an interrupt, and the host's next one could leave the object's lock held.
+    vars(process)["_sigint_wait_secs"] = 0
 
 
 class _IPythonImporter(importlib.abc.MetaPathFinder, importlib.abc.Loader):

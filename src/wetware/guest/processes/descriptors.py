@@ -99,7 +99,7 @@ def dup2(fd: int, fd2: int, inheritable: bool = True) -> int:
             if _is_directory(fd2):  # libc may resolve all paths through it
                 raise OSError(errno.EBUSY, f"descriptor {fd2} is an open directory: choose another number")
             if not host.swap_descriptors(copy, fd2):
-                _duplicate_to_free_number(copy, fd2)
+                _duplicate_to_free_numbers(copy, {fd2})
         finally:
             os.close(copy)
     if fd in _streams:
@@ -116,13 +116,13 @@ def _is_directory(descriptor: int) -> bool:
     return False
 
 
-def _duplicate_to_free_number(descriptor: int, wanted: int) -> None:
-    others = []
+def _duplicate_to_free_numbers(descriptor: int, wanted: set[int]) -> None:
+    taken: set[int] = set()
     try:
-        while (number := host.duplicate_descriptor(descriptor)) != wanted:
-            others.append(number)
+        while not wanted <= taken:
+            taken.add(host.duplicate_descriptor(descriptor))
     finally:
-        for number in reversed(others):  # libc reuses the number that was closed last
+        for number in sorted(taken - wanted, reverse=True):  # libc reuses the number that was closed last
             os.close(number)
 
 
@@ -169,8 +169,10 @@ def pass_to_child(descriptor: int, number: int) -> None:
 def inherit(given: Sequence[tuple[int, bool, bool, bool]]) -> None:
     """Open a subprocess's descriptors. Each has a number, and whether it reads, writes and has an offset."""
     numbers = {number for number, *_ in given}
-    for number in sorted(numbers - {0, 1, 2}):  # before libc takes numbers for its directories
-        _duplicate_to_free_number(2, number)
+    # All at once: at its first `close`, libc takes free numbers for its directories.
+    _duplicate_to_free_numbers(2, further := numbers - {0, 1, 2})
+    if further and 3 not in further:  # `close` needs descriptor 3 (`wasm/component/libc_corrections.py`)
+        os.open("/", os.O_RDONLY)
     for number, reads, writes, has_offset in given:
         flags = os.O_RDWR if reads and writes else os.O_WRONLY if writes else os.O_RDONLY
         # Pipes are in append mode too (`os_functions.pipe`).

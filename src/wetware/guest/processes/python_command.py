@@ -38,6 +38,8 @@ def main() -> bool:
     module = _MODULE_BY_COMMAND.get(start["path"].rpartition("/")[2])
     line = command_line.parse([*(["-P", "-m", module] if module else []), *sys.orig_argv[1:]])
     _apply_options(line)
+    if "S" not in line.flags and PathFinder.find_spec("sitecustomize"):
+        vars(sys.modules["site"])["execsitecustomize"]()
     names = vars(sys.modules["__main__"])
     if "i" not in line.flags or line.arguments or line.values.keys() & "cm":
         _run(line, names)
@@ -167,6 +169,11 @@ def _run_module(name: str) -> None:
         code, text = pip_command.run(sys.argv[1:])
         (sys.stderr if code else sys.stdout).write(text)
         raise SystemExit(code)
+    if name == "ensurepip":  # `venv` runs it; pip is built in
+        if (folder := os.environ.get("VIRTUAL_ENV")) is not None:
+            with contextlib.suppress(FileExistsError):
+                os.symlink("/usr/bin/pip", f"{folder}/bin/pip")  # noqa: PTH211 - as above
+        return
     vars(runpy)["_run_module_as_main"](name)
 
 

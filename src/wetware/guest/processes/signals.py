@@ -18,12 +18,24 @@ from typing import Final
 from wetware.base.process_calls import Operation
 from wetware.guest import host
 
-__all__ = ["CONNECTED", "alarm", "connect", "install", "kill", "killpg", "pause", "raise_signal"]
+__all__ = [
+    "CONNECTED",
+    "alarm",
+    "connect",
+    "install",
+    "kill",
+    "killpg",
+    "pause",
+    "prepare_preemption",
+    "raise_signal",
+]
 
 CONNECTED: Final[list[None]] = []
 """Has an entry once this process has dealt with other processes."""
 
 _DEFAULT, _IGNORE, _CATCH = range(3)
+_PREEMPTION_SIGNAL: Final = 64
+_yielding: Final[list[None]] = []
 _NANOSECONDS: Final = 1_000_000_000
 _native: Final = sys.modules["_signal"]
 _set_handler, _sleep, _monotonic = _native.signal, time.sleep, time.monotonic
@@ -48,6 +60,20 @@ def _sleep_through_signals(seconds: float, /) -> None:
     _sleep(seconds)
     while (left := began + float(seconds) - _monotonic()) > 0:
         _sleep(left)
+
+
+def prepare_preemption() -> None:
+    """Handle the signal with which an isolated sandbox makes a computing process let the others run."""
+    _set_handler(_PREEMPTION_SIGNAL, _yield_to_others)
+
+
+def _yield_to_others(_number: int, _frame: object) -> None:
+    if not _yielding:  # the host may send the signal again during the call, and handlers would nest
+        _yielding.append(None)
+        try:
+            host.wait(0, 0)
+        finally:
+            _yielding.clear()
 
 
 def connect() -> None:

@@ -126,7 +126,9 @@ def fork_exec(
     /,
 ) -> int:
     """Start a child for `subprocess`. An error is raised here instead of being written to the pipe."""
-    if any(type(each) is not int or each < 0 for each in pass_fds) or [*pass_fds] != sorted({*pass_fds}):
+    if any(type(each) is not int or not 0 <= each < 1 << 31 for each in pass_fds) or [*pass_fds] != sorted(
+        {*pass_fds}
+    ):
         raise ValueError("bad value(s) in fds_to_keep")
     if gid or uid or any(extra_groups or ()):
         raise PermissionError(errno.EPERM, "a guest has only user 0 and group 0")

@@ -169,7 +169,7 @@ import wetware.schema.host_object_capnp  # noqa: E402 - likewise
 from wetware.base.process_calls import RUN_AS_COMMAND  # noqa: E402
 from wetware.base.snippet_request import JOB_VARIABLE  # noqa: E402
 from wetware.guest import host, loop, threads, unstarted  # noqa: E402
-from wetware.guest.processes import pool_size, python_command, spawning  # noqa: E402
+from wetware.guest.processes import pool_size, python_command, signals, spawning  # noqa: E402
 from wetware.guest.runner import (  # noqa: E402
     cpu_clocks,
     extensions,
@@ -220,7 +220,7 @@ class _ProgramImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader
         self.name = name
         # With relative paths, a snippet's `os.chdir` would make packages lose their data files, or find
         # someone else's. Other programs keep the path that their author typed, for tracebacks.
-        runs_snippets = _SNIPPET_RUNNER_NAMES[0].encode() in files.get(main, b"")
+        self.runs_snippets = runs_snippets = _SNIPPET_RUNNER_NAMES[0].encode() in files.get(main, b"")
         self._folder = os.path.abspath(name) if runs_snippets else name  # noqa: PTH100 - as above
         self.main_code: CodeType | None = None
         self.is_large = _SOURCE_PLACEHOLDER in files.values() or (
@@ -358,6 +358,7 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
 
     def _load(self, files: list[tuple[str, str]], main: str, name: str) -> None:
         _finish_building()  # in case the builder did not trigger it
+        signals.prepare_preemption()
         contents = {path: content.encode("latin-1") for path, content in files}
         imports = contents.pop(preload.PRELOAD_LIST_FILE, b"").decode().split()
         loader = _ProgramImporter(contents, main, name)
@@ -474,7 +475,8 @@ def _run_and_finalize(work: Callable[[], bool]) -> tuple[int, bool] | None:
         code, out_of_memory = 1, is_out_of_memory(error)
         if is_interrupted := isinstance(error, KeyboardInterrupt):
             code = _INTERRUPTED_EXIT_CODE
-        report(error, _loaded_programs[0].files, _RUNNER_FILENAME)
+        program = _loaded_programs[0]
+        report(error, () if program.runs_snippets else program.files, _RUNNER_FILENAME)
     del work
     end_program()
     if not code and (problem := unstarted.first_problem()):

@@ -253,17 +253,19 @@ def _current_hint_audience(files: Collection[str]) -> str:
     return _reader[0] if files or _reader[0] == "agent" else "snippet"
 
 
-def hint(error: BaseException, files: Collection[str]) -> str | None:
+def hint(error: BaseException, files: Collection[str], *, in_subprocess: bool = False) -> str | None:
     """Return a hint for the error that ended a program, or None if there is none.
 
     Args:
         error: The uncaught exception.
         files: The names of the program's files.
+        in_subprocess: Whether a parent, and not the host, chose the program's input and directory.
     """
+    skipped = (_input_hint, _missing_file_hint) if in_subprocess else ()
     for each in _exception_and_its_causes(error, set()):
         if _traceback_includes(each, _STUB_MODULE_PATTERN):  # the stub's message already explains it
             return None
-        for rule in _HINT_FUNCTIONS:
+        for rule in (rule for rule in _HINT_FUNCTIONS if rule not in skipped):
             with suppress(BaseException):  # the program defines the error's `__str__`, which may fail
                 if (found := rule(each, files)) is not None:
                     return found

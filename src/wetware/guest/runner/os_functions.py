@@ -17,6 +17,8 @@ from wetware.guest.runner.file_control import open_descriptor_by_command, run_co
 
 __all__ = ["MODULE_PATCHES", "install", "restore_umask"]
 
+_OPEN_MAX: Final = 1024
+_wasi_sysconf: Final = os.sysconf
 _BLOCK_BYTES: Final = 512
 _DEFAULT_UMASK: Final = 0o022
 _C_LOCALES: Final = frozenset({"c", "posix", "c.utf-8", "c.utf8"})
@@ -115,6 +117,11 @@ def set_blocking(fd: int, blocking: bool, /) -> None:
         run_command(fd, "blocking", bool(blocking))
 
 
+def sysconf(name: str | int, /) -> int:
+    """Return a limit of the system. libc knows no limit on open files."""
+    return _OPEN_MAX if name == "SC_OPEN_MAX" else _wasi_sysconf(name)
+
+
 def _statvfs(path: str | bytes | os.PathLike[str]) -> os.statvfs_result:
     """Emulate `os.statvfs` for a granted directory's disk, or for the in-memory files."""
     sizes = host.disk_space(os.path.realpath(os.fsdecode(path), strict=True))
@@ -159,7 +166,7 @@ def install() -> None:
     """Add this module's emulated functions to the `os` module."""
     system: Any = os
     system.getuid = system.geteuid = system.getgid = system.getegid = _root_user_id
-    system.statvfs, system.mkfifo = _statvfs, mkfifo
+    system.statvfs, system.mkfifo, system.sysconf = _statvfs, mkfifo, sysconf
     system.umask, system.pipe, system.set_blocking = umask, pipe, set_blocking
     system.open, system.mkdir, system.access = _open, mkdir, access
     system.chmod = system.fchmod = chmod

@@ -168,6 +168,7 @@ def _keep_joblib_serial(module: ModuleType) -> None:
 STANDARD_LIBRARY_PATCHES: Final = {
     "multiprocessing": _patch_from("contexts", "patch_contexts"),
     "multiprocessing.connection": _patch_from("connections", "patch_connections"),
+    "multiprocessing.synchronize": _patch_from("contexts", "patch_locks"),
     "multiprocessing.heap": _patch_from("shared_values", "patch_heap"),
     "multiprocessing.sharedctypes": _patch_from("shared_values", "patch_shared_types"),
     "concurrent.futures.process": _executor_on_threads,

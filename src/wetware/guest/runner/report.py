@@ -17,6 +17,7 @@ import warnings
 from collections.abc import Collection
 from types import TracebackType
 
+from wetware.guest import host
 from wetware.guest.runner.hints import AWAIT_HINT, hint, is_parser_overflow
 
 __all__ = ["is_out_of_memory", "report", "restore_emergency_memory_reserve", "watch_warnings"]
@@ -66,7 +67,7 @@ def report(error: BaseException, files: Collection[str], runner: str, *, advise:
             else:
                 return
         traceback.print_exception(error)
-        advice = hint(error, files) if advise else None
+        advice = hint(error, files, in_subprocess=bool(host.IN_SUBPROCESS)) if advise else None
         if advice is not None:
             print(f"hint: {advice}", file=sys.stderr)  # noqa: T201 - it belongs to the traceback
 

@@ -57,7 +57,10 @@ class PythonState:
         self.is_root = process is self.sandbox.root
         self.passed: dict[int, int] = {}
         self.semaphores: OpenSemaphores = OpenSemaphores(
-            caller, None if self.is_root or self.sandbox.is_closed else _state_in(self.sandbox.root, self.sandbox.root_fiber).semaphores
+            caller,
+            None
+            if self.is_root or self.sandbox.is_closed
+            else _state_in(self.sandbox.root, self.sandbox.root_fiber).semaphores,
         )
         self.holds_output = False
         self.held_writers: Waker | None = None
