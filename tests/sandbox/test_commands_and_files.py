@@ -189,6 +189,13 @@ async def test_limits_and_cancellation_kill_the_command_but_not_the_session(anyw
 
 
 @needs_bash
+async def test_command_reports_the_limit_that_ended_its_session(anywhere):
+    async with anywhere.interpreter(limits={"cpu": 0.25}) as session:
+        result = await session.commands.run("while :; do :; done")
+        assert (result.reason.which, session.alive) == ("cpu", False)
+
+
+@needs_bash
 async def test_job_outlives_its_command_and_is_not_blocked_by_its_output(session):
     assert (
         await session.commands.run("mkfifo go end; (read < go; head -c 600000 /dev/zero; echo $? > end) &")

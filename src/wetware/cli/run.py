@@ -71,13 +71,13 @@ class _OutputFile(click.File):
     options_metavar="[OPTIONS]",
     epilog="Example: ww run --dir data:/data --deadline 10s prog.wasm /data/input.txt",
 )
-@click.argument("file", type=PROGRAM_TYPE, required=False)
+@click.argument("file", type=PROGRAM_TYPE)
 @click.argument("arguments", nargs=-1, type=click.UNPROCESSED)
 @click.option(
     "--shell",
-    metavar="COMMAND",
+    is_flag=True,
     allow_from_autoenv=False,
-    help="Run COMMAND with bash instead of FILE.",
+    help="Treat FILE as a command for bash: ww run --shell 'ls | wc -l'.",
 )
 @dir_option
 @environment_options
@@ -122,8 +122,8 @@ class _OutputFile(click.File):
 @json_option
 def run(
     *,
-    file: str | None,
-    shell: str | None,
+    file: str,
+    shell: bool,
     arguments: tuple[str, ...],
     dir: tuple[Grant, ...],  # noqa: A002  # click names the environment variable after the parameter
     granted: Literal["executor", "all"] | None,
@@ -149,17 +149,15 @@ def run(
     """
     from wetware.cli.program_by_cid import cid_of, fetch
 
-    if file is None and shell is None:
-        raise click.MissingParameter(param_hint="'FILE'", param_type="argument")
-    if file is not None and (shell is not None):
-        raise click.UsageError("--shell takes no FILE: put the whole command in quotes")
+    if shell and arguments:
+        raise click.UsageError("--shell takes one command: put it in quotes, after all options")
     if file == "-" and stdin:
         raise click.UsageError("stdin cannot be both the program (FILE is -) and its input (--stdin)")
     http, tcp, objects = apply_leash_file(*pop_network_options(options), options.pop("rules"))
     serve = pop_serving_options(options)
     if serve is not None and stdin:
         raise click.UsageError("--serve and --stdin cannot be used together: a web application has no input")
-    cid = None if file is None else cid_of(file)
+    cid = None if shell else cid_of(file)
     if cid is None and http is None and tcp is None and serve is None and not objects:
         from wetware.wasm.asyncio_without_tls import import_asyncio_without_tls
 
@@ -167,7 +165,7 @@ def run(
     from wetware.cli.embedded import RunRequest
     from wetware.cli.running import run_to_completion
 
-    program, name = _program_and_name(file, shell)
+    program, name = _program_and_name(file, shell=shell)
     request = RunRequest(
         program=program,
         name=name,
@@ -206,12 +204,12 @@ def run(
     return result
 
 
-def _program_and_name(file: str | None, shell: str | None) -> tuple[bytes | Path, str]:
-    if file is None:
+def _program_and_name(file: str, *, shell: bool) -> tuple[bytes | Path, str]:
+    if shell:
         from wetware.sandbox.shell_source import shell_source
         from wetware.wasm.python.bundle import MAIN_FILE_NAME, create_archive
 
-        return create_archive({MAIN_FILE_NAME: shell_source(shell).encode()}), "shell"
+        return create_archive({MAIN_FILE_NAME: shell_source(file).encode()}), "shell"
     if file == "-":
         return read_program(sys.stdin.buffer), "stdin"
     return Path(file), Path(file).name or Path(file).absolute().name

@@ -9,6 +9,7 @@ from wetware.wasm.posix.file_requests import perform
 
 if TYPE_CHECKING:
     from wetware.host.process import Process
+    from wetware.wasm.posix.sandbox import Sandbox
     from wetware.wasm.sandbox_access import (
         CommandRequest,
         FileReply,
@@ -33,9 +34,23 @@ class _SharedAccess:
         self, request: CommandRequest, stdin: Input, stdout: Output, stderr: Output
     ) -> StartedCommand:
         argv, env, cwd = request
-        return await start_command(
+        sandbox = await sandbox_of(self._process)
+        started = await start_command(
             self._process, argv, env=env, cwd=cwd or None, stdin=stdin, stdout=stdout, stderr=stderr
         )
+        return _SharedCommand(started, sandbox, self._process)
+
+
+class _SharedCommand:
+    def __init__(self, started: StartedCommand, sandbox: Sandbox, root: Process) -> None:
+        self.pid, self.signal = started.pid, started.signal
+        self._started, self._sandbox, self._root = started, sandbox, root
+
+    async def wait(self) -> int:
+        code = await self._started.wait()
+        if self._sandbox.is_closed:  # or the sandbox's end would look like a plain SIGKILL of the command
+            await self._root.wait()
+        return code
 
 
 def access_to(process: Process) -> SandboxAccess:

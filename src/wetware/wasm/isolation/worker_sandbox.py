@@ -290,4 +290,9 @@ class WorkerSandbox:
             on_done()
             return
         launch.on_done = on_done
-        launch.process.on_exit = lambda status: self._send(ToNode.EXITED, number, bytes([shell_code(status)]))
+
+        def on_exit(status: int) -> None:
+            if not launch.process.sandbox.is_closed:  # else the node reports why the sandbox has ended
+                self._send(ToNode.EXITED, number, bytes([shell_code(status)]))
+
+        launch.process.on_exit = on_exit
