@@ -463,7 +463,9 @@ class Executor:
         entry.cpu_seconds = fiber.cpu_ns / 1e9
         entry.memory_bytes = fiber.memory_bytes
         entry.output_bytes = fiber.output_used
-        _process_of_entry(entry).ended(reason)
+        (process := _process_of_entry(entry)).ended()
+        if process.root is not None and isinstance(fiber, Fiber) and fiber.posix is not None:
+            fiber.posix.ended(reason)
         fiber.program.process_ended()
         if fiber.wasi is not None:
             fiber.wasi.close()

@@ -217,7 +217,7 @@ class Process:
         if network is not None and fiber.program.is_component:
             fiber.network = network.for_subprocess(self.usages)
 
-    def ended(self, reason: ExitReason) -> None:
+    def ended(self) -> None:
         """Record the process's final resource usage, after the process has stopped executing."""
         if self.direct_calls is not None:
             self.direct_calls.close()
@@ -225,8 +225,6 @@ class Process:
             self._buffers.close()
         for usage in self.above if self._usage is None else (self._usage, *self.above):
             usage.ended(self.fiber)
-        if self.root is not None and isinstance(self.fiber, Fiber) and self.fiber.posix is not None:
-            self.fiber.posix.ended(reason)
 
     async def wait(self) -> int:
         """Wait until the process has ended.
