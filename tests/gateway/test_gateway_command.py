@@ -12,7 +12,8 @@ pytestmark = pytest.mark.slow
 
 
 def ask(fleet, *words, code=0):
-    return json.loads(fleet.ww(*words, "--json", code=code).stdout)
+    done = fleet.ww(*words, "--json", code=code)
+    return json.loads(done.stdout or done.stderr)
 
 
 def run_code(url, token=None):

@@ -16,6 +16,7 @@ async def run_code(http, code, path="/run_code", **fields):
 
 async def test_run_gets_input_and_returns_output_and_the_requested_files(gateway):
     code = "print(__name__, input()); open('out', 'w').write(open('a/in').read() * 2); open('other', 'w')"
+    code += "; 'a last value beyond the limit for results' * 200_000"
     files = {"./a/in": base64.b64encode(b"xy").decode(), "nothing": None}
     async with gateway.client() as http:
         answer = (await run_code(http, code, stdin="é\n", files=files, fetch_files=["./out", "no"])).json()
