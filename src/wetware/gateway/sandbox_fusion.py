@@ -51,7 +51,7 @@ async def run_code(request: Request) -> JSONResponse:
         raise HttpError(400, "fetch_files names a file in two ways: use one")
     answer = await caller_of(request).session.call(
         "run",
-        source=f"{given.code}\n\npass",  # a script's last expression is not a result, which could be too large
+        source=f"{given.code}\n\npass",  # or a large last expression would exceed the limit on results
         template=request.path_params.get("template", ""),
         stdin=given.stdin or "",
         files={
