@@ -36,6 +36,15 @@ def disk_bytes(folder):
     return sum(path.stat().st_blocks * 512 for path in folder.rglob("*") if path.is_file())
 
 
+async def wait_until_quiet(pid):
+    """Wait while the node recompiles the interpreter in the background."""
+    for _ in range(sized(100, 0)):
+        cpu = cpu_seconds(pid)
+        await asyncio.sleep(5)
+        if cpu_seconds(pid) - cpu < 0.2:
+            return
+
+
 async def timed(pid, work, items):
     """Return the milliseconds that each item has taken, and a note on the server's CPU time."""
     times, cpu = [], cpu_seconds(pid)
@@ -63,6 +72,7 @@ async def measure(add, pid, sandboxes, data, count, awake, idle_seconds):
 
     await fill([0])
     await wake(*contents)  # the first wake-up loads the interpreter
+    await wait_until_quiet(pid)
     times, note = await timed(pid, create, range(awake - 1))
     add("create and run one line", median(times), "ms", "", note)
     times, note = await timed(pid, lambda each: sandboxes[each].pause(), contents)
@@ -95,7 +105,7 @@ async def run_part(report, part, pid, env, quick):
         await TokenAdmin(node).set_template("kept", template)
         count, awake = sized((1000 if quick else 10_000) // share, 3), sized(200 // share, 2)
         await measure(
-            add, pid, node.sandboxes, Path(env["WW_DATA"]), count, awake, sized(30 if quick else 60, 0.1)
+            add, pid, node.sandboxes, Path(env["WW_DATA"]), count, awake, sized(30 if quick else 300, 0.1)
         )
 
 

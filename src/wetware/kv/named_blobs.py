@@ -90,6 +90,7 @@ class ReferencedBlobs:
         self._committed: set[tuple[BlobCid, Hold]] = set()  # seen named, with no write under way since
         self._scanned_state: object = None
         self._quiet_until = 0.0
+        self._failed: set[BlobCid] = set()
         self._following: asyncio.Task[None] | None = None
 
     # --- before a value is written
@@ -278,14 +279,17 @@ class ReferencedBlobs:
         held = await asyncio.to_thread(_blobs_held_by_store_values, fetcher.store)
         # A copy that is here already needs all its holds too, or an earlier version's pin stays unclaimed.
         needed = mine | {cid for cid, _ in held}
-        checked = set(random.sample(list(mine), min(len(mine), MAX_CHECKS_PER_SCAN)))
+        failed_before, self._failed = self._failed, set()
+        checked = (failed_before & mine).union(random.sample(list(mine), min(len(mine), MAX_CHECKS_PER_SCAN)))
         for cid in filter(needed.__contains__, named):  # in key order, which does not depend on hashes
             try:
                 for hold in named[cid]:
                     if cid in checked or (cid, hold) not in held:
                         await self.fetch_and_hold(cid, hold)
             except (WetwareError, OSError) as error:
-                log.warning("this node could not fetch the referenced blob %s: %s", cid, error)
+                if cid in failed_before:  # otherwise its value may just have been replaced during this scan
+                    log.warning("this node could not fetch the referenced blob %s: %s", cid, error)
+                self._failed.add(cid)
                 quiet_until = now
         self._committed = {
             (cid, hold) for cid, hold in held if (cid, hold) in self._committed or hold in named.get(cid, ())

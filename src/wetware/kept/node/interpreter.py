@@ -184,7 +184,7 @@ class Launcher:
         """Start a process, as the template and the policy allow it now. Raises `WetwareError`."""
         stored = dict(await self._templates(account, record.template))
         idle = duration_to_seconds(cast("float", stored.pop("idle", DEFAULT_IDLE_SECONDS)))
-        own = {name: stored.pop(name) for name in _OPERATOR_ARGUMENTS if name in stored}
+        own: dict[str, object] = {name: stored.pop(name) for name in _OPERATOR_ARGUMENTS if name in stored}
         self._admission.check_grants(account, stored)
         session = self._admission.recent_session(account)
         spec = await resolve_spec(session, stored, JobSpec)
