@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 SHELL_GROUP = "shell"
 DESCRIPTION = (
     "Summary: bash and Unix tools for the wetware sandbox, compiled to WebAssembly",
-    "License: GPL-3.0-or-later (bash, grep, sed, diff), GPL-2.0-only (busybox), MIT and BSD (the others)",
+    "License: GPL 3 (bash, grep, sed, diff), GPL 2 (busybox, tree), MIT and BSD (the others)",
 )
 BUILD_SCRIPTS = ("build.py", "wasi_compiler.py", "pyconfig.h", "python-headers.tar.xz")
 HOW_TO_BUILD = b"To build the programs, copy this folder and run: python native/build.py RECIPE\n"

@@ -50,16 +50,6 @@ DIR *opendir(const char *path) {
     return directory;
 }
 
-// libc's scandirat opens the directory with this.
-int __wasilibc_nocwd_openat_nomode(int directory, const char *path, int flags) {
-    return openat(directory, path, flags, 0666);
-}
-
-int scandir(const char *path, struct dirent ***entries, int (*wanted)(const struct dirent *),
-            int (*compare)(const struct dirent **, const struct dirent **)) {
-    return __wasilibc_nocwd_scandirat(AT_FDCWD, path, entries, wanted, compare);
-}
-
 int mkdir(const char *path, mode_t mode) {
     if (posix_result(__wasi_path_create_directory(AT_FDCWD, path)))
         return -1;

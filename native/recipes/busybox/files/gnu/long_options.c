@@ -23,6 +23,7 @@ static const struct {
     {"ls", " all:a almost-all:A human-readable:h recursive:R reverse:r directory:d classify:F inode:i size:s"},
     {"md5sum", " check:c status:s"},
     {"paste", " delimiters:d serial:s"},
+    {"patch", " silent:s quiet:s batch:t"},
     {"readlink", " canonicalize:f no-newline:n"},
     {"rm", " recursive:r force:f verbose:v"},
     {"seq", " separator:s equal-width:w"},
@@ -60,4 +61,15 @@ char **with_short_options(const char *tool, char **argv) {
             for (char **each = argv + 1; *each && strcmp(*each, "--"); each++)
                 *each = short_form(tools[i].options, *each);
     return argv;
+}
+
+char *take_option(char **argv, const char *option) {
+    for (argv++; *argv && strcmp(*argv, "--"); argv++) {
+        char *value = is_prefixed_with(*argv, option);
+        if (value) {
+            memmove(argv, argv + 1, string_array_len(argv) * sizeof *argv);
+            return value;
+        }
+    }
+    return NULL;
 }

@@ -4,6 +4,9 @@
 // Returns the arguments, with long options replaced by their short forms.
 char **with_short_options(const char *tool, char **argv);
 
+// Removes the first argument that starts with `option`, and returns the rest of it, or NULL.
+char *take_option(char **argv, const char *option);
+
 // Parses dates like "2024-01-31T10:00:00Z", "Jan 5, 2024", "yesterday" and "2024-01-31 +2 weeks".
 bool parse_gnu_date(const char *text, struct tm *result);
 
