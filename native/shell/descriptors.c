@@ -11,6 +11,11 @@ ssize_t readv(int fd, const struct iovec *parts, int count) {
 
 ssize_t read(int fd, void *buffer, size_t size) { return readv(fd, &(struct iovec){buffer, size}, 1); }
 
+ssize_t ww_read_line(int fd, void *buffer, size_t size, int delimiter) {
+    size_t done;
+    return INTERRUPTIBLE(host_fd_read_line(fd, buffer, size, (unsigned char)delimiter, &done)) ?: (ssize_t)done;
+}
+
 ssize_t writev(int fd, const struct iovec *parts, int count) {
     size_t done;
     if (count == 2 && parts[1].iov_len == 0) // as in each fflush; the host is faster with one part

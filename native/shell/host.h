@@ -44,6 +44,8 @@ HOST_CALL(sig_alarm)(uint64_t ns, uint64_t *previous_ns);
 HOST_CALL(fd_pipe)(int cloexec, int ends[2]);
 HOST_CALL(fd_dup)(int fd, int lowest, int flags, int *copy);
 HOST_CALL(fd_cloexec)(int fd, int value_or_query, int *previous);
+// Like fd_read, but it takes nothing beyond the first delimiter.
+HOST_CALL(fd_read_line)(int fd, void *buffer, size_t size, int delimiter, size_t *done);
 
 HOST_CALL(file_open)(int directory, const char *path, size_t, int flags, int mode, int *fd);
 HOST_CALL(file_mkfifo)(int directory, const char *path, size_t, int mode);

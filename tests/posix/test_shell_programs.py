@@ -39,6 +39,10 @@ COMMANDS = {
         "ls missing; echo $?": "2",
     },
     "text": {
+        "printf 'é\\nb,cd\\ne' | { read a; read -d, b; read -n1 c; tac; echo $c$b$a; }": "ed cbé",
+        "printf '%3000s\\nb\\nc' | { mapfile -n2 -t a; echo ${#a} ${a[1]}; cat; }": "3000 b c",
+        """awk 'BEGIN { print "a"; print "b" | "cat"; close("cat"); print "0.1" + "-2.5" }'""": "a b -2.4",
+        "echo a,b,c | cut --complement -d, -f2 >f; cat f; stat --printf='%s\\t' f f": "a,c 4 4",
         "a=é; echo ${#a} ${a^}; echo é ü | wc -w; echo é | sed 's/./x/'": "1 É 2 x",
         "echo a=12 | grep -oP '=\\K\\d+'; echo b | egrep 'a|b'": "12 b",
         "diff <(echo a) <(echo b)": "1c1 < a --- > b",

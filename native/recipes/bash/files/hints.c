@@ -8,7 +8,7 @@ static const struct {
     {" git hg svn gh ", "compare files with `diff -ru`, and apply changes with `patch`"},
     {" curl wget ", "use Python's urllib.request, which reaches the sites that the sandbox was granted"},
     {" pip pip3 uv conda poetry ", "Python packages are chosen when the sandbox is created"},
-    {" apt apt-get apk yum dnf brew ", "programs cannot be installed; `ls /bin` lists the commands"},
+    {" apt apt-get apk yum dnf brew ", "programs cannot be installed; `ls /usr/bin` lists the commands"},
     {" sudo su ", "there is only one user, so run the command directly"},
     {" cc gcc g++ clang make cmake cargo rustc go java node npm npx perl ruby php ", "use python, bash or awk"},
     {" vi vim nano emacs ", "edit files with `sed -i`, `patch` or a here-document"},
