@@ -4,12 +4,26 @@
 
 #include "layer.h"
 
+#define TRANSFER_UNIT 65536 // the host's limits are multiples of this
+
 ssize_t readv(int fd, const struct iovec *parts, int count) {
     size_t done;
     return INTERRUPTIBLE(__wasi_fd_read(fd, (const __wasi_iovec_t *)parts, count, &done)) ?: (ssize_t)done;
 }
 
-ssize_t read(int fd, void *buffer, size_t size) { return readv(fd, &(struct iovec){buffer, size}, 1); }
+static bool never_blocks(int fd) { return lseek(fd, 0, SEEK_CUR) >= 0; }
+
+// The host limits the size of one transfer, but `dd bs=1M` relies on a file or device filling the buffer.
+ssize_t read(int fd, void *buffer, size_t size) {
+    size_t done = 0;
+    do {
+        ssize_t got = readv(fd, &(struct iovec){(char *)buffer + done, size - done}, 1);
+        if (got <= 0)
+            return done ? (ssize_t)done : got;
+        done += got;
+    } while (done < size && done % TRANSFER_UNIT == 0 && never_blocks(fd));
+    return done;
+}
 
 ssize_t ww_read_line(int fd, void *buffer, size_t size, int delimiter) {
     size_t done;

@@ -36,6 +36,7 @@ COMMANDS = {
         "mkdir d; echo a >d/f; tar czf t d; rm --recursive d; tar xf t; grep -r a d": "d/f:a",
         "mkdir -p a/b; realpath -m --relative-to=a/b c/d": "../../c/d",
         "mkdir d; echo a >d/f; find . -type f -newermt 2000-01-01 -printf '%P %f %s\\n'": "d/f f 2",
+        "dd if=/dev/urandom of=f bs=1M count=1; dd if=f bs=1M count=1 | wc -c": "1048576",
         "ls missing; echo $?": "2",
     },
     "text": {
