@@ -28,4 +28,4 @@ class GroupWaker:
 
 def waker_to_keep(old: Waker | None, new: Waker) -> Waker:
     """Choose the waker for a stream that remembers only one. Replacing a group's would leave it waiting."""
-    return old if isinstance(old, GroupWaker) else new
+    return old if old is not None and issubclass(type(old), GroupWaker) else new

@@ -40,11 +40,12 @@ TYPE_NAMES: Final = {
 def tree_of(caller: Caller) -> FileTree | None:
     """Return the process's in-memory file tree, creating it on first use, or None if it cannot have one."""
     handles = caller.handles
-    if handles.tree is None:
+    tree: FileTree | None = handles.tree
+    if tree is None:
         with handles.lock:  # the host may be starting a command in the sandbox
             if handles.tree is None and (new := caller.program.file_tree(caller)) is not None:
                 new.lock, handles.tree = handles.lock, new
-    tree: FileTree | None = handles.tree
+            tree = handles.tree
     return tree
 
 
