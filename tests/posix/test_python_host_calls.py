@@ -1,6 +1,6 @@
 """Arbitrary arguments to the host calls for subprocesses give a result or an errno, and leave nothing behind.
 
-The generated guests of `tests/fuzz/` make these calls too, but only a Python program gets past their first check.
+The generated guests of `tests/fuzz/` are not Python programs, so these calls refuse them at once.
 """
 
 import pytest
@@ -17,7 +17,7 @@ from wetware.guest import host
 from wetware.guest.runner.file_control import open_descriptor_by_command, run_command
 pick = random.Random(sys.argv[1]).choice
 numbers = [*range(-2, 6), 42, 43, 44, 64, 65, 1023, 1024, 2**31 - 1, 2**63 - 1, 1 - 2**63]
-texts = [b"", b"/", b"\0", b"\xff\0", b"/\xff", b"a" * 5000 + b"\0", b"/tmp\0", b"/usr/bin/python\0", b"=\0-V\0"]
+texts = [b"", b"/", b"\0", b"\xff\0", b"/\xff", b"a" * 5000 + b"\0", b"/usr/bin/python\0", b"=\0-V\0"]
 files = [*os.pipe(), 3, os.open("/tmp/f", os.O_RDWR | os.O_CREAT), os.open("/dev/stdout", os.O_WRONLY)]
 files += [open_descriptor_by_command("lost")]
 def unsigned():

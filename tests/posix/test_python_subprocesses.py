@@ -135,6 +135,7 @@ async def test_pip_as_a_subprocess_says_how_to_install(session):
         ("lines = !echo a; echo b >&2\nprint(lines)", "['a', 'b']\n"),
         ("%%bash\nfor n in {1..2}; do\n  echo $n\ndone", "1\n2\n"),
         ("!pip list > saved\n!pip list | cat - saved | grep -c Package", "2\n"),
+        ("!python -m venv v && . v/bin/activate && pip list | grep -c Package; deactivate", "1\n"),
         ("print(os.system('echo a; exit 3'), os.popen('echo b').read())", "a\n768 b\n\n"),
     ],
 )

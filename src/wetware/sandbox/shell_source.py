@@ -8,17 +8,7 @@ from wetware.errors import LocalError
 
 __all__ = ["shell_source"]
 
-_PROGRAM: Final = """\
-import os
-try:
-    os.chdir({cwd!r})
-    pid = os.posix_spawn("/bin/bash", ["bash", "-c", {command!r}], os.environ, setsigdef=[13])  # SIGPIPE
-    status = os.waitpid(pid, 0)[1]
-except OSError as error:
-    os.write(2, f"{{error}}\\n".encode(errors="replace"))
-    status = 126 << 8
-raise SystemExit(128 + (status & 127) if status & 127 else status >> 8)
-"""
+_PROGRAM: Final = "from wetware.guest.processes.spawning import run_shell; run_shell({command!r}, {cwd!r})"
 
 
 def shell_source(command: object, cwd: object = None) -> str:
@@ -27,4 +17,4 @@ def shell_source(command: object, cwd: object = None) -> str:
     for name, given in (("a shell command", command), ("cwd", cwd)):
         if not isinstance(given, str) or "\0" in given:
             raise LocalError(f"{name} must be text without NUL characters, not {given!r:.80}")
-    return _PROGRAM.format(command=str(command), cwd=str(cwd))
+    return _PROGRAM.format(command=str(command), cwd=None if cwd == "." else str(cwd))

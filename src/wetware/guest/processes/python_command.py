@@ -63,13 +63,10 @@ def _become_subprocess(start: host.ProcessStart) -> None:
         if name:
             os.environ[name] = value
     time_zone.refresh()
-    os.chdir(start["directory"])
+    if start["directory"] != "/":
+        os.chdir(start["directory"])
     os_functions.umask(start["umask"])
-    vars(signal).update(alarm=signals.alarm, pause=signals.pause, raise_signal=signals.raise_signal)
-    signal.signal(signal.SIGINT, signal.default_int_handler)
-    for number in (signal.SIGPIPE, *start["ignored"]):
-        signal.signal(number, signal.SIG_IGN)
-    signals.connect()
+    signals.inherit(start["ignored"])
     preload.reseed()
     if start["has_data_files"]:
         from wetware.guest.runner.data_files import hide_from_imports
@@ -169,12 +166,8 @@ def _run_module(name: str) -> None:
         code, text = pip_command.run(sys.argv[1:])
         (sys.stderr if code else sys.stdout).write(text)
         raise SystemExit(code)
-    if name == "ensurepip":  # `venv` runs it; pip is built in
-        if (folder := os.environ.get("VIRTUAL_ENV")) is not None:
-            with contextlib.suppress(FileExistsError):
-                os.symlink("/usr/bin/pip", f"{folder}/bin/pip")  # noqa: PTH211 - as above
-        return
-    vars(runpy)["_run_module_as_main"](name)
+    if name != "ensurepip":  # `venv` runs it, but pip is built in
+        vars(runpy)["_run_module_as_main"](name)
 
 
 def end_by_interrupt() -> None:

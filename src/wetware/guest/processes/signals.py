@@ -20,12 +20,11 @@ from wetware.guest import host
 
 __all__ = [
     "CONNECTED",
-    "alarm",
     "connect",
+    "inherit",
     "install",
     "kill",
     "killpg",
-    "pause",
     "prepare_preemption",
     "raise_signal",
 ]
@@ -80,12 +79,20 @@ def connect() -> None:
     """Receive signals from now on."""
     if CONNECTED:
         return
-    for number in range(1, signal.NSIG):
-        if _native.getsignal(number):
-            _tell_host(number)
+    for number in filter(_native.getsignal, range(1, signal.NSIG)):
+        _tell_host(number)
     CONNECTED.append(None)
     if time.sleep is _sleep:  # a plain function would become a method where it is a class attribute
         vars(time)["sleep"] = staticmethod(_sleep_through_signals)
+
+
+def inherit(ignored: list[int]) -> None:
+    """Give a subprocess the handlers with which CPython starts, and connect it."""
+    _set_handler(_native.SIGINT, _native.default_int_handler)
+    for number in {_native.SIGPIPE, *ignored} - {_PREEMPTION_SIGNAL}:
+        _set_handler(number, _native.SIG_IGN)
+    vars(signal).update(alarm=alarm, pause=pause, raise_signal=raise_signal)
+    connect()
 
 
 def kill(pid: int, number: int, /) -> None:

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
     from _typeshed import StrOrBytesPath as Path
 
-__all__ = ["EXECUTABLE", "STARTED", "install", "kill_job", "spawn", "system"]
+__all__ = ["EXECUTABLE", "STARTED", "install", "kill_job", "run_shell", "spawn", "system"]
 
 EXECUTABLE: Final = "/usr/bin/python3"
 SHELL: Final = "/bin/sh"
@@ -35,6 +35,7 @@ STARTED: Final[deque[int]] = deque(maxlen=4096)
 """The children that the current snippet has started."""
 
 _OPEN, _CLOSE, _DUP2, _CLOSE_FROM = range(4)
+_CANNOT_EXECUTE: Final = 126
 _NOT_FOUND_STATUS: Final = 127 << 8
 _IGNORED_BY_PYTHON: Final = (signal.SIGPIPE, signal.SIGXFSZ)
 _passing: Final = threading.RLock()
@@ -42,10 +43,10 @@ _passing: Final = threading.RLock()
 
 
 def _joined(words: Iterable[Path]) -> bytes:
-    encoded = [os.fsencode(word) for word in words]
-    if any(b"\0" in word for word in encoded):
+    encoded = [*map(os.fsencode, words), b""]
+    if (joined := b"\0".join(encoded)).count(0) >= len(encoded):
         raise ValueError("embedded null byte")
-    return b"".join(word + b"\0" for word in encoded)
+    return joined
 
 
 def _variables(environment: Mapping[str, str] | Mapping[bytes, bytes]) -> list[bytes]:
@@ -214,10 +215,28 @@ def system(command: Path) -> int:
         raise
 
 
+def _shell_exit_code(pid: int) -> int:
+    code = waiting.waitstatus_to_exitcode(waiting.waitpid(pid, 0)[1])
+    return code if code >= 0 else 128 - code
+
+
+def run_shell(command: str, directory: str | None = None) -> NoReturn:
+    """Run a command in bash, and exit with its code. Clients send this name (`sandbox/shell_source.py`)."""
+    path, words, streams = "/bin/bash", ["bash", "-c", command], {0: 0, 1: 1, 2: 2}
+    try:
+        pid = spawn(
+            path, [path], words, None, streams, directory=directory, default_signals=_IGNORED_BY_PYTHON
+        )
+    except OSError as error:
+        hint = vars(error).get("spawn_hint")
+        sys.stderr.write(f"{error}\nhint: {hint}\n" if hint else f"{error}\n")
+        raise SystemExit(_CANNOT_EXECUTE) from None
+    raise SystemExit(_shell_exit_code(pid))
+
+
 def _execve(path: Path, argv: Sequence[Path], env: Mapping[str, str] | None = None) -> NoReturn:
     """Run a program, and exit as it did. Unlike on Linux, the program has another pid."""
-    code = waiting.waitstatus_to_exitcode(waiting.waitpid(_posix_spawn(False, path, argv, env), 0)[1])
-    os._exit(code if code >= 0 else 128 - code)
+    os._exit(_shell_exit_code(_posix_spawn(False, path, argv, env)))
 
 
 def _change(operation: Operation, *numbers: int) -> None:

@@ -7,6 +7,7 @@ import contextvars
 import sys
 from importlib import import_module
 from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.guest import display
@@ -16,7 +17,7 @@ from wetware.guest.runner.linear_algebra import patch_linalg_to_raise_errors
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
-    from types import ModuleType
+    from types import ModuleType, SimpleNamespace
 
 __all__ = [
     "MODULE_PATCHES",
@@ -165,7 +166,24 @@ def _keep_joblib_serial(module: ModuleType) -> None:
     vars(module)["mp"] = None
 
 
+def _add_scripts_to_venv(module: ModuleType) -> None:
+    """Give virtual environments `activate` and `pip`. The guest's standard library has no data files."""
+
+    def setup_scripts(_self: object, context: SimpleNamespace) -> None:
+        folder = Path(context.bin_path)
+        (folder / "activate").write_text(
+            f'export VIRTUAL_ENV={module.shlex.quote(context.env_dir)}\nPATH="$VIRTUAL_ENV/bin:$PATH"\n'
+            'deactivate() { PATH=${PATH#"$VIRTUAL_ENV/bin:"}; unset VIRTUAL_ENV; }\n'
+        )
+        for name in ("pip", "pip3", "pytest"):
+            (folder / name).unlink(missing_ok=True)  # writing would follow a link
+            module.shutil.copy(f"/usr/bin/{name}", folder / name)
+
+    module.EnvBuilder.setup_scripts = setup_scripts
+
+
 STANDARD_LIBRARY_PATCHES: Final = {
+    "venv": _add_scripts_to_venv,
     "multiprocessing": _patch_from("contexts", "patch_contexts"),
     "multiprocessing.connection": _patch_from("connections", "patch_connections"),
     "multiprocessing.synchronize": _patch_from("contexts", "patch_locks"),

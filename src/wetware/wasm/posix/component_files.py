@@ -111,9 +111,10 @@ class _InheritedDescriptor(Descriptor):
     def _close(self) -> None:
         if self._name is not None and self._view.inherited.get(self._name) is self:
             del self._view.inherited[self._name]
-            stream = self._caller.inputs.get(self._name) or self._caller.outputs.get(self._name)
-            if isinstance(stream, _DescriptionStream):  # or a pipe would stay open
-                stream.close()
+            if self._name <= 2:
+                stream = self._caller.inputs.get(self._name) or self._caller.outputs.get(self._name)
+                if stream is not None:  # or a pipe would stay open
+                    stream.close()
         self.description.release()
 
 
