@@ -115,6 +115,19 @@ print(child.wait())
 """,
         "0",
     ),
+    "signal just before a wait": (
+        """
+import functools, operator
+signal.signal(signal.SIGUSR1, lambda *_: sys.exit(print("caught")))
+child = start("print(); input(); os.kill(os.getppid(), signal.SIGUSR1)", stdin=PIPE, stdout=PIPE)
+child.stdout.readline()
+steps = (os.write, child.stdin.fileno(), b"\\n"), (sum, range(10**6)), (os.read, os.pipe()[0], 1)
+if sys.platform != "wasi":  # Linux has this race too, but its window is only a few instructions
+    steps = *steps[:1], (child.wait,)
+list(map(operator.call, [functools.partial(*step) for step in steps]))  # no handler runs between them
+""",
+        "caught",
+    ),
     "closed output": (
         """
 child = start("os.close(1); input()", stdin=PIPE, stdout=PIPE)

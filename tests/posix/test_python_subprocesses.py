@@ -121,6 +121,13 @@ found
 
 
 @pytest.mark.slow
+async def test_preloaded_module_sees_the_pid_of_a_child(node):
+    code = "from multiprocessing.util import Finalize; Finalize(None, print, ['ran'], exitpriority=0)"
+    source = f"{PRELUDE}python('-c', {code!r}).stdout"
+    assert await value_of(node, source, imports=["multiprocessing.util"]) == "ran\n"
+
+
+@pytest.mark.slow
 async def test_pip_as_a_subprocess_says_how_to_install(session):
     code = "import os; os.execvp('p' + 'ip', ['p', 'install', 'tea'])"
     assert "`%pip install tea`" in await value_of(session, f"python('-c', {code!r}, stderr=STDOUT).stdout")

@@ -147,8 +147,8 @@ CALL_REPLIES_READY: Final = 128
 FILES_ACCESSED_FLAG: Final = 1
 FILES_OPEN_FLAG: Final = 2
 
-IN_SUBPROCESS: Final[list[None]] = []
-"""Has an entry if this interpreter is the `python` command."""
+IN_SUBPROCESS: Final[list[int]] = []
+"""Holds the pid if this interpreter is the `python` command."""
 
 
 class ProcessStart(TypedDict):

@@ -290,9 +290,7 @@ class Fiber(FiberStreams):
         """
         if self.interrupt is not None and self.inputs[0].available(self) is not None:
             self.interrupt()
-        elif (posix := self.posix) is not None and posix.deliver is not None and posix.pending:
-            posix.deliver()
-        else:
+        elif (posix := self.posix) is None or posix.deliver is None or not posix.deliver():
             return False
         return self.threads is None or self.threads.current is self.threads.main
 

@@ -51,8 +51,7 @@ def main() -> bool:
 
 
 def _become_subprocess(start: host.ProcessStart) -> None:
-    host.IN_SUBPROCESS.append(None)
-    vars(os)["getpid"] = start["pid"].__int__
+    host.IN_SUBPROCESS.append(start["pid"])
     descriptors.inherit(start["descriptors"])
     output.open_inherited_streams({number for number, *_ in start["descriptors"]})
     vars(host)["STDIN"] = -1  # so that event loops wait for descriptor 0 as for any other pipe

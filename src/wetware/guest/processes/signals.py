@@ -13,6 +13,7 @@ import os
 import signal
 import sys
 import time
+from functools import update_wrapper
 from typing import Final
 
 from wetware.base.process_calls import Operation
@@ -44,6 +45,10 @@ def _tell_host(number: int) -> None:
     handler = _native.getsignal(number)
     disposition = _CATCH if callable(handler) else _IGNORE if handler == _native.SIG_IGN else _DEFAULT
     host.control_process(Operation.SET_DISPOSITION, number, disposition)
+    # In the first process, only if necessary: earlier references to the function can no longer be pickled.
+    is_own = str(getattr(handler, "__module__", "")).startswith(("wetware.", "_signal", "asyncio."))
+    if time.sleep is _sleep and (host.IN_SUBPROCESS or (disposition == _CATCH and not is_own)):
+        vars(time)["sleep"] = _sleep_through_signals
 
 
 def _signal(number: int, handler: object, /) -> object:
@@ -53,12 +58,26 @@ def _signal(number: int, handler: object, /) -> object:
     return before
 
 
-def _sleep_through_signals(seconds: float, /) -> None:
-    """Like `time.sleep`. libc reports an interrupted sleep as complete."""
-    began = _monotonic()
-    _sleep(seconds)
-    while (left := began + float(seconds) - _monotonic()) > 0:
-        _sleep(left)
+class _Sleep:
+    """Replaces `time.sleep`, because libc reports an interrupted sleep as complete.
+
+    A plain function would become a method where it is a class attribute.
+    """
+
+    def __init__(self) -> None:
+        update_wrapper(self, _sleep)
+
+    def __call__(self, seconds: float, /) -> None:
+        began = _monotonic()
+        _sleep(seconds)
+        while (left := began + float(seconds) - _monotonic()) > 0:
+            _sleep(left)
+
+    def __reduce__(self) -> str:
+        return "sleep"
+
+
+_sleep_through_signals: Final = _Sleep()
 
 
 def prepare_preemption() -> None:
@@ -82,8 +101,6 @@ def connect() -> None:
     for number in filter(_native.getsignal, range(1, signal.NSIG)):
         _tell_host(number)
     CONNECTED.append(None)
-    if time.sleep is _sleep:  # a plain function would become a method where it is a class attribute
-        vars(time)["sleep"] = staticmethod(_sleep_through_signals)
 
 
 def inherit(ignored: list[int]) -> None:

@@ -35,6 +35,7 @@ STARTED: Final[deque[int]] = deque(maxlen=4096)
 """The children that the current snippet has started."""
 
 _OPEN, _CLOSE, _DUP2, _CLOSE_FROM = range(4)
+_ROOT_PID: Final = os.getpid()
 _CANNOT_EXECUTE: Final = 126
 _NOT_FOUND_STATUS: Final = 127 << 8
 _IGNORED_BY_PYTHON: Final = (signal.SIGPIPE, signal.SIGXFSZ)
@@ -239,6 +240,11 @@ def _execve(path: Path, argv: Sequence[Path], env: Mapping[str, str] | None = No
     os._exit(_shell_exit_code(_posix_spawn(False, path, argv, env)))
 
 
+def getpid() -> int:
+    """Return the pid. Modules that are preloaded keep this function, so a child cannot just replace it."""
+    return host.IN_SUBPROCESS[0] if host.IN_SUBPROCESS else _ROOT_PID
+
+
 def _change(operation: Operation, *numbers: int) -> None:
     host.control_process(operation, *numbers)
 
@@ -259,6 +265,7 @@ def install() -> None:
         get_inheritable=descriptors.get_inheritable,
         getpgid=partial(host.control_process, Operation.GROUP),
         getpgrp=partial(host.control_process, Operation.GROUP, 0),
+        getpid=getpid,
         getppid=partial(host.control_process, Operation.PARENT),
         getsid=partial(host.control_process, Operation.GROUP),  # a session is only a group
         kill=signals.kill,

@@ -105,7 +105,7 @@ class _InheritedDescriptor(Descriptor):
 
     def output_stream(self, offset: int | None) -> OutputStream:
         if isinstance(self.description, HostStream):
-            return _HostOutput(DescriptionOutput(self.description), owned=True)
+            return _HostOutput(self)
         return super().output_stream(None if self.description.append else offset)
 
     def _close(self) -> None:
@@ -159,10 +159,23 @@ class _HostInput(InputStream):
 
 
 class _HostOutput(OutputStream):
-    __slots__ = ()
+    """Like `_HostInput`, for writing."""
+
+    __slots__ = ("_descriptor", "_is_interrupted")
+
+    def __init__(self, descriptor: _InheritedDescriptor) -> None:
+        super().__init__(DescriptionOutput(descriptor.description), owned=True)
+        self._descriptor, self._is_interrupted = descriptor, False
 
     def on_interrupted(self) -> None:
-        """Stay open after a signal."""
+        self._is_interrupted = True
+
+    def writable_byte_count(self, caller: Caller) -> int:
+        is_interrupted, self._is_interrupted = self._is_interrupted, False
+        if not (count := super().writable_byte_count(caller)) and is_interrupted:
+            self._descriptor.failed = error = FileError(EINTR)
+            raise error.copy()
+        return count
 
 
 class _DescriptionStream:

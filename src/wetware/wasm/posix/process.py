@@ -198,7 +198,7 @@ class SandboxProcess:
         starting, successor: The launch into this process; and the same, once the old program has made way.
         child_events: A count that grows whenever a child ends.
         on_signal: Called before each time slice while a signal is pending.
-        deliver: Interrupts a Python process, which then takes its pending signals.
+        deliver: Triggers a Python process's signal handlers, and returns whether one has yet to run.
         python: The state of a Python process's host calls (`python/state.py`), or None.
         on_exit: Called with the wait status.
         limit: The limit that ended it, or None.
@@ -216,7 +216,7 @@ class SandboxProcess:
         self.starting: Launch | None = None
         self.successor: Launch | None = None
         self.on_signal: Callable[[], None] | None = None
-        self.deliver: Callable[[], None] | None = None
+        self.deliver: Callable[[], bool] | None = None
         self.on_exit: Callable[[int], None] | None = None
         self.limit: Limit | None = None
         self.is_live = True

@@ -176,10 +176,7 @@ def _perform(state: PythonState, operation: int, first: int, second: int) -> int
             return ended.pid << 16 | ended.status
         case Operation.KILL:
             process.kill(first, second)
-            if (
-                first == process.pid and state.caller.threads is None
-            ):  # the handler runs before `kill` returns
-                state.deliver_signals()
+            state.deliver_signals()  # the process's own handler runs before `kill` returns
         case Operation.KILL_JOB:
             state.sandbox.signal_job(first, SIGKILL)
             if not process.has_exited(first):  # only a child of the root has a job of its own

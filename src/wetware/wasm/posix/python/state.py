@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
     from wetware.wasm.posix.descriptions import Description
     from wetware.wasm.posix.process import SandboxProcess
+    from wetware.wasm.python.program import PythonProgram
     from wetware.wasm.streams.outputs import Output
     from wetware.wasm.streams.waker import Waker
 
@@ -62,15 +63,24 @@ class PythonState:
             if self.is_root or self.sandbox.is_closed
             else _state_in(self.sandbox.root, self.sandbox.root_fiber).semaphores,
         )
+        self._raised: set[int] = set()
         self.holds_output = False
         self.held_writers: Waker | None = None
         process.deliver = self.deliver_signals
 
-    def deliver_signals(self) -> None:
-        """Trigger the handlers of the pending signals. Call this on the process's own thread."""
+    def deliver_signals(self) -> bool:
+        """Trigger the handlers of the pending signals, and return whether a handler has yet to run.
+
+        A signal can arrive after CPython's last check before a wait. That wait must end too.
+        """
+        if not (self.process.pending or self._raised) or (image := self.caller.image_memory) is None:
+            return False
+        addresses = cast("PythonProgram", self.caller.program).runner.parts.landmarks
         for signal in signals_in(self.process.take_signals()):
-            if (trigger := self.caller.program.interrupt(self.caller, signal)) is not None:
-                trigger()
+            addresses.raise_signal(image.mapping.loan, signal)
+            self._raised.add(signal)
+        self._raised = {each for each in self._raised if addresses.is_raised(image.mapping.loan, each)}
+        return bool(self._raised)
 
     def standard_stream(self, number: int) -> Description:
         """Return a description of standard input, output or error. Raises `FileError`."""
