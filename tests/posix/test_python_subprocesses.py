@@ -35,9 +35,10 @@ async def value_of(runner, source, **options):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", PROGRAMS)
-async def test_program_behaves_as_on_linux(node, name):
+@pytest.mark.parametrize("isolation", ["shared", "process"])
+async def test_program_behaves_as_on_linux(node, name, isolation):
     source, expected = PROGRAMS[name]
-    result = await node.run(PRELUDE + source)
+    result = await node.run(PRELUDE + source, isolation=isolation, limits={"deadline": 300})
     assert result.stdout.split() == expected.split(), result.stderr
 
 
