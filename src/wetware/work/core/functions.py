@@ -98,6 +98,7 @@ RUNTIME_VERSION: Final = 4
 MAX_FUNCTIONS: Final = 10_000
 RESULT_RETENTION_SECONDS: Final = 30 * 86400.0
 
+_RUNTIME_OF_FORMAT_5: Final = 3
 _NO_LEASE: Final = -1
 """The placeholder `holder` that keeps older nodes from running a function; see `Function.content`."""
 _HIDDEN_FIELDS_MARKER: Final = "a newer version of wetware "
@@ -189,9 +190,17 @@ class Function(Task):
         Older clients fail a whole listing on an unknown field, and older nodes start any unclaimed function
         that is due or answered. The encoded record therefore appears to be claimed by a nonexistent lease and
         is never due. The real values and the new fields are stored in the last entry of `stays`.
+
+        Format 5 reads that entry, and fails a listing on a later `runtime`. So that is hidden once more.
         """
         if not self.runtime:
             return Record.content(self)
+        if self.runtime > _RUNTIME_OF_FORMAT_5:
+            inner = Record.content(Function(holder=self.holder, due=self.due, runtime=self.runtime))
+            stays = [*self.stays, _HIDDEN_FIELDS_MARKER + inner.decode()]
+            return replace(
+                self, holder=_NO_LEASE, due=math.inf, stays=stays, runtime=_RUNTIME_OF_FORMAT_5
+            ).content()
         hidden = Function(
             holder=self.holder,
             due=self.due,
@@ -302,14 +311,17 @@ class Function(Task):
         )
 
     @classmethod
+    def _read_hidden(cls, mark: object) -> Self:
+        return super(Function, cls).read(
+            str(mark).removeprefix(_HIDDEN_FIELDS_MARKER).encode(errors="replace")
+        )
+
+    @classmethod
     def read(cls, content: bytes) -> Self:
         """Decode a record. Raises `LocalError`."""
         function = super(Function, cls).read(content)
         if function.holder == _NO_LEASE and function.stays:
-            *stays, mark = function.stays
-            hidden = super(Function, cls).read(
-                str(mark).removeprefix(_HIDDEN_FIELDS_MARKER).encode(errors="replace")
-            )
+            stays, hidden = function.stays[:-1], cls._read_hidden(function.stays[-1])
             function = replace(
                 function,
                 stays=stays,
@@ -321,6 +333,11 @@ class Function(Task):
                 approvals=hidden.approvals,
                 warnings=hidden.warnings,
                 closed=hidden.closed,
+            )
+        if function.holder == _NO_LEASE and function.stays:
+            stays, hidden = function.stays[:-1], cls._read_hidden(function.stays[-1])
+            function = replace(
+                function, stays=stays, holder=hidden.holder, due=hidden.due, runtime=hidden.runtime
             )
         if function.runtime > RUNTIME_VERSION:
             raise LocalError("the function was saved by a later version of wetware")
