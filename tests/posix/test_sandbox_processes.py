@@ -148,6 +148,7 @@ os.chmod("bin/tool", 0o755)
     ("command", "message"),
     [
         ("f() { f | f; }; f", "fork: Cannot allocate memory"),
+        ("f() { f | f & }; f; while :; do :; done", "fork: Cannot allocate memory"),
         ("yes > file", "No space left"),
         ("yes > /tmp/file", "No space left"),
         ("cat /dev/zero | sort", "memory limit"),

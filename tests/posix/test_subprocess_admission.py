@@ -8,13 +8,16 @@ import pytest
 
 from wetware import Limits, Node
 from wetware.cluster.core.policy import AccountLimits
-from wetware.errors import ClosedError, LimitError, WetwareError
+from wetware.errors import ClosedError, LimitError
 from wetware.host.spawn_limits import cap_limits, max_limits_for
 from wetware.process.owner import Owner
 from wetware.wasm.engine import parse_text_format
+from wetware.wasm.isolation import sandbox_server
+from wetware.wasm.isolation.code import WorkerCodeCache
 from wetware.wasm.isolation.messages import U32, U64, encode_message
-from wetware.wasm.isolation.sandbox_messages import WINDOW_BYTES, ToNode, encode_file_reply
+from wetware.wasm.isolation.sandbox_messages import WINDOW_BYTES, ToNode, ToWorker, encode_file_reply
 from wetware.wasm.isolation.sandbox_server import SandboxServer
+from wetware.wasm.posix.command_loader import CommandLoader
 from wetware.wasm.sandbox_access import CommandRequest, FileInfo, FileReply, FileRequest
 from wetware.wasm.streams.inputs import CLOSED_INPUT
 from wetware.wasm.streams.outputs import NULL_OUTPUT
@@ -38,12 +41,74 @@ async def test_subprocess_counts_for_the_account_and_ends_with_its_sandbox(node,
         root.owner = Owner("ada", max_processes=2)
         root.owner.entries[root] = None
         await session.commands.start(["./spin"])
-        with pytest.raises(WetwareError, match="2 of 2 for the account ada"):
+        with pytest.raises(LimitError, match="2 of 2 for the account ada"):
             await session.commands.start(["./spin"])
         child = node.find(node.ps()[1].pid)
         assert (child.name, child.channel, child.direct_calls) == ("spin", None, None)
         await node.find(root.pid).kill()
         assert (await child.monitor()).kind == "killed"
+
+
+async def test_program_is_charged_while_it_loads_and_runs(node, monkeypatch):
+    async def load_slowly(self, source, load=CommandLoader.load):
+        is_loading.set()
+        await may_finish.wait()
+        program = await load(self, source)
+        program.module.native_bytes = 8 * size
+        return program
+
+    is_loading, may_finish, size = asyncio.Event(), asyncio.Event(), 1 << 20
+    monkeypatch.setattr(CommandLoader, "load", load_slowly)
+    padded = parse_text_format(f'{SPIN[:-1]} (@custom "x" "{"x" * size}"))'.encode())
+    async with node.interpreter(isolation="shared") as session:
+        await session.run("import os; os.chmod('spin', 0o755)", files={"spin": padded})
+        abandoned = asyncio.ensure_future(session.commands.start(["./spin"]))
+        await is_loading.wait()
+        sandbox = node.find(node.ps()[0].pid).fiber.posix.sandbox
+        free = sandbox.usage.free_bytes
+        sandbox.signal_job(max(sandbox.tree.members), 9)
+        assert await (await abandoned).wait() == 137
+        assert sandbox.usage.free_bytes - free < size
+        may_finish.set()
+        command = await session.commands.start(["./spin"])
+        assert free - sandbox.usage.free_bytes > 6 * size
+        await command.kill()
+        await command.wait()
+        assert sandbox.usage.free_bytes - free > size
+
+
+@pytest.mark.slow
+async def test_cancelled_isolated_run_does_not_affect_later_ones(node, monkeypatch):
+    async def load_slowly(_self):
+        first.cancel()
+        await may_finish.wait()
+
+    may_finish = asyncio.Event()
+    monkeypatch.setattr(WorkerCodeCache, "_load_shell", load_slowly)
+    first = asyncio.ensure_future(node.run("1", isolation="process"))
+    await asyncio.wait([first])
+    may_finish.set()
+    assert (await node.run("2", isolation="process")).value == 2
+
+
+@pytest.mark.parametrize("confirms", [False, True])
+async def test_worker_that_computes_instead_of_killing_a_subprocess_is_ended(confirms, monkeypatch):
+    monkeypatch.setattr(sandbox_server, "KILL_GRACE_SECONDS", 0.01)
+    reasons = []
+    root = SimpleNamespace(end=reasons.append, cpu_ns=0)
+    own, worker = socket.socketpair()
+    with worker:
+        server = SandboxServer(root, own, SimpleNamespace())
+        server._subprocesses[43] = None
+        server._control(ToWorker.KILL, 43, None)
+        await asyncio.sleep(0.02)
+        assert not reasons  # it may be paused
+        if confirms:
+            server._handle(ToNode.CONFIRMED, 0, b"")
+        root.cpu_ns = 10**9
+        await asyncio.sleep(0.02)
+        server.close()
+    assert ["could not be killed" in str(each) for each in reasons] == ([] if confirms else [True])
 
 
 def test_policy_turns_subprocesses_off():
@@ -66,6 +131,7 @@ INVALID = {
     "terminal escape": (ToNode.ADMIT, 43, b'["\\u001b"]'),
     "deep nesting": (ToNode.ADMIT, 43, b"[" * 9000),
     "unknown process": (ToNode.ENDED, 43, b"{}"),
+    "unrequested confirmation": (ToNode.CONFIRMED, 0, b""),
     "unknown stream": (ToNode.WRITE, 99, b"x"),
     "write to stdin": (ToNode.WRITE, COMMAND, b"x"),
     "write beyond the window": (ToNode.WRITE, COMMAND + 1, bytes(WINDOW_BYTES + 1)),

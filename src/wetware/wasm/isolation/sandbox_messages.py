@@ -35,16 +35,18 @@ class ToNode(IntEnum):
     FILE_REPLY = auto()
     STARTED = auto()  # a command's pid, as a u32
     REFUSED = auto()  # why a command has not started: an errno, as a u32, a text, NUL and a path
+    # (or errno 0, a text, and for a `LimitError` NUL and the limit's name)
     EXITED = auto()  # a command's exit code, as one byte
     READ = auto()
     WRITE = auto()  # bytes
     CLOSE = auto()
+    CONFIRMED = auto()
 
 
 class ToWorker(IntEnum):
     """The kinds of the node's messages, with their values."""
 
-    ADMITTED = auto()  # the text of a refusal, or ""
+    ADMITTED = auto()  # the error that refuses it, or None
     KILL = auto()
     PAUSE = auto()  # True, or False to resume
     PROGRAM = auto()  # a recipe and its code, or the text of a refusal
@@ -53,6 +55,7 @@ class ToWorker(IntEnum):
     SIGNAL = auto()  # a signal for the job with this pid
     INPUT = auto()  # bytes; none at the end
     WRITTEN = auto()  # how many bytes the output has taken; -1 if it is closed
+    CONFIRM = auto()  # asks for `CONFIRMED`, which shows that the preceding kill was handled
 
 
 def decode_json(content: bytes) -> object:

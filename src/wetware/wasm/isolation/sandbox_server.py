@@ -8,6 +8,8 @@ Invariants:
 3. What the node holds for a worker is bounded: one message, one window per stream that the node has opened,
    one program, which is charged as memory, and `MAX_UNREAD_BYTES` of its own messages.
 4. The time that the node spends on the messages counts as the guest's CPU time.
+5. A worker that keeps computing instead of killing a subprocess is ended. It cannot preempt a call into
+   Python's native code, so the process would run on unlisted, and the sandbox would never answer again.
 """
 
 from __future__ import annotations
@@ -21,7 +23,7 @@ import struct
 import time
 from typing import TYPE_CHECKING, Final, Protocol
 
-from wetware.errors import ClosedError, LocalError, WetwareError
+from wetware.errors import ClosedError, LimitError, LocalError, WetwareError
 from wetware.process.reasons import ExitReason, Trapped
 from wetware.wasm.isolation.command_streams import NodeStream
 from wetware.wasm.isolation.guest import IsolatedGuest
@@ -62,6 +64,8 @@ __all__ = ["SandboxHost", "SandboxServer", "WorkerSubprocess"]
 
 MAX_UNREAD_BYTES: Final = 128 << 20
 MAX_OPEN_REQUESTS: Final = 16
+KILL_GRACE_SECONDS: Final = 5.0
+"""The CPU time that a worker may use before it confirms a kill."""
 _BACKLOG_BYTES: Final = 1 << 20
 """While more than this is unsent, the worker's messages wait."""
 _TURN_NS: Final = 1_000_000
@@ -182,6 +186,8 @@ class SandboxServer:
         self._program = bytearray()
         self._compilation: asyncio.Task[None] | None = None
         self._is_closed = False
+        self._unconfirmed_kills = 0
+        self._kill_timer: asyncio.TimerHandle | None = None
         self._task = self._loop.create_task(self._serve(), context=contextvars.Context())
         self._task.add_done_callback(lambda _: connection.close())
 
@@ -206,7 +212,7 @@ class SandboxServer:
         number, merged = next(self._numbers), stderr is stdout
         ends = [(stdin, None), (None, stdout), (None, stderr)][: 3 - merged]
         streams = [NodeStream(each, self._send, *end) for each, end in enumerate(ends, number)]
-        command = _Command(streams, self._send)
+        command = _Command(streams, self._control)
         if not self._is_closed:
             self._streams.update(enumerate(streams, number))
             self._commands[number] = command
@@ -220,7 +226,10 @@ class SandboxServer:
                 U32.unpack_from(content)[0],
                 content[U32.size : _MAX_TEXT_BYTES].decode(errors="replace"),
             )
-            raise OSError(errno, *text.split("\0", 1)) if errno else LocalError(text)
+            if errno:
+                raise OSError(errno, *text.split("\0", 1))
+            text, is_limit, limit = text.partition("\0")
+            raise LimitError(text, limit=limit) if is_limit else LocalError(text)
         return command
 
     async def _ask(self, kind: ToWorker, number: int, value: object) -> tuple[ToNode, bytes]:
@@ -241,6 +250,27 @@ class SandboxServer:
 
     def _closed_error(self) -> ClosedError:
         return ClosedError(f"the sandbox has ended ({self._root.ending or 'it exited'}); create a new one")
+
+    # --- kills ---
+    def _control(self, kind: ToWorker, pid: int, value: object) -> None:
+        """Send a signal, pause or kill. See invariant 5."""
+        self._send(kind, pid, value)
+        if self._subprocesses and (kind == ToWorker.KILL or (kind, value) == (ToWorker.SIGNAL, SIGKILL)):
+            self._unconfirmed_kills += 1
+            self._send(ToWorker.CONFIRM, 0, None)
+            if self._kill_timer is None:
+                self._watch_kills(self._root.cpu_ns)
+
+    def _watch_kills(self, since_ns: int) -> None:
+        if self._kill_timer is not None:
+            self._kill_timer.cancel()
+            self._kill_timer = None
+        if self._is_closed or not self._unconfirmed_kills:
+            return
+        if self._root.cpu_ns - since_ns < KILL_GRACE_SECONDS * 1e9:
+            self._kill_timer = self._loop.call_later(KILL_GRACE_SECONDS / 10, self._watch_kills, since_ns)
+        else:
+            self._root.end(Trapped("a subprocess could not be killed during a long call into native code"))
 
     # --- the socket ---
     def _send(self, kind: ToWorker, number: int, value: object) -> None:
@@ -310,6 +340,9 @@ class SandboxServer:
             case ToNode.USAGE if number in self._subprocesses:
                 cpu_ns, memory = _USAGE.unpack(content)
                 self._subprocesses[number].listed_usage = cpu_ns / 1e9, min(memory, self._root.limits.memory)
+            case ToNode.CONFIRMED if self._unconfirmed_kills:
+                self._unconfirmed_kills -= 1
+                self._watch_kills(self._root.cpu_ns)
             case ToNode.PROGRAM_PART if self._compilation is None:
                 self._add_to_program(content)
             case ToNode.FILE_REPLY if is_asked and command is None:
@@ -325,7 +358,7 @@ class SandboxServer:
             case _:
                 raise MessageError(f"a message of kind {kind.name} is malformed or out of turn")
 
-    def _admit(self, pid: int, words: object) -> str:
+    def _admit(self, pid: int, words: object) -> LimitError | LocalError | None:
         """Enter a subprocess in the process table, or return why that is refused."""
         if (
             not isinstance(words, list)
@@ -335,14 +368,17 @@ class SandboxServer:
             raise MessageError("the command line of a subprocess is invalid")
         allowed = self._root.limits.subprocesses
         if allowed is not None and len(self._subprocesses) >= allowed:
-            return f"the sandbox has reached its limit of {allowed} subprocesses; end some or raise it"
-        subprocess = WorkerSubprocess(self._root, pid, self._send)
+            problem = f"the sandbox has reached its limit of {allowed} subprocesses; end some or raise it"
+            return LimitError(problem, limit="subprocesses")
+        subprocess = WorkerSubprocess(self._root, pid, self._control)
         try:
             self._host.admit(subprocess, [each[:MAX_LISTED_CHARACTERS] for each in words[:MAX_LISTED_WORDS]])
+        except LimitError as error:  # plain copies, because a worker cannot import other classes
+            return LimitError(str(error), limit=error.limit)
         except WetwareError as error:
-            return str(error)
+            return LocalError(str(error))
         self._subprocesses[pid] = subprocess
-        return ""
+        return None
 
     def _add_to_program(self, part: bytes) -> None:
         if len(self._program) + len(part) > MAX_PROGRAM_BYTES or self._root.limits.subprocesses == 0:
@@ -370,7 +406,7 @@ class SandboxServer:
         self._unsent.clear()
         self._program.clear()
         self._subprocesses.clear()
-        for task in (self._task, self._compilation):
+        for task in (self._task, self._compilation, self._kill_timer):
             if task is not None:
                 task.cancel()
         for number in list(self._requests):

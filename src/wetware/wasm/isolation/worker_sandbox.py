@@ -18,7 +18,7 @@ import time
 from collections import deque
 from typing import TYPE_CHECKING, Final
 
-from wetware.errors import LocalError, WetwareError
+from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.process.reasons import Exited, ExitReason, Killed, Trapped
 from wetware.wasm.fiber import BLOCKED, ENDED, Fiber
 from wetware.wasm.isolation import messages
@@ -229,6 +229,8 @@ class WorkerSandbox:
             case ToWorker.PAUSE if number in self._fibers:
                 self._fibers[number].suspended = value
                 self._fibers[number].wake()
+            case ToWorker.CONFIRM:
+                self._send(ToNode.CONFIRMED, number, b"")
             case ToWorker.PROGRAM:
                 self._on_compiled(value)
             case ToWorker.FILE:
@@ -240,10 +242,10 @@ class WorkerSandbox:
             case ToWorker.INPUT | ToWorker.WRITTEN if number in self._streams:
                 self._streams[number].on_response(value)
 
-    def _on_admitted(self, pid: int, refusal: str) -> None:
+    def _on_admitted(self, pid: int, refusal: WetwareError | None) -> None:
         launch, program = self._launches.pop(pid)
-        if refusal:
-            launch.fail(LocalError(refusal))
+        if refusal is not None:
+            launch.fail(refusal)
             return
         streams = CLOSED_INPUT, NULL_OUTPUT, NULL_OUTPUT
         fiber = Fiber(self._scheduler, program, self._sandbox.child_limits, *streams, None, None)
@@ -276,6 +278,8 @@ class WorkerSandbox:
         def on_done() -> None:
             if launch.error is None:
                 self._send(ToNode.STARTED, number, U32.pack(launch.process.pid))
+            elif isinstance(launch.error, LimitError):
+                refuse(0, f"{launch.error}\0{launch.error.limit}")
             else:
                 refuse(0, str(launch.error))
 
