@@ -5,7 +5,7 @@ import asyncio
 import pytest
 from isolated_node import BOTH_WAYS
 
-from wetware import Limits, Node, Usage
+from wetware import Limits, Node, Tcp, Usage, leash
 from wetware.errors import LocalError
 from wetware.wasm.python.command_files import shell_commands
 
@@ -206,6 +206,15 @@ except PermissionError:
             assert (process.channel, process.direct_calls) == (None, None)
     assert result.stdout == "5000 False\ndenied\n", result.stderr
     assert usage.bytes >= 5000
+
+
+async def test_child_shares_the_leash_on_the_network(node, isolation):
+    connect = "import socket; socket.create_connection(('granted.test', 7)).close()"
+    async with await asyncio.start_server(lambda _, writer: writer.close(), "127.0.0.1", 0) as server:
+        grant = Tcp(f"granted.test:7=127.0.0.1:{server.sockets[0].getsockname()[1]}")
+        source = f"{PRELUDE}{connect}\n[start({connect!r}).wait() for _ in range(2)]"
+        result = await node.run(source, tcp=leash(grant, max_calls={"connect": 2}), isolation=isolation)
+    assert result.value == [0, 1], result.stderr
 
 
 async def test_command_whose_output_is_unread_delays_no_other(node, isolation):

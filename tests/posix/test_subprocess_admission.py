@@ -2,6 +2,8 @@
 
 import asyncio
 import socket
+import subprocess
+import sys
 from types import SimpleNamespace
 
 import pytest
@@ -109,6 +111,20 @@ async def test_worker_that_computes_instead_of_killing_a_subprocess_is_ended(con
         await asyncio.sleep(0.02)
         server.close()
     assert ["could not be killed" in str(each) for each in reasons] == ([] if confirms else [True])
+
+
+@pytest.mark.slow
+def test_subprocesses_add_no_native_library_to_the_fork_server():
+    source = """
+import sys
+from wetware.wasm.isolation import recipes, worker
+engines = recipes.Engines(interpreted=False)
+engines.component_engine_and_linkage()
+before = set(sys.modules)
+engines.commands()
+print(*{"hashlib", "zipfile", "shutil"} & (set(sys.modules) - before))
+"""
+    assert subprocess.check_output([sys.executable, "-c", source]).split() == []
 
 
 def test_policy_turns_subprocesses_off():

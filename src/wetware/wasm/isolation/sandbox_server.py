@@ -234,7 +234,8 @@ class SandboxServer:
 
     async def _ask(self, kind: ToWorker, number: int, value: object) -> tuple[ToNode, bytes]:
         """Send a request that has a slot. Only the reply frees that, so cancelled requests cannot pile up."""
-        reply = self._requests[number] = self._loop.create_future()
+        reply: asyncio.Future[tuple[ToNode, bytes] | None] = self._loop.create_future()
+        self._requests[number] = reply
         self._send(kind, number, value)
         if self._is_closed:
             self._answer(number, None)

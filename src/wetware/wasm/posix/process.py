@@ -62,7 +62,8 @@ class Launch:
         self.error: WetwareError | None = None
         self.on_done: Callable[[], None] | None = None
         self.program: Program | None = None
-        self.is_fork = self._is_started = False
+        self.is_fork = self.is_loading = self._is_started = False
+        self.is_own_file = asker.runs_own_file
         self._fiber: Fiber | None = None
         self._errno = 0
 
@@ -96,16 +97,20 @@ class Launch:
             raise
         self.path = executable.path
         self.reserve(len(executable.content))
+        self.is_loading, self.is_own_file = True, executable.kind == "file"
         self._sandbox.launcher.load(executable, self._on_loaded)
 
     def _on_loaded(self, program: Program | WetwareError) -> None:
         with self._sandbox.lock:
-            if isinstance(program, WetwareError):
+            self.is_loading = False
+            if not self.process.is_live:
+                self._sandbox.hold(self.process, "launch", 0)
+            elif isinstance(program, WetwareError):
                 self.fail(program, ENOEXEC)
             elif self.process.fiber is not None:
                 self.program = program
                 self._notify()
-            elif self.process.is_live:
+            else:
                 self._sandbox.launcher.start(self, program)
 
     def poll(self, waker: Waker) -> int | None:
@@ -141,7 +146,7 @@ class Launch:
         with self._sandbox.lock:
             if not self.process.is_live:
                 raise ClosedError("the subprocess has ended before it started")
-            self._sandbox.usage.add(fiber)
+            self._sandbox.usage.add(fiber, with_code=self.is_own_file)
             self._fiber = fiber
 
     def started(self) -> None:
@@ -152,6 +157,7 @@ class Launch:
             self._is_started, self._fiber = True, None
             process.fiber, fiber.posix = fiber, process
             process.path, process.argv, process.env = self.path, self.argv, self.env
+            process.runs_own_file = self.is_own_file
             process.successor = process.starting = None
             process.leave_vfork()
             if process.is_live:
@@ -191,6 +197,7 @@ class SandboxProcess:
 
     Attributes:
         path, argv, env: What its current program was started with.
+        runs_own_file: Whether that program came from the sandbox's files.
         fiber: The fiber of that program; None before and between programs.
         start_state: What `fork` was given. The child's program takes it.
         hint: Why the last program could not be started, or "".
@@ -219,7 +226,7 @@ class SandboxProcess:
         self.deliver: Callable[[], bool] | None = None
         self.on_exit: Callable[[int], None] | None = None
         self.limit: Limit | None = None
-        self.is_live = True
+        self.is_live, self.runs_own_file = True, False
         self.child_events = self._cpu_ns = 0
         self.vfork_parent: SandboxProcess | None = None
         self.vfork_child: SandboxProcess | None = None

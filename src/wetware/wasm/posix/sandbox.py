@@ -181,7 +181,9 @@ class Sandbox:
     def remove_process(self, process: SandboxProcess, status: int | None, cpu_ns: int) -> None:
         """Forget a process that has ended with a wait status, or with None one that never started."""
         del self._processes[process.pid]
-        self.hold(process, "launch", 0)
+        # Otherwise killing each process during its load would let the node queue programs for free.
+        if process.starting is None or not process.starting.is_loading:
+            self.hold(process, "launch", 0)
         self.hold(process, "program", 0)
         if (parent := self._processes.get(process.parent_pid)) is not None:
             parent.child_events += 1

@@ -7,7 +7,7 @@ pay only for the part of the interpreter's image that they modify. Files and pip
 from __future__ import annotations
 
 import threading
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, cast
 
 from wetware.base.units import format_size
 from wetware.errors import LimitError
@@ -15,6 +15,8 @@ from wetware.process.reasons import Limit
 
 if TYPE_CHECKING:
     from wetware.wasm.fiber import Fiber
+    from wetware.wasm.posix.command_program import CommandProgram
+    from wetware.wasm.program import Program
 
 __all__ = ["TreeUsage"]
 
@@ -42,6 +44,7 @@ class TreeUsage:
         self._root: Final = root
         self._lock = threading.RLock()  # not the sandbox's, or growing a memory would wait for file I/O
         self._shares: dict[Fiber, _Share] = {}
+        self._code_bytes: dict[Program, int] = {}
         self._is_closed = False
         self.subprocess_bytes = 0
 
@@ -61,20 +64,27 @@ class TreeUsage:
             allowed=allowed,
         )
 
-    def add(self, fiber: Fiber) -> None:
-        """Reserve the memory with which a subprocess starts. Raises `LimitError`."""
+    def add(self, fiber: Fiber, *, with_code: bool = False) -> None:
+        """Reserve a subprocess's initial memory, and its native code once. Raises `LimitError`."""
         share = _Share(*fiber.program.initial_memory_charge(fiber.limits.memory))
         with self._lock:
-            if share.size > self.free_bytes:
-                raise self.refusal(share.size)
+            is_first = with_code and fiber.program not in self._code_bytes
+            code = cast("CommandProgram", fiber.program).module.native_bytes if is_first else 0
+            if share.size + code > self.free_bytes:
+                raise self.refusal(share.size + code)
+            if is_first:
+                self._code_bytes[fiber.program] = code
             self._shares[fiber] = share
-            self.subprocess_bytes += share.size
+            self.subprocess_bytes += share.size + code
 
     def remove(self, fiber: Fiber) -> None:
         """Release the memory of a subprocess, if it is still counted."""
         with self._lock:
             if (share := self._shares.pop(fiber, None)) is not None:
                 self.subprocess_bytes -= share.size
+            program = fiber.program
+            if program in self._code_bytes and not any(each.program is program for each in self._shares):
+                self.subprocess_bytes -= self._code_bytes.pop(program)
 
     def charge_memory(self, fiber: Fiber, more: int) -> bool:
         """Implement `Fiber.charge_memory` for a process of the sandbox."""
