@@ -6,6 +6,7 @@ import fcntl
 import os
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -13,6 +14,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import httpx2
+import pytest
 from node_fleet import START, WAIT_SECONDS, until
 
 from wetware import Cluster, Node
@@ -28,17 +30,32 @@ CLIENTS = Path(__file__).parents[2] / "build" / "clients"
 def client_environment(name, *requirements):
     """Return the Python of a virtual environment with these packages. It is built once."""
     folder = CLIENTS / name
-    python, stamp = folder / "bin" / "python", folder / "requirements.txt"
-    wanted = "\n".join([f"# {sys.version_info[:2]}", *requirements])
+    python = folder / "bin" / "python"
+    create = [sys.executable, "-m", "venv", "--clear", "--without-pip", folder]
+    install = [sys.executable, "-m", "pip", "--python", python, "install", "--quiet", "--no-compile"]
+    _build_once(name, [f"# {sys.version_info[:2]}", *requirements], create, [*install, *requirements])
+    return python
+
+
+def node_project(name, *packages):
+    """Return a folder with these npm packages. It is built once. Skips the test without Node 22."""
+    version = shutil.which("npm") and subprocess.check_output(["node", "--version"], text=True)
+    if not version or int(version[1:].partition(".")[0]) < 22:
+        pytest.skip("needs Node 22 and npm (conda-forge: nodejs)")
+    install = ["npm", "install", "--prefix", CLIENTS / name, "--ignore-scripts", "--no-audit", "--no-fund"]
+    _build_once(name, packages, [*install, *packages])
+    return CLIENTS / name
+
+
+def _build_once(name, requirements, *commands):
+    stamp, wanted = CLIENTS / name / "requirements.txt", "\n".join(requirements)
     CLIENTS.mkdir(parents=True, exist_ok=True)
     with (CLIENTS / f"{name}.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not stamp.exists() or stamp.read_text() != wanted:
-            subprocess.run([sys.executable, "-m", "venv", "--clear", "--without-pip", folder], check=True)
-            pip = [sys.executable, "-m", "pip", "--python", python]
-            subprocess.run([*pip, "install", "--quiet", "--no-compile", *requirements], check=True)
+            for command in commands:
+                subprocess.run(command, check=True)
             stamp.write_text(wanted)
-    return python
 
 
 async def run_client(environment, *command, cwd=None):

@@ -11,6 +11,7 @@ from starlette.middleware.errors import ServerErrorMiddleware
 
 from wetware import __version__
 from wetware.gateway import sandbox_fusion
+from wetware.gateway.e2b import code, commands, files, lifecycle
 from wetware.gateway.errors import HttpError, error_response
 
 if TYPE_CHECKING:
@@ -25,12 +26,16 @@ def create_api() -> FastAPI:
     """Return the application for requests with a token."""
     app = _Application("/openapi.json", unknown_route=404)
     app.include_router(sandbox_fusion.router)
+    app.include_router(lifecycle.router)  # last, because it refuses whole groups of paths
     return app
 
 
 def create_ports() -> FastAPI:
     """Return the application for requests that are addressed to one sandbox."""
-    return _Application(None, unknown_route=501)  # E2B's clients would report a 404 as a missing file
+    app = _Application(None, unknown_route=501)  # E2B's clients would report a 404 as a missing file
+    for router in code.router, commands.router, files.router:
+        app.include_router(router)
+    return app
 
 
 class _Application(FastAPI):

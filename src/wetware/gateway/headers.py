@@ -20,7 +20,7 @@ __all__ = ["HostNames", "credential_of", "read_headers"]
 
 _GUARDED_HEADERS: Final = frozenset(
     {b"host", b"origin", b"content-length", b"authorization", b"x-api-key", b"x-access-token"}
-    | {b"e2b-sandbox-id", b"e2b-sandbox-port"}
+    | {b"e2b-sandbox-id", b"e2b-sandbox-port", b"e2b-traffic-access-token"}
 )
 _PORT: Final = re.compile(r":[0-9]{1,5}\Z")
 _SANDBOX_LABEL: Final = re.compile(r"([0-9]{1,5})-([A-Za-z0-9_-]{1,64})")
@@ -39,7 +39,11 @@ def read_headers(pairs: Iterable[tuple[bytes, bytes]]) -> dict[bytes, str]:
 def credential_of(headers: Mapping[bytes, str]) -> Credential:
     """Return a request's credential. Raises `InvalidTokenError`."""
     # These come first, because E2B's clients use `Authorization` for the name of a user in the sandbox.
-    text = headers.get(b"x-access-token") or headers.get(b"x-api-key")
+    text = (
+        headers.get(b"x-access-token")
+        or headers.get(b"e2b-traffic-access-token")
+        or headers.get(b"x-api-key")
+    )
     if not text:
         scheme, _, value = headers.get(b"authorization", "").partition(" ")
         if scheme.lower() == "bearer":

@@ -89,7 +89,8 @@ class KeptSandboxes:
         Args:
             template: The name of its packages, limits and grants; empty for the default template.
             key: Makes the call safe to repeat: while the sandbox exists, the same key returns it again.
-            env: Environment variables. Those of the template take precedence.
+            env: Environment variables. Those of the template take precedence. With `PWD`, code starts in that
+                directory, which is created.
             metadata: Labels for the caller's own use.
             timeout: The time after which it is killed or paused, whether or not it is in use.
             on_timeout: Which of the two happens.

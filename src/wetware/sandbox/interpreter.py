@@ -129,6 +129,7 @@ class Interpreter:
     """
 
     notice = ""
+    _start_up_source = "None"
 
     def __init__(
         self,
@@ -409,7 +410,9 @@ class Interpreter:
 
     async def _start_up(self, seconds: float) -> Result:
         if self._startup is None:
-            self._startup = await self._run(_snippet_request("None", "<start>", {}), seconds, None)
+            self._startup = await self._run(
+                _snippet_request(self._start_up_source, "<start>", {}), seconds, None
+            )
         self._ready.set()
         return self._startup
 

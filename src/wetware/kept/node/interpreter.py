@@ -80,6 +80,10 @@ class KeptInterpreter(Interpreter):
     ) -> None:
         super().__init__(spawner, PRACTICALLY_INFINITE_SECONDS, spec, start, renewed=renewed)
         self._spawner, self.sleeps_after = spawner, sleeps_after
+        if start is None and (directory := spawner.env.get("PWD")):
+            self._start_up_source = (
+                f"import os; os.makedirs({directory!r}, exist_ok=True); os.chdir({directory!r}); del os"
+            )
 
     def _limits_for_resumed_session(self, start: SavedSession) -> Limits:
         return self._limits  # the operator may have raised or lowered them
