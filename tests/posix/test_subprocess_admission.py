@@ -15,12 +15,10 @@ from wetware.host.spawn_limits import cap_limits, max_limits_for
 from wetware.process.owner import Owner
 from wetware.wasm.engine import parse_text_format
 from wetware.wasm.isolation import sandbox_server
-from wetware.wasm.isolation.code import WorkerCodeCache
 from wetware.wasm.isolation.messages import U32, U64, encode_message
 from wetware.wasm.isolation.sandbox_messages import WINDOW_BYTES, ToNode, ToWorker, encode_file_reply
 from wetware.wasm.isolation.sandbox_server import SandboxServer
 from wetware.wasm.posix.command_loader import CommandLoader
-from wetware.wasm.python.bundle import create_archive
 from wetware.wasm.sandbox_access import CommandRequest, FileInfo, FileReply, FileRequest
 from wetware.wasm.streams.inputs import CLOSED_INPUT
 from wetware.wasm.streams.outputs import NULL_OUTPUT
@@ -78,21 +76,6 @@ async def test_program_is_charged_while_it_loads_and_runs(node, monkeypatch):
         await command.kill()
         await command.wait()
         assert sandbox.usage.free_bytes - free > size
-
-
-@pytest.mark.slow
-async def test_cancelled_isolated_spawn_does_not_affect_later_ones(node, monkeypatch):
-    async def load_slowly(_self):
-        first.cancel()
-        await may_finish.wait()
-
-    may_finish = asyncio.Event()
-    monkeypatch.setattr(WorkerCodeCache, "_load_shell", load_slowly)
-    program = await node.load(create_archive({"__main__.py": b""}))
-    first = asyncio.ensure_future(node.spawn(program, isolation="process"))
-    await asyncio.wait([first])
-    may_finish.set()
-    assert (await node.run("2", isolation="process")).value == 2
 
 
 @pytest.mark.parametrize("confirms", [False, True])

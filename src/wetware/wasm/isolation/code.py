@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import contextvars
 import copy
 import logging
 import os
@@ -123,8 +122,7 @@ class WorkerCodeCache:
         self, compiler: Compiler, bytecode: BytecodeCache, commands: Callable[[], CommandLoader]
     ) -> None:
         self._commands = commands
-        self._shell: dict[bytes, IO[bytes]] = {}
-        self._shell_load: asyncio.Task[None] | None = None
+        self._shell: asyncio.Task[dict[bytes, IO[bytes]]] | None = None
         self._interpreted: tuple[Engine, CommandLoader] | None = None
         self._compiler = compiler
         self._bytecode = bytecode
@@ -169,17 +167,19 @@ class WorkerCodeCache:
         program = await self._interpreted[1].load(source)
         return program.recipe, await asyncio.to_thread(program.module.serialize)
 
-    async def _load_shell(self) -> None:
-        """Find the recipes and code of the shell package, which a confined worker could not load."""
+    async def _shell_programs(self) -> dict[bytes, IO[bytes]]:
+        """Return the recipes and code of the shell package, which a confined worker could not load."""
         from wetware.wasm.python.command_files import shell_commands
 
+        found = {}
         for path in sorted(set(shell_commands().values())):
             try:
                 recipe, file = await self._commands().for_worker(path)
             except (WetwareError, OSError) as error:  # Python programs still run
                 _log.warning("isolated processes cannot run %s: %s", path.name, error)
             else:
-                self._shell[pickle.dumps((path.name, recipe))] = file
+                found[pickle.dumps((path.name, recipe))] = file
+        return found
 
     async def _compile_and_cache(self, program: Program) -> WorkerCode:
         made = await (
@@ -215,9 +215,6 @@ class WorkerCodeCache:
             runner = program.runner
             codes: dict[Cid, Component | Module] = {runner.parts.code: runner.component}
             codes |= {runner.parts.modules[name]: module for name, module in runner.modules.items()}
-            if self._shell_load is None:
-                self._shell_load = asyncio.create_task(self._load_shell(), context=contextvars.Context())
-            await asyncio.shield(self._shell_load)  # or one cancelled spawn would cancel all later ones
             files = await self._open_cached_worker_code(codes)
             worker = bool(files)
             if not files:
@@ -226,8 +223,10 @@ class WorkerCodeCache:
                     for cid, code in codes.items()
                 ]
                 self._compile_in_background(runner)
+            self._shell = self._shell or asyncio.create_task(self._shell_programs())
+            shell = await self._shell
             file, *modules = files
-            image, shell = runner.parts.image, self._shell
+            image = runner.parts.image
             parts = runner.cid.binary, runner.parts.memories, runner.parts.tables, runner.parts.landmarks
             interpreter = InterpreterRecipe(
                 *parts, worker, tuple(runner.modules), command, runner.parts.instance_bytes, tuple(shell)
@@ -289,11 +288,11 @@ class WorkerCodeCache:
     async def close(self) -> None:
         """Cancel every compilation."""
         await self._compilations.close()  # first, because these start the others
-        making = [each for each in (*self._background_compilations.values(), self._shell_load) if each]
+        making = list(self._background_compilations.values())
         for future in making:
             future.cancel()
         await asyncio.gather(*making, return_exceptions=True)
-        for file in self._shell.values():
+        for file in (await self._shell).values() if self._shell and not self._shell.cancelled() else ():
             file.close()
         if self._interpreted is not None:
             await self._interpreted[1].close()
