@@ -156,7 +156,7 @@ def _matcher(query: _Query, states: list[str]) -> Callable[[SandboxInfo], bool]:
         _state(info) in states
         and all(info.metadata.get(name) == value for name, value in labels)
         and (query.template is None or _template(query.template) == _template(info.template))
-        and (query.started_after is None or info.created >= query.started_after.timestamp())
+        and (query.started_after is None or round(info.created, 6) >= query.started_after.timestamp())
         and (not last or (_position(info) < last if query.order == "desc" else _position(info) > last))
     )
 
