@@ -1,12 +1,19 @@
 """The processes of a sandbox share files, pipes and locks, and stay inside the granted directories."""
 
 import contextlib
+import os
+from types import SimpleNamespace
+from unittest import mock
 
 import pytest
 from shared_files import FakeProcess, sandbox_process
 
+from wetware.wasm.posix.calls import descriptors, paths
 from wetware.wasm.posix.component_files import description_of, descriptor_of, share_files
+from wetware.wasm.posix.file_requests import perform
+from wetware.wasm.posix.mounts import Mounts
 from wetware.wasm.posix.process_files import CREATE
+from wetware.wasm.sandbox_access import FileRequest
 from wetware.wasm.streams.inputs import PipeInput
 from wetware.wasm.streams.outputs import NULL_OUTPUT
 from wetware.wasm.traps import EndOfProcess
@@ -244,3 +251,40 @@ def test_calls_fail_cleanly_after_the_root_has_ended(files):
         with fails(abi.EIO):
             call()
     files.close_all()
+
+
+def test_links_of_one_path_are_bounded_in_total_length(files):
+    for name, target in [("first", "."), ("b", "first"), ("c", "b")]:
+        files.symlink("./" * 2000 + target, f"/{name}")
+    assert files.realpath("/b") == "/"
+    with fails(abi.ELOOP):
+        files.stat("/c")
+
+
+@pytest.mark.parametrize("folder", ["/tmp/new", "/a/rw/new"])
+def test_listing_for_the_host_resolves_its_path_once(files, folder):
+    write_file(files, f"{folder}/file", b"abc")
+    files.chmod(f"{folder}/file", 0o640)
+    files.symlink("file", f"{folder}/link")
+    with mock.patch.object(Mounts, "locate", autospec=True, side_effect=Mounts.locate) as locate:
+        found = perform(files.sandbox, FileRequest("list", folder)).entries
+    assert sorted((each.name, each.mode, each.size) for each in found) == [
+        ("file", 0o100640, 3),
+        ("link", 0o120777, 4),
+    ]
+    assert locate.call_count == 1
+
+
+def test_time_before_1970_is_reported_as_zero(files, tmp_path):
+    os.utime(tmp_path / "ro/file", (-5, -5))
+    files.stat("/ro")
+    assert descriptors.encode_stat(files.stat("/ro/file"))[40:56] == bytes(16)
+
+
+def test_unknown_time_flags_are_refused(files):
+    call = SimpleNamespace(files=files, path=lambda *_: "/a/rw/file")
+    fd = files.add(files.open("/a/rw/file", write=True))
+    with fails(abi.EINVAL):
+        descriptors.fd_filestat_set_times(call, fd, 0, 0, 16)
+    with fails(abi.EINVAL):
+        paths.path_filestat_set_times(call, fd, 0, 0, 0, 0, 0, 16)

@@ -191,6 +191,11 @@ class Description:
         with self._files.lock:
             return self._files.stat(self._number)
 
+    def stat_entry(self, name: str) -> Stat:
+        """Return the metadata of a folder's entry, without resolving the folder's path again."""
+        with self._files.lock:
+            return self._files.stat_at(self._number, 0, name)
+
     def sync(self) -> None:
         with self._files.lock:
             self._files.sync(self._number, data_only=False)

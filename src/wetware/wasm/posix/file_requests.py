@@ -56,7 +56,8 @@ def _perform(files: ProcessFiles, request: FileRequest) -> FileReply:
         case "stat":
             return FileReply(entries=(_info(posixpath.basename(path.rstrip("/")), files.stat(path)),))
         case "list":
-            return _list(files, path, offset)
+            with files.open(path, DIRECTORY) as folder:
+                return _list(folder, offset)
         case "mkdir":
             files.mkdir(path)
         case "remove":
@@ -84,14 +85,13 @@ def _write_all(file: Description, content: bytes, offset: int) -> None:
         content, offset = content[count:], offset + count
 
 
-def _list(files: ProcessFiles, path: str, cookie: int) -> FileReply:
-    with files.open(path, DIRECTORY) as folder:
-        raw, complete = folder.entries(cookie)
+def _list(folder: Description, cookie: int) -> FileReply:
+    raw, complete = folder.entries(cookie)
     page, found = list(islice(entries(raw), PAGE_ENTRIES)), []
     for _, _, begin, end in page:
         if (name := text_of(raw[begin:end])) not in (".", ".."):
             try:
-                found.append(_info(name, files.stat(f"{path}/{name}", follow=False)))
+                found.append(_info(name, folder.stat_entry(name)))
             except FileError:  # the entry still has a name, as in `ls`
                 found.append(FileInfo(name, 0, 0, 0.0))
     is_last = not page or (complete and len(page) < PAGE_ENTRIES)

@@ -38,6 +38,8 @@ _DESCRIPTOR_FOLDER: Final[Node] = DEVICES.content["fd"]
 _FIRST_PARENT_INODE: Final = 1 << 39
 _MAX_DISK_LOOKUPS: Final = 512
 """The most components that one path may look up on disk. The sandbox's lock is held meanwhile."""
+_MAX_LINK_BYTES: Final = 2 * MAX_PATH_BYTES
+"""The total length of the links that one path may follow. A search of PATH resolves hundreds of paths."""
 
 
 class Place(NamedTuple):
@@ -116,7 +118,7 @@ class Mounts:
         pending = [name for name in reversed(path.split("/")) if name]
         # Otherwise, a store follows the links in its directories itself, which takes one call for all.
         physical = physical or ".." in pending
-        name, slash, links, lookups = "", "/" * path.endswith("/"), 0, 0
+        name, slash, links, link_bytes, lookups = "", "/" * path.endswith("/"), 0, 0, 0
         while pending:
             if (name := pending.pop()) in (".", ".."):
                 del steps[max(1, len(steps) - (name == "..")) :]
@@ -132,7 +134,8 @@ class Mounts:
                 raise FileError(abi.ENAMETOOLONG)
             if kind == abi.FILETYPE_SYMBOLIC_LINK and (pending or follow):
                 target = self._target_of(step)
-                if (links := links + 1) > MAX_LINKS or len(target) > MAX_PATH_BYTES:
+                links, link_bytes = links + 1, link_bytes + len(target)
+                if links > MAX_LINKS or link_bytes > _MAX_LINK_BYTES:
                     raise FileError(abi.ELOOP)
                 if target.startswith("/"):
                     del steps[1:]

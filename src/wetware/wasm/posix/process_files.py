@@ -8,7 +8,6 @@ The owner's permission bits apply. They are not a boundary, because every proces
 
 from __future__ import annotations
 
-import contextlib
 import stat
 from itertools import accumulate
 from typing import TYPE_CHECKING, Final, TypedDict, Unpack
@@ -216,17 +215,16 @@ class ProcessFiles(DescriptorTable):
             self.cwd = self.realpath(path, at=at)
 
     # --- names
-    def list_folder(self, path: str) -> Iterator[tuple[str, Stat]]:
-        """Yield the name and metadata of each entry of a folder. Links among them are not followed."""
+    def list_folder(self, path: str) -> Iterator[tuple[str, int]]:
+        """Yield the name and type of each entry of a folder. Links among them are not followed."""
         with self.open(path, DIRECTORY) as folder:
             cookie, complete = 0, False
             while not complete:
                 raw, complete = folder.entries(cookie)
-                for following, _, begin, end in entries(raw):
+                for following, kind, begin, end in entries(raw):
                     cookie, name = following, raw[begin:end].decode(errors="replace")
                     if name not in (".", ".."):
-                        with contextlib.suppress(FileError):  # a process has just removed it
-                            yield name, self.stat(f"{folder.path}/{name}", follow=False)
+                        yield name, kind
 
     def mkdir(self, path: str, mode: int = _FOLDER_MODE, *, at: int | None = None) -> None:
         with self.sandbox.lock:

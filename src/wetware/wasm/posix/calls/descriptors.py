@@ -21,13 +21,15 @@ if TYPE_CHECKING:
     from wetware.wasm.posix.calls.invocation import Invocation
     from wetware.wasm.wasi2.file_types import Stat
 
-__all__ = ["HANDLERS", "encode_stat"]
+__all__ = ["HANDLERS", "encode_stat", "time_flags"]
 
 _VECTOR: Final = struct.Struct("<II")
 _FILESTAT: Final = struct.Struct("<QQB3xIQQQQQ")
 _FDSTAT: Final = struct.Struct("<BxH4xQQ")
 _ALL_RIGHTS: Final = (1 << 28) - 1
 _RIGHT_FD_READDIR: Final = 1 << 14
+_MAX_TIME_NS: Final = (1 << 64) - 1
+_ALL_TIME_FLAGS: Final = 15
 _DUP_EXACTLY, _DUP_CLOSE_ON_EXEC = 1, 2
 _MODE_BY_FILETYPE: Final = {
     abi.FILETYPE_CHARACTER_DEVICE: stat.S_IFCHR | 0o666,
@@ -49,8 +51,16 @@ def encode_stat(found: Stat) -> bytes:
         mode = stat.S_IFMT(mode) | found.mode
     return _FILESTAT.pack(
         *(found.device, found.number, _wasi_filetype(found.filetype), mode, found.links, found.size),
-        *(found.accessed, found.modified, found.changed),
+        # A file on disk can be dated before 1970, which WASI cannot express.
+        *[min(max(each, 0), _MAX_TIME_NS) for each in (found.accessed, found.modified, found.changed)],
     )
+
+
+def time_flags(flags: int) -> int:
+    """Check WASI's `fstflags`. In a granted directory, an unknown one would make the file store trap."""
+    if flags & ~_ALL_TIME_FLAGS:
+        raise FileError(abi.EINVAL)
+    return flags
 
 
 # --- reading and writing ---
@@ -224,7 +234,7 @@ def fd_filestat_set_size(call: Invocation, fd: int, size: int) -> int:
 
 
 def fd_filestat_set_times(call: Invocation, fd: int, accessed: int, modified: int, flags: int) -> int:
-    call.files.get(fd).set_times(accessed, modified, flags)
+    call.files.get(fd).set_times(accessed, modified, time_flags(flags))
     return SUCCESS
 
 

@@ -10,7 +10,7 @@ import contextlib
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.posix.calls.descriptors import encode_stat
+from wetware.wasm.posix.calls.descriptors import encode_stat, time_flags
 from wetware.wasm.posix.calls.invocation import directory
 from wetware.wasm.posix.process_files import DIRECTORY
 from wetware.wasm.wasi import abi
@@ -49,9 +49,7 @@ def preopen_directories(call: Invocation) -> None:
         # A listing of the root leaves out its mounts.
         names = [".", "/dev", "/tmp", *(path for path in files.sandbox.grants if path != "/")]  # noqa: S108
         with contextlib.suppress(FileError):
-            folders = (
-                name for name, found in files.list_folder("/") if found.filetype == abi.FILETYPE_DIRECTORY
-            )
+            folders = (name for name, kind in files.list_folder("/") if kind == abi.FILETYPE_DIRECTORY)
             names += [f"/{name}" for name in islice(folders, MAX_PREOPENS)]
     for name in dict.fromkeys(names):
         fd = _FIRST_PREOPEN + len(call.preopens)
@@ -110,7 +108,7 @@ def path_filestat_set_times(
     call: Invocation, at: int, lookup: int, path: int, length: int, accessed: int, modified: int, flags: int
 ) -> int:
     name, follow = call.path(path, length), bool(lookup & _FOLLOW)
-    call.files.set_times(name, accessed, modified, flags, at=directory(at), follow=follow)
+    call.files.set_times(name, accessed, modified, time_flags(flags), at=directory(at), follow=follow)
     return SUCCESS
 
 
