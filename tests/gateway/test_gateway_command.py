@@ -2,6 +2,9 @@
 
 import json
 import re
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import httpx2
 import pytest
@@ -50,3 +53,47 @@ def test_gateway_of_a_cluster_outlives_its_node(fleet, tmp_path):
         fleet.start("--data", str(tmp_path / "node"))
         [answer] = until(lambda: [each for each in [run_code(gateway.url, token)] if each.status_code != 503])
         assert answer.json()["status"] == "Success"
+
+
+def test_gateway_that_is_killed_under_load_loses_nothing(fleet, tmp_path):
+    """The gateways also have the options of the Kubernetes manifest, on loopback."""
+    node = fleet.start("--data", str(tmp_path / "node"))
+    headers = {"x-api-key": ask(fleet, "token", "create", "backend")["token"]}
+    manifest = (Path(__file__).parents[2] / "deploy/kubernetes-gateway.yaml").read_text()
+    local = re.sub(r"\*:\d+", "127.0.0.1:0", re.search(r"args: (.*)", manifest)[1])
+    _, *words = json.loads(local.replace("wetware:7000", str(node.address).replace("127.0.0.1", "localhost")))
+    busy = threading.Semaphore(0)
+    with (
+        gateway_process(fleet.env, *words) as doomed,
+        gateway_process(fleet.env, *words) as other,
+        httpx2.Client(headers=headers, timeout=280, trust_env=False) as http,
+        ThreadPoolExecutor(3) as clients,
+    ):
+
+        def count_until_killed(_):
+            access = {
+                "x-access-token": http.post(f"{doomed.url}/sandboxes", json={"timeout": 3000}).json()[
+                    "envdAccessToken"
+                ]
+            }
+
+            def run(gateway, code):
+                return int(
+                    http.post(f"{gateway.url}/execute", json={"code": code}, headers=access).json()["text"]
+                )
+
+            try:
+                confirmed = run(doomed, "n = 0; n")
+            finally:
+                busy.release()
+            try:
+                while True:
+                    confirmed = run(doomed, "n += 1; n")
+            except httpx2.TransportError:
+                return run(other, "n") - confirmed
+
+        unconfirmed = clients.map(count_until_killed, range(3))
+        for _ in range(3):
+            busy.acquire(timeout=280)
+        doomed.process.kill()
+        assert set(unconfirmed) <= {0, 1}
