@@ -63,7 +63,8 @@ async def test_disconnecting_interrupts_the_code_and_keeps_the_variables(gateway
 
 async def test_what_is_outside_the_subset_is_refused(gateway):
     async with gateway.client() as http:
-        sandbox, access = await create(http)
+        sandbox, access = await create(http, allow_internet_access=False)
+        await gateway.admin.set_template("online", {"accounts": "all", "network": True})
         options = {
             "allow_internet_access": False,
             "network": {"denyOut": ["0.0.0.0/0"]},
@@ -71,7 +72,10 @@ async def test_what_is_outside_the_subset_is_refused(gateway):
             "new": 0,
         }
         responses = await asyncio.gather(
-            *(http.post("/sandboxes", json={name: value}) for name, value in options.items()),
+            *(
+                http.post("/sandboxes", json={"templateID": "online", name: value})
+                for name, value in options.items()
+            ),
             http.get(f"/sandboxes/{sandbox}/metrics"),
             http.post(f"/sandboxes/{sandbox}/pause", json={"memory": False}),
             http.post("/v3/templates"),

@@ -8,9 +8,10 @@ from fastapi import FastAPI
 from fastapi.exceptions import RequestValidationError
 from starlette.exceptions import HTTPException
 from starlette.middleware.errors import ServerErrorMiddleware
+from starlette.routing import Match
 
 from wetware import __version__
-from wetware.gateway import sandbox_fusion
+from wetware.gateway import own_api, sandbox_fusion
 from wetware.gateway.e2b import code, commands, files, lifecycle
 from wetware.gateway.errors import HttpError, error_response
 
@@ -26,6 +27,7 @@ def create_api() -> FastAPI:
     """Return the application for requests with a token."""
     app = _Application("/openapi.json", unknown_route=404)
     app.include_router(sandbox_fusion.router)
+    app.include_router(own_api.router)
     app.include_router(lifecycle.router)  # last, because it refuses whole groups of paths
     return app
 
@@ -63,6 +65,14 @@ class _Application(FastAPI):
             message = f"{request.method} {request.scope['path']:.200} is not supported: see docs/gateway.md"
         response = error_response(HttpError(self._unknown_route if status == 404 else status, message))
         response.headers.update(error.headers or {})
+        if status == 405:  # the router names only the methods of the first route with this path
+            response.headers["allow"] = ", ".join(
+                method
+                for method in ("GET", "POST", "PUT", "DELETE")
+                if any(
+                    each.matches({**request.scope, "method": method})[0] is Match.FULL for each in self.routes
+                )
+            )
         return response
 
     async def _refuse_arguments(self, _: Request, error: RequestValidationError) -> Response:

@@ -29,6 +29,7 @@ from wetware.tokens.errors import REVOKED
 from wetware.tokens.methods import MethodServer
 from wetware.tokens.registry import Registry
 from wetware.tokens.session import TokenSession, wait_until_revoked
+from wetware.tokens.work import TokenWork
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -101,7 +102,10 @@ class TokenService:
             return {}
         methods: Methods = {"ended": wait_until_revoked}
         if not credential.sandbox:
-            methods = TokenSession(account, partial(self._session_of, account), self.registry).methods()
+            node = partial(self._session_of, account)
+            # Not `has_name`: without a policy file, each token could then answer every person's requests.
+            work = TokenWork(node, partial(self._policy.has_own_name, account))
+            methods = {**TokenSession(account, node, self.registry).methods(), **work.methods()}
         membrane = self._membranes.setdefault(_Use(gateway, credential.token, account), Membrane())
         if self._watching is None or self._watching.done():
             self._watching = asyncio.create_task(self._watch(confirmed), name="tokens")

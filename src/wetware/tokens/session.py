@@ -10,7 +10,7 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, Final, cast
 
 from wetware.errors import LocalError
 from wetware.process.reasons import Limit
@@ -28,6 +28,8 @@ if TYPE_CHECKING:
     from wetware.tokens.registry import Registry
 
 __all__ = ["TokenSession", "wait_until_revoked"]
+
+_OFFLINE_KEYS: Final = frozenset({"packages", "imports", "env", "limits", "isolation", "dirs", "secrets"})
 
 
 async def wait_until_revoked() -> None:
@@ -51,7 +53,12 @@ class TokenSession:
 
     def methods(self) -> Methods:
         """Return the methods that a gateway can call."""
-        return {"ended": wait_until_revoked, "templates": self.templates, "run": self.run}
+        return {
+            "ended": wait_until_revoked,
+            "templates": self.templates,
+            "has_network": self.has_network,
+            "run": self.run,
+        }
 
     async def spec(self, template: str, seconds: float | None = None) -> dict[str, object]:
         """Return the stored arguments of a run or a job. `seconds` can only shorten its deadline."""
@@ -65,6 +72,10 @@ class TokenSession:
     async def templates(self) -> list[str]:
         """Return the names of the templates that the account may use."""
         return await self._registry.template_names(str(self.account))
+
+    async def has_network(self, template: str) -> bool:
+        """Return whether a template grants any host, or any object that could lead to one."""
+        return any(value for key, value in (await self.spec(template)).items() if key not in _OFFLINE_KEYS)
 
     async def run(
         self,

@@ -292,6 +292,10 @@ class Policy:
         """
         if self.rule == "allow" and not self.accounts and self.default.everything and not _is_peer_id(name):
             return True
+        return self.has_own_name(account, name)
+
+    def has_own_name(self, account: PeerId, name: str) -> bool:
+        """Like `has_name`, but no account matches a name that the policy does not give it."""
         return self.names.get(name) == account or name == str(account)
 
 

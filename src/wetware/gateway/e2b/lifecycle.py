@@ -35,7 +35,6 @@ _DEFAULT_TEMPLATES: Final = ("base", "code-interpreter-v1")
 _DEFAULT_SECONDS: Final = 300
 _PAGE: Final = 100
 _HARMLESS: Final[dict[str, tuple[object, ...]]] = {
-    "allow_internet_access": (True,),  # older clients always send it; the template decides
     "autoPauseMemory": (True,),
     "autoResume": ({"enabled": True}, {"enabled": False}),
     "memory": (True,),
@@ -51,6 +50,7 @@ class _NewSandbox:
     template: str = Field(default="", alias="templateID")
     timeout: float = _DEFAULT_SECONDS
     auto_pause: bool = False
+    internet: bool | None = Field(default=None, alias="allow_internet_access")
     metadata: dict[str, str] | None = None
     env_vars: dict[str, str] | None = None
 
@@ -131,9 +131,21 @@ def _with_access(request: Request, info: SandboxInfo, status: int = 200) -> Resp
 @router.post("/sandboxes")
 @router.post("/v2/sandboxes")
 async def _create(request: Request) -> Response:
-    given = await _options(request, _NEW_SANDBOX, "templateID", "timeout", "autoPause", "metadata", "envVars")
-    info = await caller_of(request).session.sandboxes.create(
-        _template(given.template),
+    given = await _options(
+        request,
+        _NEW_SANDBOX,
+        "templateID",
+        "timeout",
+        "autoPause",
+        "metadata",
+        "envVars",
+        "allow_internet_access",
+    )
+    session, template = caller_of(request).session, _template(given.template)
+    if given.internet is False and await session.call("has_network", template=template):
+        raise unsupported(f"withdrawing the network or the objects that the template {template!r:.60} grants")
+    info = await session.sandboxes.create(
+        template,
         key=request.headers.get("idempotency-key", ""),
         env={"HOME": HOME, **(given.env_vars or {}), "PWD": HOME},
         metadata=given.metadata,

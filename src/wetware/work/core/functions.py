@@ -70,6 +70,7 @@ __all__ += [
     "DIGEST_PREFIX",
     "EARLY_ANSWER_PREFIX",
     "REGISTERED_FUNCTION_PREFIX",
+    "RUNTIME_OF_FORMAT_5",
     "RUNTIME_VERSION",
     "UNSAVED_TIMERS_PREFIX",
 ]
@@ -98,7 +99,7 @@ RUNTIME_VERSION: Final = 4
 MAX_FUNCTIONS: Final = 10_000
 RESULT_RETENTION_SECONDS: Final = 30 * 86400.0
 
-_RUNTIME_OF_FORMAT_5: Final = 3
+RUNTIME_OF_FORMAT_5: Final = 3
 _NO_LEASE: Final = -1
 """The placeholder `holder` that keeps older nodes from running a function; see `Function.content`."""
 _HIDDEN_FIELDS_MARKER: Final = "a newer version of wetware "
@@ -195,11 +196,11 @@ class Function(Task):
         """
         if not self.runtime:
             return Record.content(self)
-        if self.runtime > _RUNTIME_OF_FORMAT_5:
+        if self.runtime > RUNTIME_OF_FORMAT_5:
             inner = Record.content(Function(holder=self.holder, due=self.due, runtime=self.runtime))
             stays = [*self.stays, _HIDDEN_FIELDS_MARKER + inner.decode()]
             return replace(
-                self, holder=_NO_LEASE, due=math.inf, stays=stays, runtime=_RUNTIME_OF_FORMAT_5
+                self, holder=_NO_LEASE, due=math.inf, stays=stays, runtime=RUNTIME_OF_FORMAT_5
             ).content()
         hidden = Function(
             holder=self.holder,
