@@ -32,7 +32,6 @@ __all__ = [
     "inspect_component",
     "inspect_core_module",
     "is_cheap_to_inspect",
-    "summarize",
 ]
 
 MAX_INLINE_DECLARATION_BYTES: Final = 64 << 10
@@ -86,11 +85,8 @@ def is_cheap_to_inspect(source: bytes) -> bool:
 def inspect_core_module(source: bytes) -> CoreModuleSummary | list[LocalError]:
     """Return a module's summary, or all reasons why it cannot run. Raises the errors of `read_module`."""
     info = read_module(source)
-    return check_runnable(info, PROVIDED_IMPORTS) or summarize(source, info)
-
-
-def summarize(source: bytes, info: ModuleInfo) -> CoreModuleSummary:
-    """Return the summary of a module that `check_runnable` has accepted."""
+    if problems := check_runnable(info, PROVIDED_IMPORTS):
+        return problems
     needs = module_requirements(info)
     properties = CoreModuleProperties(
         frozenset(needs.wasi),

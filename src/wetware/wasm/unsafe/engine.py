@@ -309,12 +309,8 @@ class _Code:
         try:
             return cls._create(cls._functions.map_file, engine, os.fsencode(path))
         except RejectedCodeError:  # for example, on a `noexec` file system
-            return cls.deserialize(engine, Path(path).read_bytes())
-
-    @classmethod
-    def deserialize(cls, engine: NativeEngine, content: bytes) -> Self:
-        """Like `load`, from bytes, which must be trusted too."""
-        return cls._create(cls._functions.deserialize, engine, content, len(content))
+            content = Path(path).read_bytes()
+            return cls._create(cls._functions.deserialize, engine, content, len(content))
 
     @property
     def handle(self) -> int:

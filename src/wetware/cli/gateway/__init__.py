@@ -1,1 +1,0 @@
-"""`ww gateway`, and the commands for its tokens and templates."""

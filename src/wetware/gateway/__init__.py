@@ -1,1 +1,0 @@
-"""The HTTP gateway of `ww gateway`: one module for each protocol, behind one guard."""

@@ -1,1 +1,0 @@
-"""Subprocesses for Python guests: the functions of `os` behind `subprocess`, and the `python` command."""

@@ -1,1 +1,0 @@
-"""Kept sandboxes: interpreters that the cluster saves when they are idle, and wakes on any node."""

@@ -1,1 +1,0 @@
-"""The part of kept sandboxes that runs in a node."""

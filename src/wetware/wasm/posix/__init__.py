@@ -1,1 +1,0 @@
-"""The subprocesses of a sandbox, and the files that they share."""

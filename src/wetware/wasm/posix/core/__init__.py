@@ -1,1 +1,0 @@
-"""The state of a sandbox's processes and signals, without I/O."""

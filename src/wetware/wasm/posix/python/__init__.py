@@ -1,1 +1,0 @@
-"""The host calls through which Python processes start, signal and wait for subprocesses."""
