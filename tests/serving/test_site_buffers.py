@@ -46,7 +46,7 @@ def visit(counted, chunks):
 
 @pytest.mark.parametrize("kind", HOARDS)
 def test_charge_covers_what_visitors_keep_alive(kind, monkeypatch):
-    if kind == "body":  # no process is free to take it
+    if kind in ("body", "queued requests"):  # no process is free to take them
         monkeypatch.setattr(ScriptedConnection, "dispatch", lambda *_: None)
         monkeypatch.setattr(ScriptedConnection, "remove_queued_request", lambda *_: None, raising=False)
     memory = node_memory.NodeMemory(100 * MIB)
